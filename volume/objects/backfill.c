@@ -1,3 +1,7 @@
+/*
+ * Implements backfills, which compute the missing block checksums of a large object (backfill.h).
+ * All backfills of a volume server are in one list, with the most recently used one first.
+ */
 #include "volume/objects/backfill.h"
 
 #include <inttypes.h>
@@ -12,7 +16,8 @@
 
 enum {
     READ_BYTES = 256 * 1024,
-    STEP_READS = 32, /* then the thread is free for other requests to the same disk */
+    /* Reads per step. Short steps leave the thread free for other requests to the same disk. */
+    STEP_READS = 32,
     /* Limits for unsaved results that no request is using. The newest one is always kept. */
     KEPT_MAX = 256,
     KEPT_BYTES = 32 * 1024 * 1024
@@ -21,11 +26,11 @@ enum {
 struct backfill {
     struct backfills *all;
     struct verified_file file;
-    /* Guarded by the lock of `all`: */
+    /* These members are guarded by all->lock. */
     struct backfill *next;
     unsigned users;
     enum check_result result; /* CHECK_AGAIN between steps, and CHECK_WAIT during one */
-    /* Owned by the thread that runs a step: */
+    /* These members belong to the thread that is running a step. */
     uint64_t offset;
     struct md5 *md5;
     struct checksums *sums;
@@ -34,7 +39,7 @@ struct backfill {
 
 struct backfills {
     pthread_mutex_t lock;
-    struct backfill *first; /* the most recently used one */
+    struct backfill *first; /* The most recently used backfill. */
 };
 
 static void backfill_free(struct backfill *backfill)
@@ -102,7 +107,8 @@ struct backfill *backfill_join(struct backfills *all, const struct store_value *
     return backfill;
 }
 
-/* Frees the backfills that nobody uses, except for recent results that exist only in memory. */
+/* Frees the backfills that no request is using, except for recent results that exist only in
+ * memory. The caller must hold the lock. */
 static void free_unused(struct backfills *all)
 {
     size_t kept = 0, kept_bytes = 0;

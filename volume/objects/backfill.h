@@ -1,9 +1,9 @@
 /*
- * Computes the block checksums of a large object that has no usable ones, for example because an
- * earlier release stored it. This takes one pass over the object, which is compared with its MD5.
+ * A backfill computes the block checksums of a large object that has no usable ones, for example
+ * because an earlier release stored it. It reads the object once and also compares it with its MD5.
  *
- * S3 clients ask for many ranges of an object at once, so all requests for the same file share one
- * backfill. They take turns in running its steps, and no thread waits for another. If the result
+ * S3 clients request many ranges of an object at once, so all requests for the same file share one
+ * backfill. Any of them may run the next step, and no thread waits for another. If the result
  * cannot be saved, for example on a read-only disk, it stays in memory for later requests.
  *
  * These functions may be called on any thread. Only backfill_step() blocks.
@@ -18,20 +18,21 @@ struct backfill;
 struct backfills;
 struct buf;
 
-/* The backfills of one volume server. Returns NULL if there is no memory. */
+/* Creates the set of backfills for a volume server. Returns NULL if there is no memory. */
 struct backfills *backfills_new(void) MUST_CHECK;
 void backfills_free(struct backfills *all);
 
 /* Finds or starts the backfill of an open object. Returns NULL if there is no memory. */
 struct backfill *backfill_join(struct backfills *all, const struct store_value *object) MUST_CHECK;
-/* Accepts NULL. */
+/* Releases the reference that backfill_join() returned. Accepts NULL. */
 void backfill_leave(struct backfill *backfill);
 
-/* Reads a few more megabytes of the object, or returns the result if there is one already. */
+/* Reads a few more megabytes of the object. Returns CHECK_AGAIN if more steps are needed,
+ * CHECK_WAIT if another thread is running a step, and otherwise the final result. */
 enum check_result backfill_step(struct backfill *backfill, const struct store_at *op,
                                 const struct store_value *object) MUST_CHECK;
 
-/* The encoded checksums, after backfill_step() has returned CHECK_GOOD. */
+/* Returns the encoded checksums. Call this only after backfill_step() has returned CHECK_GOOD. */
 const struct buf *backfill_checksums(const struct backfill *backfill);
 
 #endif

@@ -1,3 +1,8 @@
+/*
+ * Implements verified reads of large objects (block_reader.h). The reader keeps one page of
+ * checksums in memory. It loads pages from the checksum file, and switches to a backfill if that
+ * file is missing or has a corrupt page.
+ */
 #include "volume/objects/block_reader.h"
 
 #include <stdlib.h>
@@ -16,9 +21,9 @@ struct block_reader {
     struct backfills *backfills;
     const struct store_at *op;
     const struct store_value *object;
-    int file;                  /* the checksum file, or -1 */
-    struct backfill *backfill; /* the source of the checksums once the file has proved unusable */
-    uint64_t page_number;      /* of the page below, or NO_PAGE */
+    int file;                  /* The checksum file, or -1. */
+    struct backfill *backfill; /* The source of the checksums if the file is unusable. */
+    uint64_t page_number;      /* The number of the loaded page, or NO_PAGE. */
     char page[CHECKSUM_PAGE];
 };
 
@@ -51,7 +56,7 @@ bool block_reader_verified_all(const struct block_reader *reader)
     return reader->backfill != NULL;
 }
 
-/* Returns false if the page is not available without a backfill. */
+/* Loads a page of checksums. Returns false if the checksum file has no intact copy of it. */
 static bool load_page(struct block_reader *reader, uint64_t number)
 {
     uint64_t offset = number * CHECKSUM_PAGE;

@@ -1,6 +1,6 @@
 /*
- * Reads blocks of a large object and compares each with its block checksum. If the checksums are
- * missing or corrupt, they are recreated first (backfill.h).
+ * A block reader reads parts of a large object and compares each block with its checksum. If the
+ * checksums are missing or corrupt, it recreates them first (backfill.h).
  */
 #ifndef LARDER_VOLUME_BLOCK_READER_H
 #define LARDER_VOLUME_BLOCK_READER_H
@@ -15,18 +15,21 @@
 struct backfills;
 struct block_reader;
 
-/* Blocks. The arguments must outlive the reader. Returns NULL if there is no memory. */
+/* Creates a reader for an open object, which may block. The arguments must outlive the reader.
+ * Returns NULL if there is no memory. */
 struct block_reader *block_reader_new(struct backfills *backfills, const struct store_at *op,
                                       const struct store_value *object) MUST_CHECK;
-/* May be called on an event loop. Accepts NULL. */
+/* Frees the reader. It may be called on an event loop, and accepts NULL. */
 void block_reader_free(struct block_reader *reader);
 
-/* Blocks. The range must consist of whole blocks (CHECKSUM_BLOCK), or end where the object ends.
- * The bytes in `to` may be used only if the result is CHECK_GOOD. */
+/* Reads and verifies a range of the object, which blocks. The range must start on a block boundary
+ * (CHECKSUM_BLOCK), and must end on one or at the end of the object. The bytes in `to` may be used
+ * only if the result is CHECK_GOOD. */
 enum check_result block_reader_read(struct block_reader *reader, uint64_t offset, char *to,
                                     size_t len) MUST_CHECK;
 
-/* After CHECK_GOOD: returns true if the whole object was compared with its MD5. */
+/* Returns true if the whole object was compared with its MD5. Call this only after a read has
+ * returned CHECK_GOOD. */
 bool block_reader_verified_all(const struct block_reader *reader) MUST_CHECK;
 
 #endif

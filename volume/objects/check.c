@@ -1,3 +1,4 @@
+/* Reads objects for clients and verifies them against their MD5 (check.h). */
 #include "volume/objects/check.h"
 
 #include <errno.h>
@@ -10,8 +11,9 @@
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 
-/* The disk is not marked as failed here, because it would then refuse the move to the quarantine.
- * The scrub does both, in the right order. */
+/* A failed check is only logged here. Marking the disk as failed would make it read-only, and the
+ * object could then not be moved to the quarantine. The scrub moves the object first and marks the
+ * disk afterwards. */
 void check_log(const struct store_at *op, uint64_t offset, const char *error, const char *detail)
 {
     log_event(LOG_ERROR, "get",

@@ -1,6 +1,4 @@
-/*
- * Reading an open object and comparing it with its MD5, on behalf of a client. These calls block.
- */
+/* These functions read an open object for a client and compare it with its MD5. They block. */
 #ifndef LARDER_VOLUME_CHECK_H
 #define LARDER_VOLUME_CHECK_H
 
@@ -12,11 +10,12 @@
 
 enum check_result {
     CHECK_GOOD,
-    CHECK_AGAIN,      /* there is no result yet; call again */
-    CHECK_WAIT,       /* another request is doing the work; call again after a pause */
-    CHECK_CORRUPT,    /* a checksum does not match, or the file has become shorter (logged) */
-    CHECK_UNREADABLE, /* a read failed (logged) */
-    CHECK_FAILED      /* memory is short, or the digest could not be computed */
+    CHECK_AGAIN, /* There is no result yet. Call again. */
+    CHECK_WAIT,  /* Another request is doing the work. Call again after a pause. */
+    /* A checksum does not match, or the file has become shorter. This has been logged. */
+    CHECK_CORRUPT,
+    CHECK_UNREADABLE, /* A read failed. This has been logged. */
+    CHECK_FAILED      /* Memory ran out, or the digest could not be computed. */
 };
 
 /* Reads all of a small object into `to`, and compares it with its MD5. */
@@ -27,7 +26,7 @@ enum check_result check_small(const struct store_at *op, const struct store_valu
 enum check_result check_read(const struct store_at *op, const struct store_value *object,
                              uint64_t offset, char *to, size_t len) MUST_CHECK;
 
-/* Finishes `md5`, which has seen all of the object, and compares it with the stored MD5. */
+/* Finishes `md5`, which must cover the whole object, and compares it with the stored MD5. */
 enum check_result check_md5(const struct store_at *op, const struct store_value *object,
                             struct md5 *md5) MUST_CHECK;
 

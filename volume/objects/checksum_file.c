@@ -1,4 +1,7 @@
-/* Nothing here has to be durable, so it uses plain system calls and not those of disk.h. */
+/*
+ * Writes, opens and removes the files that hold block checksums (checksum_file.h). These files do
+ * not have to be durable, so this module makes system calls directly and not through disk.h.
+ */
 #include "volume/objects/checksum_file.h"
 
 #include <errno.h>
@@ -52,7 +55,8 @@ static int open_draft(struct checksum_draft *draft, struct subvolume *sub, int r
     if (draft->temp[0])
         return openat(root, draft->temp, flags);
     subvolume_name_temp(sub, draft->temp);
-    (void)mkdirat(root, ".larder/tmp", 0755); /* a disk that was only read has none yet */
+    /* A disk that has never been written to lacks this directory. */
+    (void)mkdirat(root, ".larder/tmp", 0755);
     return openat(root, draft->temp, flags | O_CREAT | O_EXCL, 0644);
 }
 
@@ -72,15 +76,16 @@ static bool rename_into_place(int root, const char *temp, char *path)
         return true;
     if (errno != ENOENT)
         return false;
-    (void)mkdirat(root, DIRECTORY, 0755); /* if either fails, so does the rename */
+    (void)mkdirat(root, DIRECTORY, 0755); /* If either mkdirat() fails, the rename fails too. */
     path[SUBDIRECTORY_LEN] = '\0';
     (void)mkdirat(root, path, 0755);
     path[SUBDIRECTORY_LEN] = '/';
     return renameat(root, temp, root, path) == 0;
 }
 
-/* A concurrent DELETE removes the object first and its checksum file second. Looking for the object
- * after the rename therefore guarantees that one of the two sides removes the file. */
+/* Renames the draft to its final name, and removes it again if the object no longer exists. A
+ * concurrent DELETE removes the object first and its checksum file second. Checking for the object
+ * after the rename therefore guarantees that one of the two sides removes the checksum file. */
 static bool publish(struct checksum_draft *draft, const struct store_at *op, int root)
 {
     char path[FILE_PATH];
@@ -94,7 +99,8 @@ static bool publish(struct checksum_draft *draft, const struct store_at *op, int
     return true;
 }
 
-/* The files are tiny, so they may use the reserve of a full disk, as deletions do. */
+/* Appends `output` to the draft, and publishes the draft if `last` is set. Checksum files are tiny,
+ * so the disk is entered with SUBVOLUME_DELETE, which also works on a full disk. */
 static void write_draft(struct checksum_draft *draft, const struct store_at *op,
                         const struct buf *output, bool last)
 {
@@ -133,7 +139,7 @@ bool checksum_file_commit(struct checksum_draft *draft, const struct store_at *o
     return !draft->failed;
 }
 
-/* If this fails, the next start of the volume server removes the file. */
+/* If the temporary file cannot be removed here, the next start of the volume server removes it. */
 void checksum_file_discard(struct checksum_draft *draft, const struct store_at *op)
 {
     struct subvolume *sub;

@@ -1,10 +1,13 @@
 /*
- * The files that hold block checksums (checksums.h), in `.larder/checksums` of each subvolume.
+ * This module manages the files that hold block checksums (checksums.h). They are in
+ * `.larder/checksums` on each disk.
  *
- * They are derived data: a missing, outdated or corrupt file is recreated from the object and its
- * MD5. They are therefore never synced, and a failure to write one does not fail any request.
- * Everything here blocks. No descriptor stays open between the calls that write a file, so that a
- * disk can be unmounted while its scrub pauses.
+ * The files are derived data: one that is missing, outdated or corrupt is recreated from the object
+ * and its MD5. They are therefore never synced, and a failure to write one does not fail any
+ * request.
+ *
+ * All functions block. No descriptor stays open between the calls that write a file, so a disk can
+ * be unmounted while its scrub pauses.
  */
 #ifndef LARDER_VOLUME_CHECKSUM_FILE_H
 #define LARDER_VOLUME_CHECKSUM_FILE_H
@@ -18,31 +21,33 @@
 struct buf;
 struct store_at;
 
-/* A checksum file that is being written. It starts as all zeros. */
+/* A checksum file that is being written. Initialize it with zeros. */
 struct checksum_draft {
-    const int *root; /* optional: the directory of the subvolume, if the writer keeps it open */
-    char temp[SUBVOLUME_TEMP_NAME]; /* empty while there is no temporary file */
+    const int *root; /* The disk's root directory if the caller keeps it open, or NULL. */
+    char temp[SUBVOLUME_TEMP_NAME]; /* The name of the temporary file, or "" if there is none. */
     bool failed;
 };
 
 /* Moves `output` to the draft if it has grown large, which bounds the memory for huge objects. */
 void checksum_file_spill(struct checksum_draft *draft, const struct store_at *op,
                          struct buf *output);
-/* Appends the rest of the output and makes the draft the checksum file of the object at `at`.
- * Returns false if that failed. The draft needs no cleanup afterwards. */
+/* Appends the rest of the output and makes the draft the checksum file of the object that `op`
+ * names. Returns false on failure. The draft needs no cleanup afterwards. */
 bool checksum_file_commit(struct checksum_draft *draft, const struct store_at *op,
                           const struct buf *output);
 /* Removes the temporary file, if there is one. */
 void checksum_file_discard(struct checksum_draft *draft, const struct store_at *op);
 
-/* Returns a descriptor, or -1 if there is no checksum file for an object with this MD5 and size. */
+/* Opens the object's checksum file. Returns a descriptor, or -1 if there is no file that matches
+ * this MD5 and size. */
 int checksum_file_open(const struct store_at *op, const char *md5, uint64_t size) MUST_CHECK;
 
-/* Call this after removing the object. `root` is the open directory of its subvolume. */
+/* Removes the object's checksum file. Call this after removing the object. `root` is the disk's
+ * open root directory. */
 void checksum_file_remove(const struct store_at *op, int root);
 
-/* Removes the subvolume's checksum files that were last written before `before_ms` (Unix time).
- * Calls `proceed` regularly, and stops if it returns false. */
+/* Removes the disk's checksum files that were last written before `before_ms` (Unix time). Calls
+ * `proceed` regularly, and stops if it returns false. */
 void checksum_files_remove_older(const struct store_at *op, uint64_t before_ms,
                                  bool (*proceed)(void *arg), void *arg);
 

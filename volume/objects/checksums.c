@@ -1,3 +1,7 @@
+/*
+ * Computes and compares block checksums (checksums.h). Each checksum is a 64-bit XXH3 hash, stored
+ * in big-endian order.
+ */
 #include "volume/objects/checksums.h"
 
 #include <inttypes.h>
@@ -15,9 +19,9 @@
 enum { SUM = sizeof(XXH64_canonical_t), PAGE_SUMS = CHECKSUM_PAGE_BLOCKS * SUM };
 
 struct checksums {
-    XXH3_state_t *block; /* the hash of the incomplete block */
-    uint64_t size;       /* bytes added so far */
-    uint64_t blocks;     /* blocks completed so far */
+    XXH3_state_t *block; /* The hash state of the incomplete block. */
+    uint64_t size;       /* The number of bytes added so far. */
+    uint64_t blocks;     /* The number of blocks completed so far. */
     char page[CHECKSUM_PAGE];
     struct buf output;
 };
@@ -57,7 +61,8 @@ void checksums_free(struct checksums *sums)
     free(sums);
 }
 
-/* The page number is the seed, so that a page in the wrong position is noticed too. */
+/* Adds the page's own checksum and appends the page to the output. The page number is the seed of
+ * that checksum, so a page in the wrong position is detected too. */
 static void end_page(struct checksums *sums)
 {
     uint64_t number = (sums->blocks - 1) / CHECKSUM_PAGE_BLOCKS;

@@ -1,10 +1,10 @@
 /*
- * Block checksums of large objects: how they are computed, laid out and compared. They allow any
+ * This module computes, encodes and compares the block checksums of large objects. They allow any
  * range of an object to be verified without reading the rest. larder-files(5) describes the format.
  *
- * The encoded checksums are a sequence of pages, followed by a trailer that names the MD5 and size
- * of the object. Each page has a checksum of its own, so a reader can tell corrupt checksums from a
- * corrupt object. Nothing here touches the disk.
+ * The encoded checksums are a sequence of pages, followed by a trailer that holds the MD5 and size
+ * of the object. Each page has a checksum of its own, so a reader can distinguish corrupt checksums
+ * from a corrupt object. Nothing here touches the disk.
  */
 #ifndef LARDER_VOLUME_CHECKSUMS_H
 #define LARDER_VOLUME_CHECKSUMS_H
@@ -18,41 +18,43 @@
 struct buf;
 
 enum {
-    CHECKSUMS_ABOVE = 1024 * 1024, /* objects up to this size are verified by their MD5 instead */
-    CHECKSUM_BLOCK = 32 * 1024,    /* bytes of the object per checksum */
+    CHECKSUMS_ABOVE = 1024 * 1024, /* Objects up to this size are verified by their MD5 only. */
+    CHECKSUM_BLOCK = 32 * 1024,    /* The number of object bytes per checksum. */
     CHECKSUM_PAGE = 512,
     CHECKSUM_PAGE_BLOCKS = 63,
     CHECKSUM_TRAILER_MAX = 80,
-    CHECKSUM_NAME = 33 /* with the NUL */
+    CHECKSUM_NAME = 33 /* The size of a file name, including the NUL. */
 };
 
-/* --- Computing them --- */
+/* --- Computing checksums --- */
 
 struct checksums;
 
-/* Returns NULL if there is no memory. */
+/* Starts computing the checksums of an object. Returns NULL if there is no memory. */
 struct checksums *checksums_new(void) MUST_CHECK;
 void checksums_free(struct checksums *sums);
 
 /* Adds the next bytes of the object, in pieces of any size. */
 void checksums_add(struct checksums *sums, const void *data, size_t len);
-/* Appends the last page and the trailer. `md5` is that of all the bytes, in hexadecimal. */
+/* Appends the last page and the trailer. `md5` is the object's MD5 in hexadecimal. */
 void checksums_finish(struct checksums *sums, const char *md5);
-/* The output so far. The caller may write it somewhere and empty it. */
+/* Returns the output so far. The caller may save it and then empty the buffer. */
 struct buf *checksums_output(struct checksums *sums);
 
-/* --- Using them --- */
+/* --- Using checksums --- */
 
 /* Formats the trailer that this object's checksums must have. Returns its length. */
 size_t checksums_trailer(const char *md5, uint64_t size, char trailer[CHECKSUM_TRAILER_MAX]);
 uint64_t checksums_trailer_offset(uint64_t size);
 
-/* Pages and blocks are numbered from 0. The last block of an object may be short. */
+/* These two functions verify a page and a block. Pages and blocks are numbered from 0. The last
+ * block of an object may be short. */
 bool checksums_page_is_intact(const char page[CHECKSUM_PAGE], uint64_t number) MUST_CHECK;
 bool checksums_block_matches(const char page[CHECKSUM_PAGE], uint64_t block, const void *data,
                              size_t len) MUST_CHECK;
 
-/* The name of the checksum file for the object at `path`, which is relative to its subvolume. */
+/* Computes the name of the checksum file for the object at `path`, which is relative to the disk's
+ * root. */
 void checksums_name(const char *path, char name[CHECKSUM_NAME]);
 
 #endif

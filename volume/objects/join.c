@@ -1,3 +1,4 @@
+/* Concatenates the parts of a multipart upload into one object (join.h). */
 #include "volume/objects/join.h"
 
 #include <errno.h>
@@ -30,8 +31,8 @@ static enum status copy_part(struct join *join, const struct store_at *op,
     return ST_OK;
 }
 
-/* The joined object gets its own MD5, which would hide a corrupt part from every later check. Each
- * part is therefore compared with its expected MD5 while it is copied. */
+/* Copies a part and compares it with its expected MD5. The joined object gets a new MD5, so no
+ * later check could detect that a part was corrupt. */
 static enum status add_bytes(struct join *join, const struct store_at *op,
                              const struct store_value *part, const char *expected)
 {

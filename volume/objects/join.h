@@ -1,4 +1,7 @@
-/* Makes one value of others that are on the same disk: the parts of an upload. Blocks. */
+/*
+ * A join builds one object from the parts of a multipart upload, which must all be on the same disk
+ * as the new object. Both functions block.
+ */
 #ifndef LARDER_VOLUME_JOIN_H
 #define LARDER_VOLUME_JOIN_H
 
@@ -13,23 +16,24 @@ struct writing;
 
 struct join {
     const struct store_at *at;
-    struct writing *value; /* that is being made there */
-    char *chunk;           /* memory to read into */
+    struct writing *value; /* The new object. */
+    char *chunk;           /* A buffer of `chunk_bytes` for reading the parts. */
     size_t chunk_bytes;
-    /* After each chunk, with its length; an error ends the join. */
+    /* Called after each chunk with the chunk's length. An error aborts the join. */
     enum status (*goes_on)(void *arg, size_t added);
     /* Called with the path of a part that appears to be corrupt. */
     void (*suspect)(void *arg, const char *path);
     void *arg;
-    uint64_t size; /* set by join_measure() */
+    uint64_t size; /* The total size of the parts, set by join_measure(). */
 };
 
-/* Adds up the sizes of the parts without reading them. It does not use `value`. The list and the
- * errors are those of join_parts(). */
+/* Adds up the sizes of the parts without reading them. It takes the same list as join_parts(), and
+ * does not use join->writing. */
 enum status join_measure(struct join *join, const char *list) MUST_CHECK;
 
-/* Adds the parts that the list names, a line "MD5 /aa/bb/NAME" each. ST_NOT_FOUND: one is missing;
- * ST_DIGEST: one has another MD5; ST_BAD_REQUEST: it is no such list. */
+/* Appends the parts in `list`, which has one line "MD5 /aa/bb/NAME" per part. Returns ST_NOT_FOUND
+ * if a part is missing, ST_DIGEST if a part has the wrong MD5, or ST_BAD_REQUEST if the list is
+ * malformed. */
 enum status join_parts(struct join *join, const char *list) MUST_CHECK;
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * A counter and no more: memory is taken from malloc by whoever was given room.
- * Compare-and-exchange rather than subtract-and-look, which could let two fail where there is room
- * for one.
+ * A memory budget is just an atomic counter (memory_budget.h). It is updated by
+ * compare-and-exchange. Subtracting first and checking afterwards could make two callers fail when
+ * there is enough memory for one.
  */
 #include "volume/objects/memory_budget.h"
 

@@ -1,6 +1,9 @@
 /*
- * How much memory the answers of a volume may hold together. A reader keeps what is sent to him for
- * as long as he takes to receive it, so without a limit slow readers could take all there is. Any
+ * A memory budget limits the memory that all responses of a volume server hold together. A response
+ * holds its buffer until the client has received it, so without a limit, slow clients could use up
+ * all memory.
+ *
+ * The budget only counts bytes, and callers allocate the memory themselves. It may be used on any
  * thread.
  */
 #ifndef LARDER_VOLUME_MEMORY_BUDGET_H
@@ -13,13 +16,13 @@
 
 struct memory_budget;
 
-/* NULL: no memory. Nothing is allocated by it but itself: it only counts. */
+/* Creates a budget of `bytes`. Returns NULL if there is no memory. */
 struct memory_budget *memory_budget_new(size_t bytes) MUST_CHECK;
 void memory_budget_free(struct memory_budget *budget);
 
-/* False, at once, where less than `bytes` are left; then nothing was taken. */
+/* Reserves `bytes`. Returns false, without waiting or reserving anything, if too little is left. */
 bool memory_budget_take(struct memory_budget *budget, size_t bytes) MUST_CHECK;
-/* What was taken. */
+/* Releases bytes that memory_budget_take() reserved. */
 void memory_budget_give_back(struct memory_budget *budget, size_t bytes);
 
 #endif

@@ -1,14 +1,15 @@
 /*
- * Values as files: opening, describing, removing, marking. Writing them is writing.c's.
+ * Opens and deletes object files, and reads and updates their attributes. New objects are written
+ * by writing.c.
  *
- * What every operation does the same way: it enters its subvolume (which says whether that may be
- * used so now, and gives its directory), works by descriptors below that directory, and hands every
- * errno to subvolume_error(), which decides whether the disk is to blame and what the client is
- * told. A path is never walked from the root of the file system: a disk that was mounted over it,
- * or taken away, cannot be mistaken for the one that is meant.
+ * Every operation follows the same steps:
  *
- * Everything blocks, and runs on the pool, but store_open_now(), which runs on loops, and therefore
- * gives nothing that was not verified before (verified_cache.h).
+ * 1. It enters the disk with store_enter(), which checks that the disk's state allows the operation
+ *    and opens its root directory.
+ * 2. It works relative to that descriptor and never uses an absolute path. A disk that is unmounted
+ *    or replaced in the meantime therefore cannot be confused with another one.
+ * 3. It passes unexpected errno values to subvolume_error(), which decides whether the disk has
+ *    failed and which status the client gets.
  */
 #include "volume/objects/store.h"
 
@@ -31,7 +32,6 @@
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/verified_cache.h"
 
-/* The descriptor is the caller's, who closes it by the subvolume's disk. */
 int store_enter(const struct store_at *op, int use, struct subvolume **sub, enum status *st)
 {
     *sub = subvolumes_get(op->all, op->subvolume);
@@ -41,7 +41,7 @@ int store_enter(const struct store_at *op, int use, struct subvolume **sub, enum
     return -1;
 }
 
-/* The fence is for masters that know of no turns. */
+/* The fence is needed for masters that send a term but no epoch. */
 enum status store_begin_change(const struct store_at *op, int root)
 {
     const struct owners_change change = {.all = op->all,
@@ -57,9 +57,9 @@ enum status store_begin_change(const struct store_at *op, int root)
 
 /* --- Attributes --- */
 
-/* One attribute as text; "" where there is none. None is also one that is longer than any of ours
- * (ERANGE), or that this file system or its rights do not give: a value that was put there by other
- * means is one all the same. */
+/* Reads one attribute as a string. The result is "" if the attribute is absent, too long to be
+ * valid (ERANGE), unsupported by the file system, or not permitted. None of these is an error,
+ * because a file that another program stored is still a valid object. */
 static enum status read_attribute(struct subvolume *sub, int fd, const struct store_at *op,
                                   const char *name, char *to, size_t max)
 {
@@ -74,8 +74,8 @@ static enum status read_attribute(struct subvolume *sub, int fd, const struct st
     return subvolume_error(sub, op->request, "read attributes", op->file, errno);
 }
 
-/* Digits to the end; a sign, or white space, as strtoull() would take it, is no number of ours. Nor
- * is one that readers of JSON would refuse, and with it the listing that it stands in. */
+/* Parses a numeric attribute. Numbers above INT64_MAX are rejected, because JSON parsers would
+ * refuse a whole listing that contained one. */
 static bool read_decimal(const char *text, uint64_t *number)
 {
     return decimal_parse(text, number) && *number <= INT64_MAX;
@@ -89,7 +89,6 @@ bool store_is_header_value(const char *text)
     return true;
 }
 
-/* `broken` is for the scrub: a digest that cannot be one is damage, where none at all is not. */
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_at *op,
                                   struct store_attributes *attributes)
 {
@@ -112,8 +111,9 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
     return ST_OK;
 }
 
-/* Apart, because a listing does without: reading an attribute costs as much as opening the file.
- * What the fields are worth is judged when they are sent (answer.c). */
+/* Reads the Content-Type and the other stored headers. This is separate from
+ * store_read_attributes() because listings do not need them, and reading an attribute costs as much
+ * as opening the file. The other headers are validated when they are sent (response.c). */
 static enum status read_stored_headers(struct subvolume *sub, int fd, const struct store_at *op,
                                        struct store_value *object)
 {
@@ -130,7 +130,8 @@ static enum status read_stored_headers(struct subvolume *sub, int fd, const stru
 
 /* --- Reading --- */
 
-/* Opens the file, if it is one. -1 and *st. A link is not followed, and a pipe not waited for. */
+/* Opens a regular file, without following a symbolic link or waiting on a FIFO. Returns the
+ * descriptor, or -1 with the error in *st. */
 static int open_file(struct subvolume *sub, int root, const struct store_at *op, struct stat *info,
                      enum status *st)
 {
@@ -157,8 +158,9 @@ static int open_file(struct subvolume *sub, int root, const struct store_at *op,
     return -1;
 }
 
-/* A file of another size than its attribute says was torn by a crash or cut by a file system. It is
- * shown as missing, so that a reader is sent to another copy, and told to the log each time. */
+/* Returns false, and logs an error, if the file's size differs from its size attribute. A crash or
+ * the file system has then damaged the file. The caller treats it as missing, so that the client is
+ * sent to another replica. */
 static bool has_right_size(const struct store_at *op, const struct store_value *object)
 {
     const struct store_attributes *attributes = &object->attributes;
@@ -171,8 +173,8 @@ static bool has_right_size(const struct store_at *op, const struct store_value *
     return false;
 }
 
-/* What identifies the file, and this state of it, is taken from the descriptor and not from its
- * name, which may be another's by now. */
+/* Records the file's identity and state. `info` must come from the descriptor, because the path may
+ * already refer to another file. */
 static void copy_stat(struct store_value *object, const struct stat *info)
 {
     object->size = (uint64_t)info->st_size;
@@ -202,7 +204,6 @@ struct verified_file store_identify_file(const struct stat *file)
     };
 }
 
-/* A damaged value is not open afterwards, though `value` describes it. */
 enum status store_open(const struct store_at *op, struct store_value *object)
 {
     struct subvolume *sub;
@@ -228,8 +229,9 @@ enum status store_open(const struct store_at *op, struct store_value *object)
     return st;
 }
 
-/* The attributes are those of the file in this very state, or it is not found. It was opened by way
- * of the right disk once, and its device and inode say that it is that file still. */
+/* Fills in the object's attributes from the cache. Returns false unless the cache has this file in
+ * its current state. A match also proves that the file is on the right disk: it was opened through
+ * store_enter() when it was cached, and its device and inode are unchanged. */
 static bool is_in_cache(const struct disk *disk, struct verified_cache *cache,
                         struct store_value *object)
 {
@@ -247,7 +249,7 @@ bool store_open_now(const struct store_at *op, struct verified_cache *cache,
     struct subvolume *sub = subvolumes_find(op->all, op->subvolume);
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
     object->damaged = false;
-    object->fields[0] = '\0'; /* `trusted` does not know values that have some */
+    object->fields[0] = '\0'; /* The cache has no attributes for objects with stored headers. */
     object->fd = sub && op->file[0] ? subvolume_open_now(sub, op->file, flags) : -1;
     if (object->fd < 0)
         return false;
@@ -265,9 +267,9 @@ static bool write_attribute(const struct disk *disk, int fd, const char *name, c
     return !text[0] || disk->set_attribute(fd, name, text, strlen(text)) == 0;
 }
 
-/* The MD5 comes last, and nothing is synced: after a failure or a crash the file still lacks its
- * MD5, so the master is asked again. `created` stays absent, because it decides who may change the
- * file and whether it can be an orphan. */
+/* The MD5 is written last, and nothing is synced. After a failure or a crash, the file still lacks
+ * its MD5, so the master is asked again. The `created` attribute is not added, because it
+ * determines who may change the file and whether the file can count as an orphan. */
 void store_restore_attributes(const struct store_at *op, const struct store_value *object)
 {
     const struct verified_file verified = store_identify(object);
@@ -295,8 +297,8 @@ void store_restore_attributes(const struct store_at *op, const struct store_valu
 
 /* --- Removing --- */
 
-/* By the last part of the name within its open directory. EISDIR is what Linux says of a directory;
- * other systems say EPERM. */
+/* Removes the file from its open parent directory. If the path is a directory, Linux returns EISDIR
+ * (other systems return EPERM). */
 static enum status remove_in(struct subvolume *sub, const struct parents *p,
                              const struct store_at *op)
 {
@@ -308,8 +310,8 @@ static enum status remove_in(struct subvolume *sub, const struct parents *p,
                            : subvolume_error(sub, op->request, "unlink", op->file, errno);
 }
 
-/* The directory is synced before it is told: a value that comes back after a power failure would be
- * one that a client has seen deleted. */
+/* The parent directory is synced before this function returns. Otherwise, an object that a client
+ * has seen deleted could reappear after a power failure. */
 enum status store_delete(const struct store_at *op)
 {
     struct subvolume *sub;
@@ -325,7 +327,8 @@ enum status store_delete(const struct store_at *op)
             st = remove_in(sub, &p, op);
             owners_end_change(sub);
         }
-        /* Also where it was gone already: another may have removed it without an fsync yet. */
+        /* Sync even if the file was already gone, because another request may have removed it and
+         * not synced yet. */
         enum status closed = parents_close(&p, st == ST_OK || st == ST_NOT_FOUND);
         if (closed)
             st = closed;
@@ -336,7 +339,7 @@ enum status store_delete(const struct store_at *op)
     return st;
 }
 
-/* Durably. */
+/* Sets the `unlinked` attribute and syncs the file. */
 static enum status mark_unlinked(struct subvolume *sub, int fd, const struct store_at *op)
 {
     const struct disk *disk = subvolume_disk(sub);
@@ -349,9 +352,8 @@ static enum status mark_unlinked(struct subvolume *sub, int fd, const struct sto
     return ST_OK;
 }
 
-/* The mark is for an index made anew from volumes; the file stays. An fsync that failed earlier on
- * this disk is a failure here as well: what it has synced since may be lost (subvolume_failed()).
- */
+/* This function also fails if an earlier fsync on the disk has failed, because later syncs can then
+ * report success for data that was lost (see subvolume_failed()). */
 enum status store_unlink(const struct store_at *op)
 {
     struct subvolume *sub;

@@ -1,5 +1,9 @@
 /*
- * Values on the disk: everything here blocks, and runs on the pool.
+ * This module gives access to the objects on a disk. Each object is an ordinary file, and its
+ * metadata is in extended attributes.
+ *
+ * The functions that access a disk block and must run on a thread pool. The exception is
+ * store_open_now(), which is meant for event loops.
  */
 #ifndef LARDER_VOLUME_STORE_H
 #define LARDER_VOLUME_STORE_H
@@ -22,97 +26,115 @@ struct stat;
 struct subvolume;
 struct verified_cache;
 
-/* What an operation works on; the strings are the caller's. */
+/* Describes an operation: the file that it works on, and the request and master that it is done
+ * for. The caller owns the strings. */
 struct store_at {
     struct subvolumes *all;
-    unsigned subvolume;        /* index, see struct path */
-    const char *file;          /* below the subvolume */
-    const char *request;       /* its id, for the log */
-    const struct fence *fence; /* NULL: what is changed is not changed for a master */
-    uint64_t term;             /* of that master; see volume/fence.h */
-    struct epoch by;           /* for which it is changed; see volume/disk/owner.h */
+    unsigned subvolume;        /* The number of the disk; see struct path. */
+    const char *file;          /* The path, relative to the disk's root. */
+    const char *request;       /* The request ID, for the log. */
+    const struct fence *fence; /* The fence to check before a change, or NULL to skip that check. */
+    uint64_t term;             /* The master's term; see volume/fence.h. */
+    struct epoch by;           /* The master's epoch; see volume/disk/owner.h. */
 };
 
-/* The extended attributes of a value, as they were read (larder-files(5), 'Attributes'). */
+/* The extended attributes of an object; see larder-files(5), 'Attributes'. */
 struct store_attributes {
-    char md5[MD5_HEX + 1];        /* "": none */
-    char type[META_TYPE_MAX + 1]; /* "": none */
-    bool has_size;                /* `size` is known */
-    uint64_t size;                /* that it must have */
-    uint64_t created;             /* unix milliseconds; 0: none */
-    bool loose;                   /* it came without a turn (volume/disk/owner.h) */
-    bool unlinked;                /* an UNLINK was noted in it */
-    bool has_fields;              /* header fields are kept with it: struct store_value has them */
-    bool broken;                  /* a digest or a size is there, and cannot be one */
+    char md5[MD5_HEX + 1];        /* The MD5 in hexadecimal, or "". */
+    char type[META_TYPE_MAX + 1]; /* The Content-Type, or "". */
+    bool has_size;                /* True if `size` is known. */
+    uint64_t size;                /* The size that the file should have. */
+    uint64_t created;             /* Unix time in milliseconds, or 0 if unknown. */
+    bool loose;      /* True if the object was written without an epoch (volume/disk/owner.h). */
+    bool unlinked;   /* True if UNLINK has marked the object. */
+    bool has_fields; /* True if struct store_value has stored headers for it. */
+    /* True if the MD5 or size attribute exists but is invalid. That counts as corruption, whereas a
+     * missing attribute does not. */
+    bool broken;
 };
 
-/* What tells one file, and one state of it, from another. */
+/* Identifies a file in one particular state. */
 struct verified_file {
-    uint64_t device, inode; /* inode 0: none */
-    uint64_t changed_ns;    /* its ctime: any change of bytes or attributes moves it */
+    uint64_t device, inode; /* An inode of 0 means that there is no file. */
+    uint64_t changed_ns;    /* The ctime, which changes whenever the data or attributes do. */
     uint64_t size;
 };
 
 struct store_value {
-    int fd; /* the caller's */
+    int fd; /* The open file, which the caller must close. */
     uint64_t size;
-    time_t modified; /* unix seconds */
-    dev_t device;    /* these two say which file it is, should another take its place */
+    time_t modified; /* The mtime, as Unix time in seconds. */
+    dev_t device;    /* The device and inode identify the file even if its path is reused. */
     ino_t inode;
-    struct timespec changed; /* its ctime: any change of bytes or attributes moves it */
-    bool damaged;            /* its size is not the one that it must have; nothing is open then */
+    struct timespec changed; /* The ctime, which changes whenever the data or attributes do. */
+    bool damaged;            /* True if the file has the wrong size. It is not open in that case. */
     struct store_attributes attributes;
     char fields[STORED_HEADERS_MAX +
-                1]; /* lines as common/format/stored_headers.h makes them; "": none */
+                1]; /* The stored headers in the format of common/format/stored_headers.h, or "". */
 };
 
-/* Which file it is, and in which state, to the table of those that were verified. */
+/* These functions return the identity of a file, which is its key in the verified cache. */
 struct verified_file store_identify(const struct store_value *object);
 struct verified_file store_identify_file(const struct stat *file);
 
-/* Enters the subvolume of `at`, see subvolume_enter(). A subvolume that is not known is made (in
- * memory). */
+/* Opens the root directory of the operation's disk with subvolume_enter(). `use` is an enum
+ * subvolume_use. If the disk is not known yet, an entry for it is created in memory. Returns a
+ * descriptor that the caller must close with the disk's close function, or -1 with the error in
+ * *st. */
 int store_enter(const struct store_at *op, int use, struct subvolume **sub,
                 enum status *st) MUST_CHECK;
 
 /*
- * Around each change under a name of the store: a rename, an unlink, an attribute. The request was
- * let in long ago, it may be, as uploads take their time and jobs wait for disks; by now another
- * master may write, or another store may own the disk. `root` is the open directory of the
- * subvolume. ST_OK: make it, then owners_end_change(); it must not be long. ST_NOT_LEADER: it would
- * be made for a master that another has followed meanwhile; ST_FORBIDDEN: the value is another's.
- * Nothing is to be changed then. Blocks.
+ * Checks that the request may still change the disk. Call this immediately before every rename,
+ * unlink or attribute change that a request makes. The request was checked when it arrived, but
+ * since then another master may have become the leader, or another store may have claimed the disk.
+ * `root` is the disk's open root directory.
+ *
+ * After ST_OK, make the change promptly and then call owners_end_change(). After any other result,
+ * change nothing. ST_NOT_LEADER means that the master has been replaced. ST_FORBIDDEN means that
+ * only the disk's owner may change this object.
  */
 enum status store_begin_change(const struct store_at *op, int root) MUST_CHECK;
 
-/* Reads what attributes there are, but for the type, which stays ""; what cannot be read or
- * understood counts as not there, but for an I/O error. */
+/* Reads the file's attributes, except for the Content-Type and the other stored headers. An
+ * attribute that is unavailable or invalid is treated as absent. Returns an error only if a read
+ * fails unexpectedly, for example with an I/O error. */
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_at *op,
                                   struct store_attributes *attributes) MUST_CHECK;
 
-/* True for what may stand in a header field: attributes may have been written by anybody. */
+/* Returns true if `text` is safe to send in an HTTP header. Attributes need this check because any
+ * program may have written them. */
 bool store_is_header_value(const char *text) MUST_CHECK;
 
-/* Opens a value. ST_NOT_FOUND without one, or where its size is not the one that it must have
- * (logged, and value->damaged); ST_CONFLICT where it is a directory. */
+/*
+ * Opens an object and reads all of its attributes. Returns ST_CONFLICT if the path is a directory,
+ * or ST_NOT_FOUND if there is no such object.
+ *
+ * A file of the wrong size also gives ST_NOT_FOUND. In that case object->corrupt is set, and
+ * `object` describes the file although it is not open.
+ */
 enum status store_open(const struct store_at *op, struct store_value *object) MUST_CHECK;
 
-/* The same without waiting for a disk, for a loop: a value that `trusted` knows with its
- * attributes. False where anything is missing for that; nothing is open then. */
+/* Opens an object without waiting for the disk, so it may be called on an event loop. This works
+ * only if `cache` has the object and its attributes. Otherwise it returns false and leaves nothing
+ * open. */
 bool store_open_now(const struct store_at *op, struct verified_cache *cache,
                     struct store_value *object) MUST_CHECK;
 
-/* Writes the MD5, size and stored headers in `value` to a file that lacked the MD5 attribute and
+/* Writes the MD5, size and stored headers in `object` to a file that lacked the MD5 attribute and
  * has been verified. It does nothing if the file has changed since it was opened, or cannot be
- * written. It does not use value->fd. */
+ * written. It does not use object->fd. */
 void store_restore_attributes(const struct store_at *op, const struct store_value *object);
 
-/* Removes it, durably. ST_NOT_FOUND (that, too, is durable); ST_CONFLICT for a directory;
- * ST_NOT_LEADER. */
+/* Removes an object durably. Returns ST_NOT_FOUND if the object did not exist, and its absence is
+ * then durable too. Returns ST_CONFLICT for a directory. See store_begin_change() for further
+ * errors. */
 enum status store_delete(const struct store_at *op) MUST_CHECK;
 
-/* Marks it as unlinked, durably. ST_NOT_FOUND; ST_NOT_IMPLEMENTED without attributes;
- * ST_NOT_LEADER. */
+/* Marks an object as unlinked, durably. The file stays, and the mark is used when an index is
+ * rebuilt from the volume servers. Returns ST_NOT_FOUND if there is no such object, or
+ * ST_NOT_IMPLEMENTED if the file system has no extended attributes. See store_begin_change() for
+ * further errors. */
 enum status store_unlink(const struct store_at *op) MUST_CHECK;
 
 #endif

@@ -1,8 +1,10 @@
 /*
- * A tombstone is replaced like a value: temp file, fsync, rename, fsync of the directories
- * (parents.c). Only a larger generation may replace it: two DELETEs of one key, each with its own
- * generation, must leave the larger. So what is there is read just before the rename, and no other
- * one comes in between.
+ * Writes, removes and lists tombstone files (tombstone.h).
+ *
+ * A tombstone is written like an object: to a temporary file that is synced and renamed, after
+ * which the directories are synced (parents.c). If two DELETEs of one key race, the larger
+ * generation must win. The existing tombstone is therefore read just before the rename, and the
+ * disk's lock is held over both steps.
  */
 #include "volume/objects/tombstone.h"
 
@@ -31,10 +33,11 @@
 #define TOMBSTONES ".larder/tombstones"
 enum {
     PIECE_BYTES = 64 * 1024,
-    DEPTH_MAX = 12 /* of directories: names of 1,024 bytes are cut five times */
+    DEPTH_MAX = 12 /* The deepest directory nesting. A key of 1,024 bytes is split five times. */
 };
 
-/* ST_NOT_FOUND; ST_CORRUPT where it is anything but a decimal number and a newline. */
+/* Reads the generation from a tombstone file. Returns ST_NOT_FOUND if there is no file, or
+ * ST_CORRUPT unless it consists of a decimal number and a newline. */
 static enum status read_generation(int root, const char *path, uint64_t *generation)
 {
     struct buf text = BUF_INIT;
@@ -46,25 +49,25 @@ static enum status read_generation(int root, const char *path, uint64_t *generat
     return st;
 }
 
-/* --- One key's --- */
+/* --- Changing one tombstone --- */
 
-/* What is done to the tombstone of one key; on the stack. */
+/* The state of a change to one tombstone. */
 struct update {
     const struct store_at *op;
     struct subvolume *sub;
-    int root; /* the subvolume's directory */
+    int root; /* The disk's root directory. */
     const char *path;
-    uint64_t generation;            /* of the new one */
-    char temp[SUBVOLUME_TEMP_NAME]; /* "" where there is none (any more) */
+    uint64_t generation;            /* The generation of the new tombstone. */
+    char temp[SUBVOLUME_TEMP_NAME]; /* The name of the temporary file, or "" if there is none. */
 };
 
-/* Notes and logs an error; the status for the client. */
+/* Records and logs a disk error. Returns the status for the client. */
 static enum status failed(const struct update *update, const char *action, int err)
 {
     return subvolume_error(update->sub, update->op->request, action, update->path, err);
 }
 
-/* The new one as a temp file, with its content on the disk. */
+/* Writes the new tombstone to a temporary file and syncs it. */
 static enum status write_temp(struct update *update)
 {
     const struct disk *disk = subvolume_disk(update->sub);
@@ -90,8 +93,8 @@ static enum status write_temp(struct update *update)
     return st;
 }
 
-/* With subvolume_lock(). One that says nothing (damaged) is replaced: what is asked for now is
- * known for certain. */
+/* Renames the temporary file into place, unless the existing tombstone has the same or a larger
+ * generation. A corrupt tombstone is replaced. The caller must hold subvolume_lock(). */
 static enum status replace(struct update *update, int dir)
 {
     uint64_t current;
@@ -110,7 +113,7 @@ static enum status replace(struct update *update, int dir)
     return ST_OK;
 }
 
-/* With subvolume_lock(). */
+/* Removes the tombstone. The caller must hold subvolume_lock(). */
 static enum status drop(struct update *update, int dir)
 {
     if (subvolume_disk(update->sub)->unlink(dir, parents_name(update->path)) == 0)
@@ -118,8 +121,9 @@ static enum status drop(struct update *update, int dir)
     return errno == ENOENT ? ST_NOT_FOUND : failed(update, "unlink", errno);
 }
 
-/* The directory is synced also where nothing was changed: another may have done so without an fsync
- * yet. Directories stay, as those of values. */
+/* Runs `action` in the tombstone's directory, and then syncs that directory. It syncs even if
+ * nothing changed, because another request may have made the same change and not synced yet. Empty
+ * directories are not removed. */
 static enum status change(struct update *update,
                           enum status (*action)(struct update *update, int dir), bool create)
 {
@@ -139,8 +143,9 @@ static enum status change(struct update *update,
     return closed ? closed : st;
 }
 
-/* Where a key's tombstone stands: under the name of its generation 0, whatever was deleted. So
- * there is one a key, and its name tells the key after the loss of an index. */
+/* Writes or removes a key's tombstone. The file is always named after generation 0, whichever
+ * generation was deleted. Each key therefore has at most one tombstone, and the key can be
+ * recovered from the file name if the index is lost. */
 static enum status update_tombstone(const struct store_at *op, const struct key *key, bool writes,
                                     uint64_t generation)
 {
@@ -153,7 +158,7 @@ static enum status update_tombstone(const struct store_at *op, const struct key 
     update.path = buf_text(&path);
     if (!st)
         update.root = store_enter(op, SUBVOLUME_DELETE, &update.sub, &st);
-    /* A disk that has no directory yet gets one: the deletion must be kept all the same. */
+    /* If the disk has no directory yet, create it, because the deletion must still be recorded. */
     if (update.root < 0 && st == ST_NOT_FOUND && writes)
         update.root = store_enter(op, SUBVOLUME_WRITE, &update.sub, &st);
     if (update.root >= 0) {
@@ -178,25 +183,27 @@ enum status tombstone_drop(const struct store_at *op, const struct key *key)
     return update_tombstone(op, key, false, 0);
 }
 
-/* --- All of a subvolume --- */
+/* --- Listing the tombstones of a disk --- */
 
-/* Directories are kept open while the answer leaves, as that of a listing is. Nothing is sorted.
- * Not by fts(3): glibc's takes a readdir that fails for the end of the directory. */
+/* The state of a walk. Directories stay open while the response is sent, and entries are not
+ * sorted. The walk does not use fts(3), because glibc's version mistakes a failed readdir() for the
+ * end of the directory. */
 struct tombstone_walk {
-    const struct store_at *op; /* the caller's */
+    const struct store_at *op; /* Owned by the caller. */
     struct subvolume *sub;
-    int root;        /* the subvolume's directory; -1: nothing was ever written there */
-    struct buf path; /* of the entry at hand, below `root` */
+    int root;        /* The disk's root directory, or -1 if the disk has never been written to. */
+    struct buf path; /* The path of the current entry, relative to `root`. */
     struct {
         DIR *dir;
-        size_t len; /* of its path */
+        size_t len; /* The length of this directory's path. */
     } open[DEPTH_MAX];
-    unsigned depth;     /* so many are open; 0 at the end */
-    const char *prefix; /* what comes before the next one */
+    unsigned depth;     /* The number of open directories, which is 0 at the end. */
+    const char *prefix; /* The JSON text to write before the next entry. */
 };
 
-/* What cannot be read ends the walk with an error, so the connection is cut: a rebuild that missed
- * a tombstone would bring a deleted key back. What is not there was dropped meanwhile. */
+/* Handles a failure to read a directory or an entry. ENOENT means that a tombstone was just
+ * dropped, and is harmless. Any other error must abort the response, because a rebuild that missed
+ * a tombstone would bring back a deleted key. */
 static enum status list_error(const struct tombstone_walk *walk, int err)
 {
     return err == ENOENT
@@ -207,7 +214,7 @@ static enum status list_error(const struct tombstone_walk *walk, int err)
 static enum status descend(struct tombstone_walk *walk)
 {
     if (walk->depth == DEPTH_MAX)
-        return ST_OK; /* no key has such a name */
+        return ST_OK; /* No key has a path this deep. */
     DIR *dir = disk_list(walk->root, buf_text(&walk->path), 0);
     if (!dir)
         return list_error(walk, errno);
@@ -251,7 +258,7 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const cha
     const char *path = buf_text(&walk->path) + sizeof TOMBSTONES; /* "aa/bb/NAME" */
     enum status st = read_generation(walk->root, buf_text(&walk->path), &generation);
     if (st == ST_CORRUPT) {
-        /* That something was deleted is all that it says: the first version, at least. */
+        /* The file still proves that the key was deleted, so report the lowest generation. */
         log_event(LOG_ERROR, "tombstone",
                   "path=\"%s\" error=\"the tombstone is corrupt; assuming generation 0\"", path);
         generation = 0;
@@ -265,7 +272,6 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const cha
     return ST_OK;
 }
 
-/* A piece ends with the entry that makes it so long. */
 enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out, bool *more)
 {
     enum status st = ST_OK;

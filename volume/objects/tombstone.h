@@ -1,6 +1,7 @@
 /*
- * Tombstones: small files that keep the deletion of a key, so that no copy which turns up later is
- * believed. Everything here blocks, and runs on the pool.
+ * A tombstone is a small file which records that a key was deleted, and at which generation. It
+ * prevents an old replica that turns up later from bringing the key back. All functions block and
+ * must run on a thread pool.
  */
 #ifndef LARDER_VOLUME_TOMBSTONE_H
 #define LARDER_VOLUME_TOMBSTONE_H
@@ -16,27 +17,27 @@ struct buf;
 struct key;
 struct tombstone_walk;
 
-/* Keeps a tombstone for the key in the subvolume of `at` (whose `file` is only for the log), which
- * is made where it is missing. One of a larger or the same generation stays; one that is damaged is
- * replaced. Durable when it returns ST_OK, also where it was there already. ST_NOT_LEADER: see
- * store_begin_change(). */
+/* Writes a tombstone for `key` on the operation's disk, creating the disk's directory if necessary.
+ * An existing tombstone with the same or a larger generation is kept, and a corrupt one is
+ * replaced. After ST_OK, the tombstone is durable, even if it already existed. See
+ * store_begin_change() for errors. */
 enum status tombstone_put(const struct store_at *op, const struct key *key,
                           uint64_t generation) MUST_CHECK;
 
-/* Forgets it, durably, whatever its generation. ST_NOT_FOUND where there is none (that, too, is
- * durable); ST_NOT_LEADER. */
+/* Removes the key's tombstone durably, whatever its generation. Returns ST_NOT_FOUND if there was
+ * none, and its absence is then durable too. See store_begin_change() for further errors. */
 enum status tombstone_drop(const struct store_at *op, const struct key *key) MUST_CHECK;
 
-/* Begins to go through the tombstones of a subvolume; none where nothing was ever written. `at`
- * must outlive the walk. On any result but ST_OK there is nothing to free. */
+/* Starts a walk over the tombstones of a disk. The walk is empty if the disk has never been written
+ * to. `op` must outlive the walk. After an error there is nothing to free. */
 enum status tombstone_walk_begin(struct tombstone_walk **walk,
                                  const struct store_at *op) MUST_CHECK;
-/* Appends the next part of {"tombstones": […]}, the JSON of /admin/tombstones, of about 64 KiB;
- * *more is false when that was the end. After an error the walk can only be freed. One that is made
- * or dropped meanwhile may be in it or not. */
+/* Appends about 64 KiB of the JSON response to /admin/tombstones, and sets *more to false after the
+ * last piece. A tombstone that is added or dropped during the walk may or may not appear. After an
+ * error, the walk can only be freed. */
 enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out,
                                 bool *more) MUST_CHECK;
-/* NULL is fine. */
+/* Accepts NULL. */
 void tombstone_walk_free(struct tombstone_walk *walk);
 
 #endif

@@ -1,8 +1,8 @@
 /*
- * A hash table of sets of WAYS entries, as a processor's cache: a file can only be in the set that
- * its device and inode choose, and a new entry takes the place of the one that expires first. So
- * nothing ever grows or is moved, and a look-up reads a few lines of memory. A few locks, each
- * for every LOCKS-th set, so that loops and pool seldom meet.
+ * Implements the verified cache (verified_cache.h) as a set-associative table, like a CPU cache. A
+ * file's device and inode select one set of WAYS entries, and a new entry replaces the one in that
+ * set that expires first. The table never grows, and a lookup reads only one set. The sets are
+ * spread over LOCKS mutexes, so threads rarely contend.
  */
 #include "volume/objects/verified_cache.h"
 
@@ -12,20 +12,20 @@
 
 #include "common/base/loop.h"
 
-/* A value with a longer Content-Type, or with header fields that are kept, is known without its
- * attributes. */
+/* An object is cached without its attributes if its Content-Type does not fit in TYPE_SIZE bytes,
+ * or if it has other stored headers. */
 enum { WAYS = 8, SETS = VERIFIED_CACHE_ENTRIES / WAYS, LOCKS = 64, TYPE_SIZE = 38 };
 
 struct entry {
     struct verified_file file;
-    uint64_t expires;    /* loop_now_ms(); 0: empty */
-    bool has_attributes; /* what follows is known */
+    uint64_t expires;    /* The expiry time (loop_now_ms()), or 0 if the entry is empty. */
+    bool has_attributes; /* True if `md5` and `type` are valid. */
     char md5[MD5_HEX + 1];
     char type[TYPE_SIZE];
 };
 
 struct verified_cache {
-    pthread_mutex_t locks[LOCKS]; /* of set i: i % LOCKS */
+    pthread_mutex_t locks[LOCKS]; /* Set i is guarded by locks[i % LOCKS]. */
     struct entry sets[SETS][WAYS];
 };
 
@@ -44,15 +44,17 @@ void verified_cache_free(struct verified_cache *cache)
     free(cache);
 }
 
-/* Inodes come in rows, and devices are few: a multiplication spreads them (Knuth's, 2^64 / phi). */
+/* Returns the number of the file's set. Inode numbers tend to be consecutive, so Knuth's
+ * multiplicative hash (2^64 / phi) is used to spread them. */
 static unsigned set_of(const struct verified_file *file)
 {
     uint64_t mixed = (file->inode ^ file->device << 40) * 0x9e3779b97f4a7c15U;
     return (unsigned)(mixed >> 32) % SETS;
 }
 
-/* Locks the file's set, until leave(). The entry of the file, in whatever state; where there is
- * none *first is the one whose place it may take. */
+/* Locks the file's set, and returns the entry with the same device and inode, even if it is
+ * outdated. If there is none, returns NULL and sets *victim to the entry to replace. The caller
+ * must call unlock() in either case. */
 static struct entry *lock_and_find(struct verified_cache *cache, const struct verified_file *file,
                                    struct entry **victim)
 {
@@ -69,7 +71,7 @@ static struct entry *lock_and_find(struct verified_cache *cache, const struct ve
     return NULL;
 }
 
-/* The same, but only where the entry is of the file in this very state, and holds still. */
+/* Like lock_and_find(), but returns NULL if the entry has expired or the file has changed. */
 static struct entry *lock_and_find_valid(struct verified_cache *cache,
                                          const struct verified_file *file, uint64_t now_ms)
 {
@@ -85,7 +87,7 @@ static void unlock(struct verified_cache *cache, const struct verified_file *fil
     (void)pthread_mutex_unlock(&cache->locks[set_of(file) % LOCKS]);
 }
 
-/* What an answer needs of them, where it fits. */
+/* Stores the attributes that a response needs, if they fit in the entry. */
 static void set_attributes(struct entry *entry, const struct store_attributes *attributes)
 {
     if (!attributes || attributes->broken || attributes->has_fields ||

@@ -1,18 +1,18 @@
 /*
- * The path of a value, alone or as one of many:
+ * Writes new object files so that they survive a crash (writing.h). An object goes through these
+ * steps, alone or as part of a group:
  *
- *   writing_begin      a temp file in the subvolume
- *   writing_add        bytes, written and hashed
- *   writing_finish     check_digest, set_attributes
- *     sync_files         the temp file is durable
- *     put_in_place       its directory is opened or made; the last question who may change the disk
- *                        (store_begin_change()); the rename: from here on readers see it
- *     close_parents      the directories are durable, and so is the name: now it may be
- *                        acknowledged
- *     save_checksums     a large object gets its block checksums
+ *   writing_begin      creates a temporary file on the disk
+ *   writing_add        hashes and writes the data
+ *   writing_finish     checks the MD5, sets the attributes, and then calls:
+ *     sync_files         makes the temporary file durable
+ *     publish            opens or creates the directory, calls store_begin_change(), and
+ *                        renames the file, which makes it visible to readers
+ *     close_parents      syncs the directories, after which the write may be acknowledged
+ *     save_checksums     saves the block checksums of a large object
  *
- * A crash before the rename leaves a temp file, which the next start removes; one behind it the old
- * value or the new one, whole.
+ * A crash before the rename leaves a temporary file, which the next start removes. A crash after
+ * the rename leaves either the old or the new object, and never a partial one.
  */
 #include "volume/objects/writing.h"
 
@@ -36,34 +36,34 @@
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/checksums.h"
 
-/* A big value goes to the disk while it arrives, so that the fsync at its end does not take long.
- */
+/* Writeback is started after every WRITEBACK_BYTES, so that the final fsync of a large object is
+ * quick. */
 enum {
     WRITEBACK_BYTES = 2 * 1024 * 1024,
-    LARGE = 256 * 1024, /* what is larger keeps others from waiting for it: see disk_queue.h */
+    LARGE = 256 * 1024, /* Writes above this size are reported to disk_queue_large(). */
     RENAME_TRIES = 3
 };
 
 struct writing {
-    const struct store_at *op; /* the caller's */
+    const struct store_at *op; /* Owned by the caller. */
     struct subvolume *sub;
     const struct disk *disk;
-    int root; /* the subvolume's directory */
-    int fd;   /* the temp file; -1 once it is closed */
+    int root; /* The disk's root directory. */
+    int fd;   /* The temporary file, or -1 once it is closed. */
     char temp[SUBVOLUME_TEMP_NAME];
-    bool has_temp; /* it is there, to be removed */
-    bool has_md5;  /* the file system has stored the attribute */
-    bool direct;   /* past the page cache */
+    bool has_temp; /* True while the temporary file exists. */
+    bool has_md5;  /* True if the file system stored the MD5 attribute. */
+    bool direct;   /* True while writes bypass the page cache. */
     struct md5 *md5;
     struct checksums *sums;
     struct checksum_draft sums_file;
     uint64_t written;
-    uint64_t counted;       /* bytes that were subtracted from the free space of the disk */
-    uint64_t spread;        /* bytes that are on their way to the disk */
-    struct stat info;       /* of the temp file, when it was complete; st_ino 0: not known */
-    bool ready;             /* complete, synced and closed: may be put in its place */
-    struct parents parents; /* while it is being put there: */
-    bool has_parents;       /* they are open */
+    uint64_t counted;       /* Bytes already subtracted from the disk's free space. */
+    uint64_t spread;        /* Bytes for which writeback has been started. */
+    struct stat info;       /* The status of the finished file; st_ino is 0 if unknown. */
+    bool ready;             /* True once the file is synced, closed and ready to rename. */
+    struct parents parents; /* The directory that the file is renamed into. */
+    bool has_parents;       /* True while `parents` is open. */
 };
 
 static enum status failed(struct writing *w, const char *action, int err)
@@ -102,10 +102,10 @@ void writing_bypass_cache(struct writing *w)
     w->direct = w->disk->bypass(w->fd, true) == 0;
 }
 
-/* Through the page cache from here on. */
+/* Switches back to writing through the page cache. */
 static void end_direct(struct writing *w)
 {
-    (void)w->disk->bypass(w->fd, false); /* where that fails, so does the write that follows */
+    (void)w->disk->bypass(w->fd, false); /* If this fails, the next write fails too. */
     w->direct = false;
 }
 
@@ -116,7 +116,8 @@ static enum status write_all(struct writing *w, const char *data, size_t len)
         if (w->direct && ((uintptr_t)data | len) % WRITING_BLOCK != 0)
             end_direct(w);
         ssize_t n = w->disk->write(w->fd, data, len);
-        if (n < 0 && errno == EINVAL && w->direct) { /* a file system that cannot do it */
+        /* The file system does not support O_DIRECT. */
+        if (n < 0 && errno == EINVAL && w->direct) {
             end_direct(w);
             continue;
         }
@@ -145,8 +146,9 @@ static void count_on_same_disk(void *arg, struct subvolume *sub)
         subvolume_note_written(sub, w->written - w->counted);
 }
 
-/* Free space is measured only once per second. Counting a large object while it grows, for every
- * subvolume on its file system, keeps fast writers from running through the reserve in between. */
+/* Updates the free space and starts writeback. Free space is measured only once per second, so a
+ * large object is counted while it grows, on every disk that shares its file system. Otherwise,
+ * fast writers could use up the reserve between two measurements. */
 static enum status after_write(struct writing *w)
 {
     if (w->written - w->counted >= WRITEBACK_BYTES) {
@@ -171,7 +173,8 @@ enum status writing_add(struct writing *w, const void *data, size_t len)
     return st ? st : after_write(w);
 }
 
-/* What the kernel does not copy, for whatever reason, is written: that tells of a bad disk. */
+/* If copy_file_range() fails or copies too little, the rest is written normally. That write then
+ * reports any real disk error. */
 enum status writing_copy(struct writing *w, int fd, uint64_t offset, const void *data, size_t len)
 {
     off_t from = (off_t)offset;
@@ -186,7 +189,8 @@ enum status writing_copy(struct writing *w, int fd, uint64_t offset, const void 
 
 /* --- Finishing --- */
 
-/* Sets *supported to false where the file system has no attributes: a value is good without. */
+/* Sets one attribute. If the file system has no extended attributes, it sets *supported to false
+ * and succeeds, because an object is usable without them. */
 static enum status set_attribute(struct writing *w, const char *name, const char *text,
                                  bool *supported)
 {
@@ -198,15 +202,17 @@ static enum status set_attribute(struct writing *w, const char *name, const char
     return ST_OK;
 }
 
-/* Without them the value would be another one to its readers, so they are kept or it is refused.
- * ext4 has 4 KiB at most for all attributes of a file, and says ENOSPC as for a full disk: which is
- * noticed by the next write. */
+/* Saves the stored headers. If they do not fit, the write fails, because clients would get back
+ * different metadata from what they stored. ext4 allows at most 4 KiB for all attributes of a file,
+ * and reports ENOSPC beyond that. ENOSPC is therefore not treated as a full disk here. If the disk
+ * really is full, the next write detects it. */
 static enum status set_headers(struct writing *w, const char *headers)
 {
     if (w->disk->set_attribute(w->fd, "user.larder.fields", headers, strlen(headers)) == 0)
         return ST_OK;
     switch (errno) {
-    /* Without its encoding a value is no use to anybody; the others are good to have. */
+    /* An object cannot be decoded without its Content-Encoding, but the other headers are
+     * optional. */
     case EOPNOTSUPP:
     case ENOSYS:
         return strstr(headers, "Content-Encoding: ") ? ST_NOT_IMPLEMENTED : ST_OK;
@@ -219,16 +225,17 @@ static enum status set_headers(struct writing *w, const char *headers)
     }
 }
 
-/* The order is for ext4: an inode of 256 bytes has room for the first two, and what comes last
- * takes a block. With the digest first the other two went there one after the other, where files of
- * the same size and time shared a block: for each file a block was taken, and given back. */
+/* Sets all attributes, in an order that is tuned for ext4. A 256-byte inode has space for the size
+ * and the creation time, and only the MD5 goes to a separate block. If the MD5 came first, the
+ * other two would go to that block one at a time. ext4 shares identical attribute blocks between
+ * files, so it would then allocate and free an extra block for each file. */
 static enum status set_attributes(struct writing *w, const struct writing_end *end)
 {
     char number[32];
     bool supported = true;
     (void)snprintf(number, sizeof number, "%" PRIu64, w->written);
     enum status st = set_attribute(w, "user.larder.size", number, &supported);
-    if (!st) { /* with a 0 before it where no store's master sent it (volume/disk/owner.h) */
+    if (!st) { /* A leading 0 marks an object written without an epoch (volume/disk/owner.h). */
         (void)snprintf(number, sizeof number, "%s%" PRIu64, w->op->by.id[0] ? "" : "0",
                        loop_wall_ms());
         st = set_attribute(w, "user.larder.created", number, &supported);
@@ -236,7 +243,8 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     if (!st)
         st = set_attribute(w, "user.larder.md5", end->md5, &supported);
     w->has_md5 = supported;
-    /* The usual type is what a value without one has: on ext4 the attribute is 5 of 90 us. */
+    /* The default Content-Type is not stored. On ext4, that saves 5 of the 90 microseconds that a
+     * write takes. */
     if (!st && end->type && strcmp(end->type, META_TYPE_DEFAULT) != 0 &&
         strlen(end->type) <= META_TYPE_MAX)
         st = set_attribute(w, "user.larder.type", end->type, &supported);
@@ -253,7 +261,7 @@ static enum status check_digest(struct writing *w, struct writing_end *end)
     return end->expected && strcmp(end->expected, end->md5) != 0 ? ST_DIGEST : ST_OK;
 }
 
-/* What is to be moved is all on the disk by now; which file it is, for identify(). */
+/* Closes the synced file, after recording its inode for identify(). */
 static enum status close_file(struct writing *w)
 {
     if (fstat(w->fd, &w->info))
@@ -263,7 +271,7 @@ static enum status close_file(struct writing *w)
     return w->disk->close(fd) ? failed(w, "close", errno) : ST_OK;
 }
 
-/* All of each file, with its attributes, onto the disk. */
+/* Syncs the data and attributes of each file that has not failed, and closes the file. */
 static void sync_files(struct writing_last *list, unsigned count)
 {
     struct disk_sync files[WRITING_MANY];
@@ -285,7 +293,7 @@ static void sync_files(struct writing_last *list, unsigned count)
     }
 }
 
-/* Moves the temp file into the open directory. */
+/* Renames the temporary file into the open directory. */
 static enum status rename_into(struct writing *w, const struct parents *p, bool *replaced)
 {
     const char *name = parents_name(w->op->file);
@@ -309,8 +317,9 @@ static enum status rename_into(struct writing *w, const struct parents *p, bool 
     return failed(w, "rename", errno);
 }
 
-/* The file under the value's name: ours, unless another has been renamed there meanwhile. The
- * rename has changed its ctime. Plain calls: nothing durable depends on them. */
+/* Sets *stored to the identity of the published file. It needs a new stat, because the rename
+ * changed the ctime. If another write has already replaced the file, stored->inode is set to 0.
+ * Durability does not depend on this call, so it does not go through disk.h. */
 static void identify(const struct writing *w, const struct parents *p, struct verified_file *stored)
 {
     struct stat info;
@@ -321,8 +330,9 @@ static void identify(const struct writing *w, const struct parents *p, struct ve
         *stored = store_identify_file(&info);
 }
 
-/* ST_NOT_FOUND: somebody has removed the directory between the open and the rename. Whatever it
- * is, w->parents is to be closed if w->placing is set. */
+/* Renames the file to its final name. Returns ST_NOT_FOUND if the directory was removed between
+ * opening it and the rename. Whatever the result, the caller must close w->parents if
+ * w->has_parents is set. */
 static enum status publish(struct writing *w, struct writing_end *end)
 {
     enum status st = parents_open(&w->parents, w->sub, w->root, w->op->file, true, w->op->request);
@@ -338,7 +348,7 @@ static enum status publish(struct writing *w, struct writing_end *end)
     return st;
 }
 
-/* Makes durable where they are now, or that they are nowhere. */
+/* Syncs and closes the directories that publish() opened. */
 static void close_parents(struct writing_last *list, unsigned count)
 {
     struct parents *placed[WRITING_MANY];
@@ -358,7 +368,7 @@ static void close_parents(struct writing_last *list, unsigned count)
     }
 }
 
-/* Those that are synced, to their places. */
+/* Publishes all files that were synced. A file is retried if its directory disappeared. */
 static void publish_all(struct writing_last *list, unsigned count)
 {
     for (int tries = 0; tries < RENAME_TRIES; tries++) {
@@ -389,7 +399,7 @@ void writing_abort(struct writing *w)
     if (!w)
         return;
     if (w->fd >= 0)
-        (void)w->disk->close(w->fd); /* what matters was synced */
+        (void)w->disk->close(w->fd); /* The file is being discarded, so an error does not matter. */
     if (w->has_temp && w->disk->unlink(w->root, w->temp))
         (void)failed(w, "remove the temp file", errno);
     if (w->root >= 0)

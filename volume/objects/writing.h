@@ -1,10 +1,11 @@
 /*
- * A value while it is written: into a temp file of its subvolume, and by a rename to its place.
- * Everything here blocks, and runs on the pool; one thread at a time.
+ * This module writes a new object to a temporary file on its disk, and then renames the file to its
+ * final name. All functions block and must run on a thread pool. Only one thread at a time may use
+ * a struct writing.
  *
- * The file is synced before the rename: one that comes behind it would do as well where a journal
- * keeps the order, which no file system promises. O_TMPFILE with linkat() costs more than a name in
- * `tmp`, and cannot replace a file.
+ * The file is synced before the rename. Syncing afterwards would be safe only if the journal
+ * preserved the order of the two, which no file system guarantees. O_TMPFILE with linkat() is not
+ * used, because it is slower than a named temporary file and cannot replace an existing file.
  */
 #ifndef LARDER_VOLUME_WRITING_H
 #define LARDER_VOLUME_WRITING_H
@@ -20,16 +21,17 @@
 
 struct writing;
 
-/* Enters the subvolume and makes the temp file. `at` must outlive it. ST_UNAVAILABLE,
- * ST_READ_ONLY, ST_NO_SPACE, ST_IO … */
+/* Enters the disk and creates the temporary file. `op` must outlive the write. Errors include
+ * ST_UNAVAILABLE, ST_READ_ONLY, ST_NO_SPACE and ST_IO. */
 enum status writing_begin(struct writing **writing, const struct store_at *op) MUST_CHECK;
 
-/* The value goes to the disk past the page cache, where the file system can do that, as long as
- * whole blocks come, in memory that begins at one. For copies that nobody is going to read soon. */
+/* writing_bypass_cache() makes later writes bypass the page cache, if the file system supports
+ * that. It stays in effect for as long as the address and length of the data are multiples of
+ * WRITING_BLOCK. Use it for objects that are unlikely to be read soon. */
 enum { WRITING_BLOCK = 4096 };
 void writing_bypass_cache(struct writing *writing);
 
-/* Adds bytes. After a failure: writing_abort(). */
+/* Appends data. After a failure, the caller must call writing_abort(). */
 enum status writing_add(struct writing *writing, const void *data, size_t len) MUST_CHECK;
 
 /* Like writing_add(), for data that was read at `offset` of the file `fd` on the same disk. The
@@ -38,38 +40,42 @@ enum status writing_copy(struct writing *writing, int fd, uint64_t offset, const
                          size_t len) MUST_CHECK;
 
 struct writing_end {
-    const char *type;      /* Content-Type, or NULL */
-    const char *fields;    /* lines of common/format/stored_headers.h, or NULL */
-    const char *expected;  /* 32 hex digits that the MD5 must be, or NULL */
-    char md5[MD5_HEX + 1]; /* of what was stored: set */
-    bool replaced;         /* there was a value before: set */
-    /* Which file it became: set, `inode` 0 where that is not certain. */
+    const char *type;     /* Input: the Content-Type, or NULL. */
+    const char *fields;   /* Input: the stored headers (common/format/stored_headers.h), or NULL. */
+    const char *expected; /* Input: the expected MD5 in hexadecimal, or NULL. */
+    char md5[MD5_HEX + 1]; /* Output: the MD5 of the data. */
+    bool replaced;         /* Output: true if an existing object was replaced. */
+    /* Output: the identity of the new file. Its inode is 0 if the identity is not certain. */
     struct verified_file stored;
 };
 
 /*
- * Makes it durable under its name. Frees `writing`, whatever the result. ST_OK: all of it is on the
- * disk. Else the temp file is gone (ST_NOT_IMPLEMENTED, ST_METADATA_TOO_LARGE where the file system
- * keeps no fields, or not so many; ST_DIGEST, ST_CONFLICT where a directory is in the way, …) and
- * what was there before is there still; only where the fsync of the directory failed, after the
- * rename, either the old or the new value is there, whole.
+ * Gives the object its final name and makes it durable. Frees `writing`, whatever the result. The
+ * errors include:
+ *
+ * - ST_DIGEST if the MD5 is not the expected one.
+ * - ST_CONFLICT if the path is a directory, or one of its parents is a file.
+ * - ST_NOT_IMPLEMENTED if the file system cannot store a Content-Encoding.
+ * - ST_METADATA_TOO_LARGE if the stored headers do not fit.
+ *
+ * After an error, the temporary file is gone and any previous object is unchanged. The exception is
+ * a failure to sync the directory after the rename, which leaves either the old or the new object.
  */
 enum status writing_finish(struct writing *writing, struct writing_end *end) MUST_CHECK;
 
-/* One of many that are finished in one go. */
+/* One of the objects that writing_finish_many() finishes. */
 struct writing_last {
-    struct writing *value; /* freed, whatever the result */
-    struct writing_end
-        *end;           /* set as above, but for `type`, `fields`, `expected`, which are given */
-    enum status result; /* set; as writing_finish() says it */
+    struct writing *value;   /* The write, which is freed whatever the result. */
+    struct writing_end *end; /* The same as for writing_finish(). */
+    enum status result;      /* Output: the status that writing_finish() would return. */
 };
 
-/* The same for many values of one directory DIR, by one thread: with two syncs for all of them
- * where they are on one file system. Each has a result of its own. */
+/* writing_finish_many() is like writing_finish() for up to WRITING_MANY objects, each of which gets
+ * its own result. If they are on one file system, two syncs can cover all of them. */
 enum { WRITING_MANY = 64 };
-void writing_finish_many(struct writing_last *list, unsigned count); /* WRITING_MANY at most */
+void writing_finish_many(struct writing_last *list, unsigned count);
 
-/* Removes the temp file and frees. NULL is fine. */
+/* Removes the temporary file and frees `writing`. Accepts NULL. */
 void writing_abort(struct writing *writing);
 
 #endif

@@ -1,5 +1,7 @@
-/* What operators and masters ask of a volume as a whole, but for lists (list.c) and numbers
- * (metrics.c). */
+/*
+ * Handles the admin routes that concern the volume server as a whole: /admin/scrub, /admin/health,
+ * /admin/name, /admin/owner and /admin/shards. larder-protocol(7) describes their formats.
+ */
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -34,7 +36,7 @@ static void reply(struct http_request *req, const char *type, struct buf *text)
 
 /* --- /admin/scrub --- */
 
-/* The object that GET /admin/scrub answers with, and a part of the health. */
+/* Appends the scrub's state as JSON, for both /admin/scrub and /admin/health. */
 static void add_scrub(struct buf *text, struct scrub *scrub)
 {
     struct scrub_report report;
@@ -48,8 +50,8 @@ static void add_scrub(struct buf *text, struct scrub *scrub)
              report.waiting, report.skipped);
 }
 
-/* Bytes a second; no limit without one. False where it is no number above 0: taking such a one for
- * 'no limit' would be the opposite of what was meant. */
+/* Reads the `rate` parameter, in bytes per second. If it is absent, there is no limit. Returns
+ * false unless it is absent or a positive number, so that a typo cannot remove the limit. */
 static bool read_rate(const struct http_request *req, uint64_t *rate)
 {
     char text[32];
@@ -58,7 +60,6 @@ static bool read_rate(const struct http_request *req, uint64_t *rate)
     return size == -1 || (size > 0 && decimal_parse(text, rate) && *rate > 0);
 }
 
-/* Answers at once: nothing of it touches a disk. */
 void admin_scrub_start(struct service *service, struct http_request *req)
 {
     uint64_t rate;
@@ -77,20 +78,23 @@ void admin_scrub_start(struct service *service, struct http_request *req)
 
 /* --- /admin/health --- */
 
-/* One answer, while it is made. */
+/* The state of a health response while it is being built. */
 struct health_check {
     struct buf text;
     struct subvolumes
-        *owners;    /* to be told, too (`?owners`; it would be too long for older masters) */
-    unsigned shard; /* that asks */
-    unsigned count; /* of subvolumes so far */
-    struct subvolume_report top; /* of DIR itself */
-    uint64_t free, total;        /* of the file systems that hold objects, each once */
-    dev_t devices[64];           /* that were counted; beyond, one may be counted twice */
+        /* The disks if the request has `?owners`, and otherwise NULL. Owners are optional because
+         * they would make the response too long for older masters. */
+        *owners;
+    unsigned shard;              /* The shard that sent the request. */
+    unsigned count;              /* The number of disks added so far. */
+    struct subvolume_report top; /* The report for the top directory, DIR. */
+    uint64_t free, total;        /* The space on the file systems that hold objects. */
+    dev_t devices[64]; /* The file systems counted so far. Any beyond 64 may be counted twice. */
     unsigned device_count;
 };
 
-/* Plain directories that share a file system would else multiply its room. */
+/* Returns true if the file system has already been counted, and otherwise remembers it. Disks that
+ * share a file system must not multiply its free space. */
 static bool is_counted(struct health_check *health, dev_t device)
 {
     for (unsigned i = 0; i < health->device_count; i++)
@@ -101,8 +105,8 @@ static bool is_counted(struct health_check *health, dev_t device)
     return false;
 }
 
-/* The same for every volume on this machine that is on this file system, until the next boot: so
- * that a master counts its room once. */
+/* Returns an ID for a file system that is the same for all volume servers on this machine, until
+ * the next boot. A master uses the ID to count shared space only once. */
 static uint64_t device_id(dev_t device)
 {
     char text[64] = "";
@@ -113,7 +117,7 @@ static uint64_t device_id(dev_t device)
     return hash_bytes((uint64_t)device, text, len > 0 ? (size_t)len : 0);
 }
 
-/* The members `name`, as its file has it, and `heard`. */
+/* Appends two JSON members: `name`, with the owner in the format of the owner file, and "heard". */
 static void add_owner(struct buf *text, const char *name, const struct owner *owner, bool heard)
 {
     struct buf line = BUF_INIT;
@@ -126,13 +130,13 @@ static void add_owner(struct buf *text, const char *name, const struct owner *ow
     buf_free(&line);
 }
 
-/* The turns that own some disk, each once, with its highest number. */
+/* The distinct epochs that own at least one disk, each with the highest number seen for it. */
 struct epoch_set {
     struct seen_epoch {
         unsigned shard;
         bool heard;
         struct owner owner;
-    } * list; /* by their shards */
+    } * list; /* Sorted by shard. */
     size_t count;
     bool failed;
 };
@@ -160,7 +164,7 @@ static void collect_epoch(void *arg, const struct shard_owner *entry, bool heard
     epochs->list = grown;
 }
 
-/* larder-protocol(7), 'Owners with shards'. */
+/* Appends the information about shards; see larder-protocol(7), 'Owners with shards'. */
 static void add_shards(struct service *service, const struct http_request *req, struct buf *text)
 {
     struct epoch_set epochs = {.count = 0};
@@ -191,7 +195,7 @@ static void add_shards(struct service *service, const struct http_request *req, 
     buf_free(&list);
 }
 
-/* One subvolume, as a member of the object; those of which nothing was ever seen are left out. */
+/* Appends one disk to the "subvolumes" object. Disks that have never been seen are omitted. */
 static void add_health(void *arg, struct subvolume *sub)
 {
     struct health_check *health = arg;
@@ -222,7 +226,8 @@ static void add_health(void *arg, struct subvolume *sub)
         add_owner(&health->text, other ? "other" : "owner", &owner, heard);
     }
     buf_addc(&health->text, '}');
-    /* The volume's own state is that of DIR: without it nothing can be identified or locked. */
+    /* The state of DIR is the state of the volume server, because its identity and lock file are
+     * there. */
     if (report.name[0] == '\0') {
         health->top = report;
     } else if (report.state != SUBVOLUME_MISSING && !is_counted(health, report.device)) {
@@ -231,8 +236,9 @@ static void add_health(void *arg, struct subvolume *sub)
     }
 }
 
-/* Announces batches, with the path before /admin/ as it arrived. The requests in a batch bypass a
- * proxy that rewrites paths, so the master must be able to tell that there is one. */
+/* Advertises support for batches, and includes the part of the request's path that precedes
+ * /admin/. The requests in a batch bypass a proxy that rewrites paths, so the master must be able
+ * to detect such a proxy. */
 static void add_base_path(struct buf *text, const struct http_request *req)
 {
     size_t len;
@@ -241,7 +247,7 @@ static void add_base_path(struct buf *text, const struct http_request *req)
     json_add_string(text, path, len - strlen("/admin/health"));
 }
 
-/* What is known is read under the subvolumes' locks, none of which is held over a disk. */
+/* This runs on the event loop. It takes the disks' locks, but those are never held during I/O. */
 void admin_health_start(struct service *service, struct http_request *req)
 {
     struct health_check health = {.text = BUF_INIT,
@@ -266,8 +272,7 @@ void admin_health_start(struct service *service, struct http_request *req)
     add_base_path(text, req);
     buf_addf(text, ",\"version\":\"%s\",\"subvolumes\":{", LARDER_VERSION);
     subvolumes_each(service->all, add_health, &health);
-    /* DIR's own disk holds objects only if there are no subvolumes, or if some of them are on it.
-     */
+    /* If DIR is the only disk, the objects are stored there, so report its space. */
     if (health.count == 1 && health.top.state != SUBVOLUME_MISSING) {
         health.free = health.top.free;
         health.total = health.top.total;
@@ -281,8 +286,7 @@ void admin_health_start(struct service *service, struct http_request *req)
     reply(req, HTTP_TEXT_JSON, text);
 }
 
-/* --- /admin/name: a POST goes by way of the pool, since names of masters may be resolved, and
- * files written --- */
+/* --- /admin/name --- */
 
 struct name_request {
     struct flow flow;
@@ -300,7 +304,8 @@ static void reply_name(struct service *service, struct http_request *req)
     reply(req, HTTP_TEXT_JSON, &text);
 }
 
-/* Who tells the name is a master, or pretends to be one; access_list.c has what comes of either. */
+/* Saves the name. This runs on the thread pool, because it may resolve host names and write files.
+ * The sender claims to be a master, and access_list.c decides whether to accept that claim. */
 static void save_name(void *arg)
 {
     struct name_request *request = arg;
@@ -342,13 +347,12 @@ void admin_name_start(struct service *service, struct http_request *req)
     flow_run(&request->flow, ST_OK, save_name, name_saved);
 }
 
-/* --- /admin/owner: a master wants to own a disk, or, with `Larder-Owner: gone` or `none`, lets go
- * of all disks of the volume (larder-protocol(7), 'Owners') --- */
+/* --- /admin/owner; see larder-protocol(7), 'Owners' --- */
 
 struct claim_request {
     struct flow flow;
     struct owner_claim claim;
-    bool releases; /* the owner lets go of all */
+    bool releases; /* True for `Larder-Owner: gone` or `none`, which release all disks. */
     char why[OWNERS_WHY];
 };
 
@@ -363,7 +367,8 @@ static bool read_claim(const struct http_request *req, struct claim_request *req
     claim->empty = http_request_header(req, "Larder-Empty") != NULL;
     request->releases = gone || (owner && strcmp(owner, "none") == 0);
     if (gone)
-        claim->owner.store[0] = '-'; /* some store's still */
+        /* Any non-empty name keeps the disks assigned to their store. */
+        claim->owner.store[0] = '-';
     return owner && (request->releases || owner_parse(&claim->owner, owner)) &&
            (!saw || owner_parse_epoch(&claim->saw, saw)) && epoch_header &&
            owner_parse_epoch(&claim->by, epoch_header);
@@ -407,7 +412,7 @@ static void claim_applied(void *arg)
     flow_free(flow);
 }
 
-/* Without `disk`, or with an empty one, it is DIR itself. */
+/* If the `disk` parameter is absent or empty, the request is about DIR itself. */
 void admin_owner_start(struct service *service, struct http_request *req)
 {
     char text[PATH_SUBVOLUME_NAME];

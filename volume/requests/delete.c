@@ -1,9 +1,11 @@
 /*
- * DELETE /path: removes a value, durably. UNLINK /path: marks it as unlinked, durably; what that
- * means is the master's to say, and lets a lost index be rebuilt. Both end with 204 or 404.
+ * Handles DELETE and UNLINK. DELETE removes an object. UNLINK only marks it as unlinked, so that a
+ * rebuilt index can restore that state. Both are durable before they return 204, and return 404 if
+ * there is no such object.
  *
- * With `Larder-Tombstone: GENERATION` the tombstone is on the disk before the file goes, so that
- * the deletion is never forgotten while a copy may still turn up; `drop` forgets a tombstone.
+ * With `Larder-Tombstone: GENERATION`, DELETE first writes a tombstone, so that a replica that
+ * turns up later cannot bring the key back. With `Larder-Tombstone: drop`, it removes only the
+ * tombstone.
  */
 #include <string.h>
 
@@ -16,7 +18,7 @@
 
 struct delete_request {
     struct flow flow;
-    uint64_t generation; /* of the tombstone; so is the key */
+    uint64_t generation; /* The generation and key of the tombstone. */
     struct key key;
 };
 
@@ -41,14 +43,15 @@ static void delete_object(void *arg)
     del->flow.result = store_delete(&del->flow.at);
 }
 
-/* The tombstone first: a crash in between leaves a value that is known to be deleted, and not a
- * deletion that nobody knows of. That there is no file is fine, the tombstone is what was asked
- * for. */
+/* Writes the tombstone and then removes the file. In this order, a crash between the two steps
+ * cannot lose the record of the deletion. A missing file is not an error, because the tombstone has
+ * still been written. */
 static void delete_with_tombstone(void *arg)
 {
     struct delete_request *del = arg;
     enum status st = tombstone_put(&del->flow.at, &del->key, del->generation);
-    if (st == ST_NOT_FOUND) /* its temp file or a directory has vanished: there is no tombstone */
+    /* A temporary file or directory vanished, so no tombstone was written. */
+    if (st == ST_NOT_FOUND)
         st = ST_IO;
     if (!st)
         st = store_delete(&del->flow.at);
@@ -74,9 +77,9 @@ void delete_start(struct service *service, struct http_request *req, struct path
     if (tombstone)
         run = strcmp(tombstone, "drop") == 0 ? delete_tombstone : delete_with_tombstone;
     if (path->directory || path->file[0] == '\0')
-        st = ST_CONFLICT; /* nothing here removes directories */
+        st = ST_CONFLICT; /* Directories are never removed. */
     else if (tombstone &&
-             (path_key(path, &del->key, &prefix) || /* the name tells no key */
+             (path_key(path, &del->key, &prefix) || /* The file name must encode a key. */
               (run == delete_with_tombstone && !decimal_parse(tombstone, &del->generation))))
         st = ST_BAD_REQUEST;
     else

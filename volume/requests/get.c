@@ -1,21 +1,22 @@
 /*
- * GET and HEAD /path: sends an object, but no byte of it that has not been verified.
+ * Handles GET and HEAD of an object. If the object has a known MD5, its bytes are verified before
+ * they are sent.
  *
- *   get_now      A small object that was verified recently and is still in the page cache is sent
- *                without leaving the event loop.
- *   get_open     (on the pool) Otherwise the object is opened.
- *   get_opened   If the file has no MD5 attribute, a master is asked for the MD5.
+ *   get_cached   Sends a small object without leaving the event loop, if it was verified
+ *                recently and is still in the page cache.
+ *   get_open     (on the pool) Opens any other object.
+ *   get_opened   Asks a master for the MD5 if the file has no MD5 attribute.
  *   get_plan     (on the pool) Plans the response.
  *   get_read     (on the pool) Reads and verifies a chunk: all of a small object, by its MD5, or
  *                some blocks of a large one, by their block checksums.
  *   get_next     Sends the chunk or an empty response, or calls get_read again while missing block
  *                checksums are being computed.
- *   get_send     Sends one of several chunks, and then has the next one read.
+ *   get_send     Sends one of several chunks, and then starts reading the next.
  *
- * If the first chunk is corrupt or unreadable, the client is redirected to another replica
- * (answer_elsewhere) or gets an error. If a later chunk is, the connection is closed. In both cases
- * the scrub examines the object and moves it to the quarantine. Until it has, clients that ask for
- * a large object are redirected too.
+ * If the first chunk is corrupt or unreadable, the client is redirected to another replica or gets
+ * an error. If a later chunk fails, the connection is closed. In both cases the scrub examines the
+ * object and quarantines it if it is corrupt. While a large object waits for that, other requests
+ * for it are redirected too.
  *
  * A client may pause for minutes while it holds a chunk, so chunks share a memory budget. When that
  * is used up, a small object is sent from the page cache right after it was verified, and a large
@@ -42,29 +43,29 @@
 #include "volume/service.h"
 
 enum {
-    COPY_MAX = 8 * 1024, /* up to this size, copying is faster than sendfile */
+    COPY_MAX = 8 * 1024, /* Up to this size, copying is faster than sendfile(). */
     CHUNK = 256 * 1024,
-    /* While another request computes the block checksums: */
+    /* The polling interval and timeout while another request computes the block checksums. */
     WAIT_STEP_MS = 20,
     WAIT_MAX_MS = 5 * 60 * 1000
 };
 
 struct get {
     struct flow flow;
-    struct store_value object; /* its file is ours until it is -1 */
-    struct lookup lookup;      /* `found` is cleared after the attempt to restore attributes */
+    struct store_value object; /* The flow must close object.fd unless it is -1. */
+    struct lookup lookup; /* lookup.found is cleared after the attempt to restore attributes. */
     struct response_plan plan;
-    struct block_reader *blocks; /* only for a large object that is verified */
-    struct loop_timer *retry;    /* only after CHECK_WAIT */
-    char *chunk;                 /* NULL if the response needs no verification */
-    size_t capacity;             /* of the chunk */
-    size_t held;                 /* bytes taken from the memory budget */
-    size_t from, to;             /* the part of the chunk that is still to be sent */
-    uint64_t sent;               /* bytes of the response body */
-    enum check_result check;     /* of the last read */
-    bool needs_lookup;           /* get_open() has left the planning until after the lookup */
-    bool suspect;                /* the object is corrupt, or could not be read */
-    bool started;                /* the response headers have been sent */
+    struct block_reader *blocks; /* Set only while a large object is being verified. */
+    struct loop_timer *retry;    /* Created after the first CHECK_WAIT. */
+    char *chunk;                 /* The read buffer, or NULL if no verification is needed. */
+    size_t capacity;             /* The size of `chunk`. */
+    size_t held;                 /* Bytes taken from the memory budget. */
+    size_t from, to;             /* The part of the chunk that is still to be sent. */
+    uint64_t sent;               /* Bytes of the response body sent so far. */
+    enum check_result check;     /* The result of the last read. */
+    bool needs_lookup;           /* True if planning must wait for the MD5 from a master. */
+    bool suspect;                /* True if the object is corrupt or could not be read. */
+    bool started;                /* True once the response headers have been sent. */
 };
 
 static bool get_cached(struct get *get);
@@ -107,21 +108,24 @@ static void get_close(struct get *get)
     get->blocks = NULL;
 }
 
-/* --- Whether it has to be verified --- */
+/* --- Deciding whether to verify --- */
 
-/* Only small objects are ever trusted. Sending a large one takes so long that its pages could leave
- * the page cache, and be read from the disk again, in the middle of the response. */
+/* Returns true if the object is verified by block checksums. Such objects never enter the verified
+ * cache. Sending one takes so long that its pages could be evicted, and read from the disk again,
+ * in the middle of the response. */
 static bool is_large(const struct get *get)
 {
     return get->object.size > CHECKSUMS_ABOVE;
 }
 
-/* It was verified lately, and nothing of it has left the page cache since: that is what was
- * verified. (Nothing: reading one part has the kernel fetch others.) The cache is looked at before
- * the first read, also before one that would not wait: that, too, has the kernel fetch what is not
- * there, and nobody could tell afterwards when it came. Asked once more behind the look: another
- * GET may have found it gone, removed the entry, and be reading it from the disk, unverified, just
- * now.
+/*
+ * Returns true if the object was verified recently and all of it is still in the page cache. The
+ * whole file is checked, because reading one range makes the kernel read ahead into others.
+ *
+ * Call this before any read. Even a non-blocking read makes the kernel fetch missing pages, which
+ * would then look like verified ones. For the same reason, the verified cache is checked after the
+ * page cache: another GET may have just removed the entry and started to read the file from the
+ * disk.
  */
 static bool is_still_verified(const struct get *get)
 {
@@ -131,7 +135,8 @@ static bool is_still_verified(const struct get *get)
            verified_cache_has(cache, &file, loop_now_ms());
 }
 
-/* Without waiting for anything, and with half of the system calls. False: it takes the long way. */
+/* Tries to respond on the event loop, without waiting for the disk and with half the usual system
+ * calls. Returns false if the request has to go through the thread pool. */
 static bool get_cached(struct get *get)
 {
     const struct response_plan *plan = &get->plan;
@@ -148,7 +153,7 @@ static bool get_cached(struct get *get)
         get_close(get);
         return false;
     }
-    /* A small part leaves with its head in one piece. */
+    /* A short body is sent in one write with the headers. */
     if (plan->sends && plan->length <= COPY_MAX &&
         get_disk(get)->read_cached(object->fd, bytes, len, plan->offset) == (ssize_t)len) {
         response_headers(plan, get->flow.req, object);
@@ -160,15 +165,16 @@ static bool get_cached(struct get *get)
     return true;
 }
 
-/* The client asks for the bytes as they are on the disk. */
+/* Returns true if the client asked for the bytes on the disk without verification. */
 static bool declines_check(const struct get *get)
 {
     const char *check = http_request_header(get->flow.req, "Larder-Check");
     return check && !strcmp(check, "none");
 }
 
-/* What is not trusted any more is forgotten before anybody reads it from the disk again, so that
- * nobody takes what comes from there for verified. */
+/* Returns true if the response body must be verified. If the object has left the page cache, its
+ * entry in the verified cache is removed before the file is read again. Otherwise, another request
+ * could mistake the newly read pages for verified ones. */
 static bool needs_verification(const struct get *get)
 {
     const struct store_value *object = &get->object;
@@ -193,7 +199,7 @@ static uint64_t block_start(uint64_t offset)
     return offset - offset % CHECKSUM_BLOCK;
 }
 
-/* The number of bytes in all the blocks that the rest of the response touches. */
+/* Returns the total size of the blocks that the rest of the response overlaps. */
 static uint64_t blocks_left(const struct get *get)
 {
     uint64_t end = block_start(get->plan.offset + get->plan.length + CHECKSUM_BLOCK - 1);
@@ -210,7 +216,7 @@ static bool allocate_chunk(struct get *get)
         get->held = get->capacity;
     else if (is_large(get))
         get->capacity = CHECKSUM_BLOCK;
-    get->chunk = malloc(get->capacity + 1); /* the object may be empty */
+    get->chunk = malloc(get->capacity + 1); /* The extra byte avoids malloc(0). */
     return get->chunk != NULL;
 }
 
@@ -246,9 +252,9 @@ static void apply_check_result(struct get *get, enum check_result check)
     }
 }
 
-/* A response without a body still reports the size, and no attribute confirms it. A small object is
- * therefore verified anyway. A large one is verified if the index has a different size, because
- * either of the two may be wrong. */
+/* Verifies the size of a file that has no attributes, for a response without a body. Such a
+ * response still reports the size, which may be wrong. A small object is always verified. A large
+ * one is verified only if the index has a different size. */
 static void check_size(struct get *get)
 {
     if (!is_large(get)) {
@@ -291,7 +297,7 @@ static enum check_result read_small(struct get *get)
 
 static enum check_result read_blocks(struct get *get)
 {
-    /* Block checksums exist only for the right size, so there is no need to read a block. */
+    /* Block checksums are valid only for the right size, so no block needs to be read. */
     if (!get->plan.sends)
         return block_reader_read(get->blocks, 0, NULL, 0);
     uint64_t next = get->plan.offset + get->sent, start = block_start(next);
@@ -336,8 +342,9 @@ static void read_again(void *arg)
     flow_continue(&get->flow, get_read, get_next);
 }
 
-/* The scrub has a low priority and reads the whole object twice, which can take minutes. Without
- * this redirect, a client whose download broke off could hit the same block on every retry. */
+/* Redirects the client if a large object is waiting to be examined by the scrub. The scrub has a
+ * low priority and reads the whole object twice, which can take minutes. Without this redirect, a
+ * client whose download failed could hit the same corrupt block on every retry. */
 static bool redirect_if_suspect(struct get *get)
 {
     const struct store_at *op = &get->flow.at;
@@ -391,7 +398,7 @@ static void get_send_chunk(struct get *get)
     struct http_request *req = get->flow.req;
     const struct response_plan *plan = &get->plan;
     response_headers(plan, req, &get->object);
-    if (get->blocks) /* tells a master that it may continue with another replica after a failure */
+    if (get->blocks) /* A master may then resume from another replica if this response fails. */
         http_reply_header(req, "Larder-Verified", "blocks");
     if (get->to - get->from == plan->length) {
         get_close(get);
@@ -424,7 +431,7 @@ static void get_send(void *arg, bool alive)
     get_free(get);
 }
 
-/* By sendfile; or only its head. */
+/* Sends the body with sendfile(), or sends a response that has no body. */
 static void get_send_file(struct get *get)
 {
     const struct response_plan *plan = &get->plan;
@@ -446,7 +453,8 @@ static void get_send_file(struct get *get)
     get_free(get);
 }
 
-/* Its bytes have left, or the reader has. A read that failed meanwhile has cut the connection. */
+/* Runs when the body has been sent or the client has disconnected. If `err` is set, reading the
+ * file failed and the connection has been closed. */
 static void get_sent(void *arg, int err)
 {
     struct get *get = arg;
@@ -455,7 +463,8 @@ static void get_sent(void *arg, int err)
     get_free(get);
 }
 
-/* As nginx, but relative: the client knows best under which address it reached us. */
+/* Redirects to the same path with a trailing slash, as nginx does. The Location is relative,
+ * because the client may have reached this server under any address. */
 static void get_redirect_to_directory(struct get *get)
 {
     struct buf location = BUF_INIT;
@@ -473,9 +482,9 @@ static void get_redirect_to_directory(struct get *get)
     buf_free(&location);
 }
 
-/* --- The end --- */
+/* --- Failure and cleanup --- */
 
-/* The answer breaks off, or becomes another. */
+/* Aborts the response if it has started. Otherwise sends a redirect or an error. */
 static void get_fail(struct get *get)
 {
     struct service *service = get->flow.service;

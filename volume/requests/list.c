@@ -1,13 +1,16 @@
 /*
- * GET /dir/: the directory as JSON, in pieces. With `?meta` the attributes of each file, too, and
- * with `?meta&below` what is in its directories. GET /admin/tombstones and /admin/quarantine go the
- * same way, over what a subvolume has of those instead.
+ * Handles the requests that stream a JSON listing: GET /dir/, /admin/tombstones and
+ * /admin/quarantine. For a directory, `?meta` adds the attributes of each file, and `?meta&below`
+ * also adds the contents of subdirectories.
  *
- * list_fill (on the pool) → list_filled: the first piece begins the answer → list_drained: the
- * client has taken it → list_fill → … → list_close (on the pool) → list_finish.
+ *   list_fill      (on the pool) produces the next piece
+ *   list_filled    sends the piece
+ *   list_drained   goes back to list_fill once the piece has been sent
+ *   list_close     (on the pool) closes the directories
+ *   list_finish    ends the response
  *
- * Failures: before the first piece an error is answered; later the connection is cut, so that no
- * client takes a part for the whole.
+ * An error before the first piece gets an error response. A later error closes the connection, so
+ * that the client cannot mistake a partial listing for a complete one.
  */
 #include <stdlib.h>
 
@@ -21,17 +24,19 @@
 
 enum list_kind { LIST_DIRECTORY, LIST_TOMBSTONES, LIST_QUARANTINE };
 
-/* The loop and the pool have it by turns, never both: a piece is filled while none leaves. */
+/* The loop and the pool never use this at the same time, because the next piece is filled only
+ * after the previous one has been sent. */
 struct list {
     struct flow flow;
     enum list_kind kind;
-    enum listing_form form;  /* of LIST_DIRECTORY */
-    struct listing *listing; /* the one of these that `kind` says; NULL before the first piece */
+    enum listing_form form; /* Used only for LIST_DIRECTORY. */
+    /* One of these three is used, depending on `kind`. It is created with the first piece. */
+    struct listing *listing;
     struct tombstone_walk *tombstones;
     struct quarantine_walk *quarantine;
-    bool started; /* the head of the answer is out */
+    bool started; /* True once the response headers have been sent. */
     struct buf piece;
-    bool more; /* comes after this piece */
+    bool more; /* True if another piece follows this one. */
 };
 
 static void list_fill(void *arg); /* on the pool */
@@ -47,7 +52,7 @@ static void begin(struct service *service, struct http_request *req, struct path
     if (!list)
         return;
     list->kind = kind;
-    /* Without `meta` it is nginx's to the byte, whatever else is asked for. */
+    /* Without `meta`, the output is identical to nginx's, whatever other parameters there are. */
     list->form = !http_request_has(req, "meta")   ? LISTING_PLAIN
                  : http_request_has(req, "below") ? LISTING_BELOW
                                                   : LISTING_META;
@@ -60,7 +65,8 @@ void list_start(struct service *service, struct http_request *req, struct path *
     begin(service, req, path, LIST_DIRECTORY);
 }
 
-/* `place` is a path of a volume, as "/svXX"; without one, DIR itself. */
+/* Starts a listing for the disk that the `place` parameter names, such as "/svXX". The default is
+ * DIR itself. */
 static void begin_for_disk(struct service *service, struct http_request *req, enum list_kind kind)
 {
     char place[PATH_LIMIT] = "";
@@ -88,8 +94,8 @@ void admin_quarantine_start(struct service *service, struct http_request *req)
     begin_for_disk(service, req, LIST_QUARANTINE);
 }
 
-/* The directory stays open between two pieces, until list_close(): a client that takes its time
- * holds one descriptor for as long. */
+/* Produces the next piece. The directory stays open until list_close(), so a slow client ties up a
+ * descriptor. */
 static void list_fill(void *arg)
 {
     struct list *list = arg;
@@ -119,8 +125,8 @@ static void list_fill(void *arg)
     list->flow.result = st;
 }
 
-/* The head of the answer waits for the first piece: until then an error can still have a status of
- * its own. */
+/* Sends a piece. The headers are sent only with the first piece, so that an earlier error can still
+ * set the status code. */
 static void list_filled(void *arg)
 {
     struct list *list = arg;
@@ -147,7 +153,7 @@ static void list_drained(void *arg, bool alive)
         flow_continue(&list->flow, list_close, list_finish);
 }
 
-/* closedir() may block. */
+/* Closes the directories. This runs on the pool because closedir() may block. */
 static void list_close(void *arg)
 {
     struct list *list = arg;

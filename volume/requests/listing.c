@@ -1,13 +1,15 @@
 /*
- * The form is that of nginx's autoindex_format json, so that whoever reads nginx's volumes reads
- * these: minikeyvalue's rebuild, for one. Memory is bounded by a run of entries. What is made or
- * removed while the directory is read may be in it or not, as readdir(3) has it.
+ * Formats a directory as JSON (listing.h). The format is that of nginx's `autoindex_format json`,
+ * so tools written for nginx volumes, such as minikeyvalue's rebuild, can read it.
  *
- * A walk over a whole volume meets directories of a few files each, and asking for one costs more
- * than its files do. So with LISTING_BELOW a directory's entry holds its own listing, one level
- * deep, where that is cheap: as long as the answer has few entries yet, and has not taken long. It
- * is a courtesy, so whatever is in its way (a link, a directory that cannot be read) only leaves it
- * out: whoever wants to know asks for that directory itself.
+ * To bound memory, entries are read and sorted in groups called runs. As with readdir(3), a file
+ * that is created or removed during the listing may or may not appear.
+ *
+ * Most directories of a volume hold only a few files, so a request per directory would dominate the
+ * cost of a full scan. With LISTING_BELOW, each subdirectory's entry therefore includes its own
+ * listing, one level deep, until the response has grown too large or taken too long. A nested
+ * listing is optional. It is omitted for a symbolic link or an unreadable directory, and the client
+ * then requests that directory separately.
  */
 #include "volume/requests/listing.h"
 
@@ -30,50 +32,51 @@
 #include "volume/disk/subvolume.h"
 
 enum {
-    RUN_ENTRIES = 8192,      /* read and sorted at once; a larger directory comes in sorted runs */
-    PIECE_BYTES = 64 * 1024, /* a piece ends with the entry that makes it so long */
-    BELOW_ENTRIES = 4096,    /* an answer with so many shows no further directory's own */
-    BELOW_MS = 500           /* nor one that is so old: its reader has a deadline, disks are slow */
+    RUN_ENTRIES = 8192,      /* The most entries that are read and sorted at once. */
+    PIECE_BYTES = 64 * 1024, /* A piece ends with the entry that reaches this size. */
+    BELOW_ENTRIES = 4096,    /* No more nested listings are added after this many entries. */
+    /* No more nested listings are added after this time, because the client has a timeout. */
+    BELOW_MS = 500
 };
 
 enum kind { KIND_DIRECTORY, KIND_FILE, KIND_OTHER };
 
 struct entry {
-    size_t name; /* where it begins in the run's names */
+    size_t name; /* The offset of the name in level->names. */
     enum kind kind;
 };
 
-/* An open directory, and as much of it as is read. The memory stays for the next one. */
+/* An open directory and its current run. The buffers are reused for the next directory. */
 struct level {
-    DIR *dir;          /* NULL: none is open */
-    struct entry *run; /* grows up to RUN_ENTRIES: most directories have a few */
-    struct buf names;  /* of the run, each with its NUL */
-    size_t capacity;   /* entries that the run could hold */
-    size_t count;      /* entries in it */
-    size_t next;       /* whose text comes next */
+    DIR *dir;          /* The directory, or NULL if none is open. */
+    struct entry *run; /* The entries. The array grows as needed, up to RUN_ENTRIES. */
+    struct buf names;  /* The names of the entries, each followed by a NUL. */
+    size_t capacity;   /* The number of entries allocated in `run`. */
+    size_t count;      /* The number of entries in use. */
+    size_t next;       /* The index of the next entry to write. */
     bool last_run;
-    bool has_output; /* entry has been written: a comma is due before the next */
+    bool has_output; /* True once an entry has been written, so the next needs a comma. */
 };
 
 struct listing {
-    const struct store_at *op; /* the caller's */
+    const struct store_at *op; /* Owned by the caller. */
     struct subvolume *sub;
     enum listing_form form;
-    struct level outer, inner; /* the directory; the one in it whose listing its entry holds */
-    bool begun;                /* the head of the text is out */
-    uint64_t entries;          /* that were written, of both levels */
-    bool warned;               /* of a file that may not be opened */
-    uint64_t started_ms;       /* when the listing was begun */
+    struct level outer, inner; /* The requested directory, and the subdirectory being listed. */
+    bool begun;                /* True once the opening bracket has been written. */
+    uint64_t entries;          /* The number of entries written, on both levels. */
+    bool warned;               /* True once an unreadable file has been logged. */
+    uint64_t started_ms;
 };
 
-/* What is told of an entry, as it is found when its turn has come. */
+/* The details of an entry, which are read just before it is written. */
 struct details {
     struct stat info;
-    struct store_attributes attributes; /* of files, where they are asked for */
-    bool unreadable;                    /* it may not be opened */
+    struct store_attributes attributes; /* Set only for files, and only if requested. */
+    bool unreadable;                    /* True if permission to open the file was denied. */
 };
 
-/* Takes `fd` over, also where it fails. */
+/* Starts reading a directory. Takes ownership of `fd`, even on failure. */
 static enum status level_open(struct level *level, int fd)
 {
     level->dir = fdopendir(fd);
@@ -98,7 +101,8 @@ static void level_free(struct level *level)
     buf_free(&level->names);
 }
 
-/* A link to a directory is followed here, as when values are served from below it. */
+/* Opens the requested directory. A symbolic link to a directory is followed, as it is when objects
+ * below it are served. */
 static enum status open_outer(struct listing *l)
 {
     const struct store_at *op = l->op;
@@ -157,9 +161,10 @@ static enum kind kind_of(const struct stat *info)
                                     : KIND_OTHER;
 }
 
-/* Whether a link leads to a directory: of that is spoken then. One that leads nowhere does not.
- * ST_IO where it cannot be seen, since who walks here would go on without all that is below it. The
- * disk that it leads to is another one, so this one is not said to have failed. */
+/* Replaces *info with the status of the link's target, if that is a directory. A dangling link is
+ * not an error. Returns ST_IO if the target cannot be examined, because a scan would otherwise
+ * silently miss everything below it. The target may be on another disk, so this disk is not marked
+ * as failed. */
 static enum status follow_link(const struct listing *l, int dir, const char *name,
                                struct stat *info)
 {
@@ -180,8 +185,9 @@ static enum status follow_link(const struct listing *l, int dir, const char *nam
     return ST_IO;
 }
 
-/* A link to a directory is one (a disk may be put in its place so); any other is not followed, as
- * it would not be served. ST_NOT_FOUND where the entry is gone. */
+/* Reads the status of an entry. A link to a directory counts as a directory, because operators may
+ * attach disks that way. Other links are not followed, because GET does not serve them. Returns
+ * ST_NOT_FOUND if the entry is gone. */
 static enum status stat_entry(struct listing *l, int dir, const char *name, struct stat *info)
 {
     if (subvolume_disk(l->sub)->stat_at(dir, name, info))
@@ -191,8 +197,8 @@ static enum status stat_entry(struct listing *l, int dir, const char *name, stru
     return S_ISLNK(info->st_mode) ? follow_link(l, dir, name, info) : ST_OK;
 }
 
-/* Adds what is there; one that is gone by now is no error. What it is decides about the order; most
- * file systems say so with the name. */
+/* Adds an entry to the run, unless it has just been removed. Sorting needs the entry's type, which
+ * most file systems provide in d_type. */
 static enum status add_entry(struct listing *l, struct level *level, const struct dirent *found)
 {
     struct stat info;
@@ -212,7 +218,7 @@ static enum status add_entry(struct listing *l, struct level *level, const struc
     return buf_ok(&level->names) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* nginx's order: directories first, then by the bytes of the name. */
+/* Sorts as nginx does: directories first, then bytewise by name. */
 static int compare(const void *a, const void *b, void *level)
 {
     const struct entry *x = a, *y = b;
@@ -221,8 +227,8 @@ static int compare(const void *a, const void *b, void *level)
     return strcmp(name_of(level, x), name_of(level, y));
 }
 
-/* Reads as many entries as a run holds, and sorts them. Names that begin with a dot are not shown,
- * as by nginx; .larder is one of them. */
+/* Reads and sorts the next run. As in nginx, names that start with a dot are skipped, which
+ * includes .larder. */
 static enum status read_run(struct listing *l, struct level *level)
 {
     enum status st = ST_OK;
@@ -245,11 +251,11 @@ static enum status read_run(struct listing *l, struct level *level)
     return st;
 }
 
-/* --- Looking at an entry --- */
+/* --- Reading attributes --- */
 
-/* Attributes of one file. One that belongs to somebody else is there all the same, and no reason to
- * hide the others. Opened without following a link and without waiting for a pipe's other end: it
- * may have become something else since it was looked at, and is left out then. */
+/* Reads the attributes of one file. If permission is denied, the file is listed as unreadable and
+ * the listing continues. The file may have been replaced since its status was read, so it is opened
+ * without following a link or waiting on a FIFO. */
 static enum status read_attributes(struct listing *l, int dir, const char *name,
                                    struct details *details)
 {
@@ -273,7 +279,7 @@ static enum status read_attributes(struct listing *l, int dir, const char *name,
     return ST_OK;
 }
 
-/* --- Writing the text --- */
+/* --- Writing the JSON --- */
 
 static void add_meta(const struct details *details, struct buf *out)
 {
@@ -292,16 +298,16 @@ static void add_meta(const struct details *details, struct buf *out)
         buf_addf(out, ", \"expected\":%" PRIu64, attributes->size);
 }
 
-/* The root of a subvolume has other subvolumes in it, it may be: those are other disks, whose
- * errors are not this one's. */
+/* Returns true if a nested listing may be added. A disk's root never gets nested listings, because
+ * its subdirectories may be other disks, whose errors must not count against this one. */
 static bool may_show_below(const struct listing *l, const struct level *level)
 {
     return l->form == LISTING_BELOW && level == &l->outer && l->op->file[0] &&
            l->entries < BELOW_ENTRIES && loop_now_ms() - l->started_ms < BELOW_MS;
 }
 
-/* Opens the directory's own listing. The first run is read before anything is written of it, so
- * that one that cannot be read is merely not shown. */
+/* Starts the nested listing of a subdirectory. The first run is read before any output is written,
+ * so that an unreadable directory can simply be omitted. */
 static void begin_below(struct listing *l, const char *name, struct buf *out)
 {
     const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW;
@@ -314,8 +320,8 @@ static void begin_below(struct listing *l, const char *name, struct buf *out)
         buf_adds(out, ", \"below\":[\r\n");
 }
 
-/* One entry, as nginx writes it, but for the brace at its end. What is asked for beyond comes
- * behind what nginx has. */
+/* Writes one entry in nginx's format, without the closing brace. larder's additional members follow
+ * those of nginx. */
 static void add_details(struct listing *l, struct level *level, const char *name,
                         const struct details *details, struct buf *out)
 {
@@ -334,7 +340,7 @@ static void add_details(struct listing *l, struct level *level, const char *name
     l->entries++;
 }
 
-/* Nothing is written of an entry that is gone by now. */
+/* Writes one entry, unless it has been removed in the meantime. */
 static enum status add_text(struct listing *l, struct level *level, const struct entry *entry,
                             struct buf *out)
 {
@@ -354,8 +360,7 @@ static enum status add_text(struct listing *l, struct level *level, const struct
     return ST_OK;
 }
 
-/* Runs are read as they are needed, so a piece may hold the end of one and the beginning of the
- * next. */
+/* Runs are read on demand, so a piece may span two runs. */
 enum status listing_next(struct listing *l, struct buf *out, bool *more)
 {
     enum status st = ST_OK;

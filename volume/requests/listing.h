@@ -1,6 +1,6 @@
 /*
- * A directory as nginx's `autoindex_format json` shows it, in pieces of bounded size. Everything
- * here blocks, and runs on the pool.
+ * This module lists a directory in the format of nginx's `autoindex_format json`, in pieces of
+ * bounded size. All functions block and must run on a thread pool.
  */
 #ifndef LARDER_VOLUME_LISTING_H
 #define LARDER_VOLUME_LISTING_H
@@ -14,20 +14,22 @@
 struct buf;
 struct listing;
 
-/* What is told beyond nginx's members (larder-protocol(7) has them): nothing; of files their
- * attributes; that, and of directories their own listings, where that is cheap. */
+/* LISTING_PLAIN gives only nginx's members. LISTING_META adds the attributes of files.
+ * LISTING_BELOW also adds the contents of subdirectories, if that is cheap. See
+ * larder-protocol(7). */
 enum listing_form { LISTING_PLAIN, LISTING_META, LISTING_BELOW };
 
-/* Opens the directory `at`, which stays open until listing_free(). `at` must outlive the listing.
- * ST_NOT_FOUND where it is missing, or no directory; ST_UNAVAILABLE, ST_IO …; ST_NO_MEMORY. */
+/* Opens the directory that `op` names, which stays open until listing_free(). `op` must outlive the
+ * listing. Returns ST_NOT_FOUND if the path does not exist or is not a directory. Other errors
+ * include ST_UNAVAILABLE, ST_IO and ST_NO_MEMORY. */
 enum status listing_begin(struct listing **listing, const struct store_at *op,
                           enum listing_form form) MUST_CHECK;
 
-/* Appends the next part of the text, of about 64 KiB; *more is false when that was the end. After
- * an error the listing can only be freed. An entry that goes away meanwhile is left out. */
+/* Appends about 64 KiB of the listing, and sets *more to false after the last piece. After an
+ * error, the listing can only be freed. */
 enum status listing_next(struct listing *listing, struct buf *out, bool *more) MUST_CHECK;
 
-/* NULL is fine. */
+/* Accepts NULL. */
 void listing_free(struct listing *listing);
 
 #endif

@@ -1,4 +1,7 @@
-/* The volume does not interpret the list. It is the file .larder/members in its directory. */
+/*
+ * Handles /admin/members, the list of all volume servers in the store. The master saves the list
+ * here. The volume server stores it in DIR/.larder/members without interpreting it.
+ */
 #include <pthread.h>
 
 #include "common/base/buf.h"
@@ -12,7 +15,7 @@
 
 #define FILE_NAME "members"
 
-enum { LIST_MAX = 512 * 1024 }; /* bytes */
+enum { LIST_MAX = 512 * 1024 }; /* The largest list, in bytes. */
 
 static void read_file(void *arg)
 {
@@ -22,7 +25,8 @@ static void read_file(void *arg)
 
 static void write_file(void *arg)
 {
-    static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER; /* for the temporary file */
+    /* All writers share one temporary file. */
+    static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER;
     struct flow *flow = arg;
     (void)pthread_mutex_lock(&writing);
     flow->result = durable_write(subvolumes_own_fd(flow->service->all), FILE_NAME,

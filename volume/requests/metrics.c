@@ -1,4 +1,7 @@
-/* GET /admin/metrics, in Prometheus' text format. What is known, without a look at any disk. */
+/*
+ * Handles GET /admin/metrics, which returns metrics in the Prometheus text format. It reports the
+ * last known state and does not touch any disk.
+ */
 #include "volume/requests/metrics.h"
 
 #include <inttypes.h>
@@ -101,11 +104,11 @@ static void add_latency(struct buf *text, const struct service_lane *lanes)
     http_latency_metrics(&sum, "larder_volume_request_duration_seconds", "", text);
 }
 
-/* Prometheus wants all lines of a metric together, behind its heading. So the subvolumes are gone
- * through once a metric, and not once. */
+/* The metrics that have one series per disk. Prometheus requires all lines of a metric to be
+ * together, so there is one pass over the disks for each metric. */
 static const struct {
     const char *name, *type, *help;
-    size_t offset; /* where it is in the report; 0: the state */
+    size_t offset; /* The offset of the value in struct subvolume_report, or 0 for the state. */
 } disk_metrics[] = {
     {"subvolume_free_bytes", "gauge", "Free space for new objects.",
      offsetof(struct subvolume_report, free)},
@@ -125,8 +128,8 @@ struct pass {
     size_t metric;
 };
 
-/* The names of subvolumes need no escaping. There is a line for every state that there is, 1 for
- * the one that holds: so a state can be alerted upon by its name, and a change leaves no stale
+/* Appends the current metric for one disk. Disk names need no escaping. The state metric has a line
+ * for every possible state, so that alerts can select a state by name and a change leaves no stale
  * series. */
 static void add_subvolume(void *arg, struct subvolume *sub)
 {

@@ -1,4 +1,7 @@
-/* What the server notes for /admin/metrics. */
+/*
+ * This header declares the hook through which the HTTP server records request latencies for
+ * /admin/metrics.
+ */
 #ifndef LARDER_VOLUME_METRICS_H
 #define LARDER_VOLUME_METRICS_H
 
@@ -6,7 +9,8 @@ struct http_latency;
 struct http_request;
 struct service;
 
-/* When the answer to `req` begins; `latency` is that of its loop. */
+/* Records the latency of a request. Call this when its response starts. `latency` is the histogram
+ * of the request's event loop. */
 void metrics_note_answer(const struct service *service, struct http_latency *latency,
                          const struct http_request *req);
 

@@ -1,19 +1,22 @@
 /*
- * PUT /path with `Larder-Copy-From: MD5 URL`: fetches the value from another volume and stores it,
- * if it has that MD5. So a copy does not pass through the master that wants it.
+ * Handles pulls, which are writes whose data the volume server obtains itself, so that it does not
+ * pass through the master. There are two kinds:
  *
- * pull_start: the head is checked → pull_work (on a thread for this, so that a source that hangs
- * keeps no request from a disk): the source's answer goes chunk by chunk into the temp file
- * (pull_take), which is made durable → pull_finish: 201 or 204, with the MD5.
+ * - PUT with `Larder-Copy-From: MD5 URL` fetches a replica from another volume server, and stores
+ *   it if it has that MD5.
+ * - POST with `Larder-Joined` concatenates the parts of a multipart upload (join.h). The body lists
+ *   the parts, which are on the same disk.
  *
- * POST /path with `Larder-Joined` goes the same way with another source: the parts of an upload,
- * which are on this disk, and which its body names (join.h).
+ * pull_start() checks the request, pull_work() writes the file, and pull_finish() responds with 201
+ * or 204 and the MD5. Pulls have their own threads, so a source that hangs cannot delay other
+ * requests to the disk.
  *
- * Failures: 403 for anybody but a master of ours (for one who is not known the names of the masters
- * may be resolved first, on the thread); 502 and 504 where the source has not got it or
- * stands still; 422 where it is not what the index says; those of any PUT. Nothing is stored then.
- * The master may be gone before it ends: it removes what it gave up (DELETE), and a DELETE gives up
- * what is still under way for its path, so nothing turns up after it.
+ * In addition to the errors of any PUT, a copy fails with 403 if the sender is not a known master,
+ * with 502 if the source cannot supply the object, with 504 if the source stalls, and with 422 if
+ * the MD5 is wrong.
+ *
+ * A master that abandons a pull sends a DELETE. That cancels all pulls of the same path, so the
+ * file cannot appear afterwards.
  */
 #include <pthread.h>
 #include <stdio.h>
@@ -40,34 +43,35 @@
 #include "volume/service.h"
 
 enum {
-    /* Of each disk. A copy's cost is a core's share of hashing and writing, and one fsync's wait,
-     * so more threads would only take memory. A master that is told to come again copies by itself,
-     * sooner than a long queue would. */
+    /* The limits per file system. A pull mostly needs CPU time for hashing and writing, so more
+     * threads would only use more memory. If the queue is full, the master copies the object
+     * itself, which is faster than waiting in a long queue. */
     THREADS = 12,
     WAITING = 64,
     CHUNK_BYTES = 1024 * 1024,
-    PARTS_BYTES = 16 * 1024 * 1024, /* of their list: 10,000 with the longest names */
-    IDLE_CONNECTIONS = 4,           /* of a thread, to other volumes */
-    /* As the master has it when the bytes pass through it: a source that is silent for so long is
-     * given up. It is also the time to connect in. */
+    PARTS_BYTES = 16 * 1024 * 1024, /* Enough to list 10,000 parts with the longest names. */
+    IDLE_CONNECTIONS = 4,           /* Idle connections that each fetcher keeps open. */
+    /* The timeout for connecting, and for a source that sends nothing. The master uses the same
+     * value when it copies an object itself. */
     STALL_MS = 3000,
-    /* For all of it, so that a source which trickles holds no thread for long: so much, and a
-     * millisecond for each so many bytes. The master waits a little longer (larder-protocol(7),
-     * 'Copies'). */
+    /* The whole transfer may take DEADLINE_MS plus one millisecond per BYTES_PER_MS bytes, so that
+     * a very slow source cannot occupy a thread for long. The master waits a little longer
+     * (larder-protocol(7), 'Copies'). */
     DEADLINE_MS = 30000,
     BYTES_PER_MS = 1024
 };
 
 enum pull_state {
     PULL_RUNNING,
-    PULL_FINISHING, /* the value is about to get its name, and nobody can stop it */
-    PULL_CANCELLED  /* by a DELETE, which can rely on it that nothing turns up afterwards */
+    PULL_FINISHING, /* The file is about to be renamed, and the pull can no longer be cancelled. */
+    PULL_CANCELLED  /* A DELETE has cancelled the pull, so the file will not be created. */
 };
 
-/* What a thread asks sources with; kept from copy to copy, with its connections. */
+/* An HTTP client with its own event loop, which a pull's thread runs. Fetchers and their
+ * connections are reused for later pulls. */
 struct fetcher {
-    struct fetcher *next; /* of those that nobody uses */
-    struct pull *pull;    /* that uses it */
+    struct fetcher *next; /* The next idle fetcher. */
+    struct pull *pull;    /* The pull that is using this fetcher. */
     struct http_call *call;
     struct loop *loop;
     struct http_client *client;
@@ -76,9 +80,9 @@ struct fetcher {
 
 struct pulls {
     struct disk_queues *queues;
-    pthread_mutex_t lock; /* guards the rest, and the pulls' states; held for a moment only */
+    pthread_mutex_t lock; /* Guards the members below, and the `state` of each pull. */
     bool stopped;
-    struct pull *first; /* of those under way */
+    struct pull *first; /* The list of pulls in progress. */
     struct fetcher *fetchers;
 };
 
@@ -87,24 +91,24 @@ struct pull {
     enum pull_state state;
     struct pull *next;
     char expected[MD5_HEX + 1];
-    const char *url; /* into the request's field */
-    bool authorized; /* who asks is a master of ours; else the thread looks */
-    /* The thread's: */
+    const char *url; /* The source URL, which points into the request header. NULL for a join. */
+    bool authorized; /* If false, pull_work() must still check that the sender is a master. */
+    /* These members are used by the pull's thread. */
     struct fetcher *fetcher;
     struct writing *writing;
     char *chunk;
     size_t filled;
-    uint64_t length; /* of the value */
+    uint64_t length; /* The size of the object. */
     char type[META_TYPE_MAX + 1];
-    struct buf headers; /* that are kept with it */
+    struct buf headers; /* The stored headers. */
     struct writing_end end;
 };
 
 static enum status pull_check_headers(struct pull *pull);
-static void pull_work(void *arg); /* on a thread of its own */
+static void pull_work(void *arg); /* on the pool */
 static void pull_finish(void *arg);
 
-/* --- Those under way --- */
+/* --- The set of pulls in progress --- */
 
 static void fetcher_free(struct fetcher *fetcher)
 {
@@ -149,8 +153,8 @@ void pulls_free(struct pulls *pulls)
     free(pulls);
 }
 
-/* From one state to the other in one look at both: a DELETE comes before it or after it. ST_CLOSED:
- * it was given up. */
+/* Moves a running pull to `state`. The check and the change are atomic with respect to
+ * pull_cancel(). Returns ST_CLOSED if the pull was cancelled or the server is stopping. */
 static enum status advance(struct pull *pull, enum pull_state state)
 {
     struct pulls *pulls = pull->flow.service->pulls;
@@ -162,7 +166,7 @@ static enum status advance(struct pull *pull, enum pull_state state)
     return running ? ST_OK : ST_CLOSED;
 }
 
-/* All of that path: two masters may have asked for the same. */
+/* There may be several pulls of one path, because two masters can request the same copy. */
 bool pull_cancel(const struct flow *flow)
 {
     struct pulls *pulls = flow->service->pulls;
@@ -180,14 +184,15 @@ bool pull_cancel(const struct flow *flow)
     return cancelled;
 }
 
-/* --- The head --- */
+/* --- Checking the request --- */
 
 static void parts_ended(void *arg, enum status st)
 {
     struct pull *pull = arg;
     const char *type = http_request_header(pull->flow.req, "Content-Type");
     (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
-    pull->authorized = true; /* who may PUT may join: no connection is opened for him */
+    /* A join opens no connection, so any client that may PUT may also join. */
+    pull->authorized = true;
     if (pull->flow.body.len > PARTS_BYTES ||
         (!st && (pull->flow.path->directory || !pull->flow.path->file[0])))
         st = ST_BAD_REQUEST;
@@ -216,8 +221,9 @@ void pull_start(struct service *service, struct http_request *req, struct path *
         flow_run(&pull->flow, pull_check_headers(pull), pull_work, pull_finish);
 }
 
-/* The path in the URL; NULL where it is none. It is sent on in a request of ours: no blank may end
- * it there, and a query would let anything stand before a value's name. */
+/* Returns the path of the URL, or NULL if the URL is not acceptable. The path goes into an outgoing
+ * request, so white space is rejected. A query is rejected too, because it would let a URL for any
+ * resource end in an object's name. */
 static const char *target_of(const char *url)
 {
     size_t scheme = url_scheme_in(url);
@@ -227,7 +233,8 @@ static const char *target_of(const char *url)
     return *host == '/' ? NULL : strchr(host, '/');
 }
 
-/* "MD5 URL". A copy has the same name everywhere; only what is before it may differ. */
+/* Parses `Larder-Copy-From: MD5 URL`. All replicas of an object have the same file name, so the
+ * source and destination paths may differ only in their prefix. */
 static enum status parse_copy_from(struct pull *pull)
 {
     const char *header = http_request_header(pull->flow.req, "Larder-Copy-From");
@@ -258,8 +265,8 @@ static enum status pull_check_headers(struct pull *pull)
     struct http_request *req = pull->flow.req;
     const struct path *path = pull->flow.path;
     struct access_list *masters = pull->flow.service->masters;
-    /* Else anybody could have us open connections to whomever he likes. With a secret, only what is
-     * signed comes here. */
+    /* Only masters may request a copy. Otherwise, any client could make this server connect to any
+     * address. If there is a cluster secret, routes.c has already authenticated the request. */
     pull->authorized = secret_is_set() || access_list_know(masters, http_request_peer(req));
     if (!pull->authorized && !access_list_may_look(masters))
         return ST_FORBIDDEN;
@@ -269,9 +276,9 @@ static enum status pull_check_headers(struct pull *pull)
     return st ? st : flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
 }
 
-/* --- On the thread --- */
+/* --- On the pull's thread --- */
 
-/* The head of the source's answer is here: what only that tells. */
+/* Checks the source's response headers and creates the temporary file. */
 static enum status begin_object(struct pull *pull, const struct http_call *source)
 {
     unsigned long long max_size = pull->flow.service->config->max_value;
@@ -291,8 +298,9 @@ static enum status begin_object(struct pull *pull, const struct http_call *sourc
         return st;
     (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
     loop_timer_set(pull->fetcher->deadline, DEADLINE_MS + pull->length / BYTES_PER_MS);
-    /* Copying it into the page cache took more of a processor than hashing it, and drove out what
-     * readers ask for. So it is not `trusted` either: that counts only for what is there. */
+    /* Copying the data into the page cache would cost more CPU time than hashing it, and would
+     * evict data that clients need. The object is not added to the verified cache, which applies
+     * only to data in the page cache. */
     writing_bypass_cache(pull->writing);
     return ST_OK;
 }
@@ -323,7 +331,8 @@ static bool source_data(void *arg, const char *data, size_t len)
     return !*st;
 }
 
-/* An empty value has not been taken. */
+/* Finishes the transfer. source_data() is never called for an empty object, so its file is created
+ * here. */
 static void source_ended(void *arg, struct http_call *source, enum status st)
 {
     struct pull *pull = arg;
@@ -342,7 +351,7 @@ static void source_timed_out(void *arg)
     loop_quit(fetcher->loop);
 }
 
-/* NULL: no memory. */
+/* Returns an idle fetcher or a new one. Returns NULL if there is no memory. */
 static struct fetcher *take_fetcher(struct pulls *pulls)
 {
     (void)pthread_mutex_lock(&pulls->lock);
@@ -363,7 +372,8 @@ static struct fetcher *take_fetcher(struct pulls *pulls)
     return NULL;
 }
 
-/* Its bytes are compared with the MD5 here; the source need not do it, too. */
+/* Downloads the object into the temporary file. The MD5 is checked on this side, so the request
+ * turns off verification at the source. */
 static void fetch(struct pull *pull)
 {
     static const char *const headers[] = {"Larder-Internal: 1", "Larder-Check: none", NULL};
@@ -401,7 +411,8 @@ static void fetch(struct pull *pull)
     (void)pthread_mutex_unlock(&pulls->lock);
 }
 
-/* Other writers may use up the free space while the parts are copied. */
+/* Checks for free space and cancellation after each chunk, because other writers may fill the disk
+ * during the join. */
 static enum status join_progress(void *arg, size_t added)
 {
     struct pull *pull = arg;
@@ -416,7 +427,7 @@ static void part_is_suspect(void *arg, const char *path)
     scrub_suspect(pull->flow.service->scrub, pull->flow.at.subvolume, path);
 }
 
-/* An object that cannot fit is refused before its first byte is written. */
+/* Joins the parts. An object that cannot fit is refused before its first byte is written. */
 static enum status join_local_parts(struct pull *pull)
 {
     unsigned long long max_size = pull->flow.service->config->max_value;
@@ -441,7 +452,7 @@ static void pull_work(void *arg)
 {
     struct pull *pull = arg;
     enum status *st = &pull->flow.result;
-    const char *peer = http_request_peer(pull->flow.req); /* stays until it is answered */
+    const char *peer = http_request_peer(pull->flow.req); /* Valid until the response is sent. */
     if (!pull->authorized && !access_list_look_up(pull->flow.service->masters, peer)) {
         *st = ST_FORBIDDEN;
         return;
@@ -466,7 +477,7 @@ static void pull_work(void *arg)
     *st = writing_finish(pull->writing, &pull->end);
 }
 
-/* --- The end --- */
+/* --- The response --- */
 
 static void pull_finish(void *arg)
 {
@@ -475,8 +486,8 @@ static void pull_finish(void *arg)
     struct service *service = pull->flow.service;
     struct pull **link = &service->pulls->first;
     if (pull->flow.result == ST_FORBIDDEN) {
-        /* The master copies by itself then, and would do so for ever: so both sides are told what
-         * to do. */
+        /* After a 403, the master silently falls back to copying objects itself. So explain the
+         * fix, both in the log and in the response. */
         char advice[ACCESS_LIST_ADVICE];
         access_list_refuse(service->masters, http_request_peer(req), advice);
         http_reply_status(req, ST_FORBIDDEN, advice);

@@ -1,24 +1,23 @@
 /*
- * PUT /path: stores a value.
+ * Handles PUT, which stores an object.
  *
- *   put_start        the head is looked at; refusals leave here, before the body
- *   put_received     the body fills a chunk
- *   put_write_next   it is full, or the body has ended: a job takes it, while the next one fills
- *   put_write        on a thread of the disk: into the temp file (writing.c); the last chunk's job
- *                    makes the value durable under its name
- *   put_written      on the loop again: the next chunk, or the end
- *   put_finish       201 or 204
+ *   put_start        checks the headers, and refuses a bad request before its body is read
+ *   put_received     collects the body in a chunk
+ *   put_write_next   hands a full or final chunk to a job, while the next chunk fills
+ *   put_write        (on the pool) appends the chunk to the temporary file (writing.c), and after
+ *                    the last chunk, renames the file and makes it durable
+ *   put_written      continues with the next chunk, or finishes
+ *   put_finish       responds with 201, 204 or an error
  *
- * A value that fits one chunk is one job from the temp file to the last fsync. Small ones of a disk
- * that come at the same time are written together, by one thread (disk_queue.h): put_write_many()
- * stands in the place of put_write() then.
+ * An object that fits in one chunk needs only one job. Small objects that arrive for a disk at the
+ * same time are written together by put_write_many() instead of put_write(); see disk_queue.h.
  *
- * Failures: what the head tells is answered before the body. Later ones wait for the job that is
- * under way, since it uses the chunk and the temp file; a further job removes the temp file where
- * the failed one has not, and then comes the answer. A client that goes away is such a failure.
+ * If the upload fails or the client disconnects, the flow first waits for any job in progress,
+ * because that job uses a chunk and the temporary file. Another job then removes the temporary
+ * file, and the error is sent after that.
  *
- * Small values go by way of a job as well, also where nothing is synced: done on the loop a disk
- * that hangs would take the clients of all other disks with it.
+ * Even the smallest write goes through a job. On the event loop, a disk that hangs would block the
+ * clients of all other disks.
  */
 #include <malloc.h>
 #include <stdlib.h>
@@ -37,40 +36,40 @@
 #include "volume/requests/requests.h"
 #include "volume/service.h"
 
-/* From DIRECT_MIN on a value passes by the page cache: copying it there costs more of a processor
- * than hashing it, and it would drive out what readers ask for. Such writes wait for the disk, so
- * there are fewer and larger ones. */
+/* Objects of at least DIRECT_MIN bytes bypass the page cache. Copying them into it would cost more
+ * CPU time than hashing them, and would evict data that clients need. Each direct write waits for
+ * the disk, so these objects use larger chunks. */
 enum {
     SMALL = 64 * 1024,
     CHUNK_BYTES = 256 * 1024,
     DIRECT_CHUNK_BYTES = 512 * 1024,
     DIRECT_MIN = 1024 * 1024,
     SPARE_CHUNKS = 64,
-    MEMORY_BUDGET_BYTES = 64 * 1024 * 1024, /* for the chunks of all uploads */
-    CHUNK_MIN = 16 * 1024                   /* so large a chunk can always be had */
+    MEMORY_BUDGET_BYTES = 64 * 1024 * 1024, /* The limit for the chunks of all uploads. */
+    CHUNK_MIN = 16 * 1024 /* Chunks up to this size do not count towards that limit. */
 };
 
 struct chunk {
-    char *data; /* NULL until there is something to put in */
+    char *data; /* NULL until the first byte arrives. */
     size_t len, size;
 };
 
 struct put {
     struct flow flow;
-    enum status failure;         /* is to be answered as soon as no job is under way */
-    bool complete;               /* the body has ended; chunks may still have to be written */
-    struct chunk filling;        /* the loop's */
-    struct chunk flushing;       /* the job's, while one is under way */
-    size_t chunk_bytes;          /* the most that one holds */
-    bool working;                /* a job is under way */
-    uint64_t received, max_size; /* bytes so far; at most so many may come */
-    int64_t length;              /* that was announced; -1: chunked */
+    enum status failure;         /* The error to send once no job is in progress. */
+    bool complete;               /* True once the whole body has been received. */
+    struct chunk filling;        /* The chunk that the event loop is filling. */
+    struct chunk flushing;       /* The chunk that the job is writing. */
+    size_t chunk_bytes;          /* The largest size of a chunk. */
+    bool working;                /* True while a job is in progress. */
+    uint64_t received, max_size; /* The bytes received so far, and their limit. */
+    int64_t length;              /* The Content-Length, or -1 for chunked encoding. */
     char expected[MD5_HEX + 1];
-    struct buf headers; /* that are kept with it */
-    /* The job's, while one is under way: */
-    struct writing *writing; /* NULL before the first chunk */
+    struct buf headers; /* The stored headers. */
+    /* These members belong to the job while one is in progress. */
+    struct writing *writing; /* NULL before the first chunk is written. */
     struct writing_end end;
-    bool last; /* this chunk ends the value */
+    bool last; /* True if `flushing` is the last chunk. */
 };
 
 static enum status put_check_headers(struct put *put);
@@ -83,8 +82,9 @@ static void put_fail(struct put *put, enum status st);
 static void put_discard(void *arg); /* on the pool */
 static void put_finish(void *arg);
 
-/* Chunks, and whatever is as large, are mappings of their own. Left to itself malloc takes them out
- * of the arenas of many threads, each of which keeps the most that it ever had. */
+/* The malloc options make allocations as large as a direct chunk use mmap(), so that freeing them
+ * returns the memory to the system. By default they would come from per-thread arenas, each of
+ * which stays at its peak size. */
 struct buffer_pool *put_chunks_new(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, DIRECT_CHUNK_BYTES);
@@ -105,12 +105,13 @@ void put_start(struct service *service, struct http_request *req, struct path *p
         put_finish(put);
         return;
     }
-    if (http_request_header(req, "Larder-Internal")) /* a master's client may pause */
+    if (http_request_header(req, "Larder-Internal")) /* The master's client may pause. */
         http_request_allow_pause(req, CONFIG_PAUSE_MAX_MS);
     http_request_read_body(req, &sink, put);
 }
 
-/* S3's clients can cut a body into signed pieces; stored as it is, it would not be the value. */
+/* Returns true if the body uses S3's aws-chunked encoding. Storing such a body as it is would
+ * include the chunk signatures in the object. */
 static bool is_framed(const struct http_request *req)
 {
     const char *encoding = http_request_header(req, "Content-Encoding");
@@ -129,7 +130,8 @@ static enum status put_check_headers(struct put *put)
     const char *digest = http_request_header(req, "Content-MD5");
     if (http_request_no_length(req))
         return ST_LENGTH_REQUIRED;
-    if (http_request_header(req, "Content-Range")) /* RFC 9110, 14.5: never as if it were whole */
+    /* A partial PUT must be refused (RFC 9110, 14.5). */
+    if (http_request_header(req, "Content-Range"))
         return ST_BAD_REQUEST;
     if (path->directory || path->file[0] == '\0')
         return ST_CONFLICT;
@@ -152,8 +154,9 @@ static enum status put_check_headers(struct put *put)
 
 /* --- The body --- */
 
-/* Memory for a chunk, no more than the rest of the body needs. Where other uploads have it all, the
- * chunk is a small one: the value is read more slowly, but it never stands still for them. */
+/* Allocates the chunk to fill, if there is none. If other uploads have used up the budget, it
+ * allocates a small chunk, so this upload slows down but does not stall. Returns false if there is
+ * no memory. */
 static bool ensure_chunk(struct put *put)
 {
     struct chunk *chunk = &put->filling;
@@ -187,7 +190,7 @@ static size_t put_received(void *arg, const char *data, size_t len)
     while (taken < len && !put->failure) {
         if (put->filling.data && put->filling.len == put->filling.size) {
             if (put->working)
-                break; /* both are full: the client waits until put_written */
+                break; /* Both chunks are full, so reading pauses until put_written(). */
             put_write_next(put, false);
         }
         if (put->received == put->max_size || !ensure_chunk(put)) {
@@ -221,7 +224,8 @@ static void put_body_ended(void *arg, enum status st)
 
 /* --- Writing --- */
 
-/* Hands the filled chunk to a job. */
+/* Hands the filled chunk to a job. A small object that has arrived completely is written together
+ * with others, if possible. */
 static void put_write_next(struct put *put, bool last)
 {
     put->flushing = put->filling;
@@ -234,7 +238,7 @@ static void put_write_next(struct put *put, bool last)
         flow_run(&put->flow, ST_OK, put_write, put_written);
 }
 
-/* On the pool. */
+/* Writes the chunk, creating the temporary file first if necessary. Runs on the pool. */
 static enum status put_write_chunk(struct put *put)
 {
     enum status st = ST_OK;
@@ -245,7 +249,7 @@ static enum status put_write_chunk(struct put *put)
             st = flow_check_space(&put->flow, (uint64_t)put->length);
         }
     }
-    /* An upload of unknown length could not be refused at its start. */
+    /* If the length is unknown, free space must be checked for every chunk. */
     if (!st && put->length < 0)
         st = flow_check_space(&put->flow, put->flushing.len);
     if (!st && put->flushing.len > 0)
@@ -257,8 +261,9 @@ static enum status put_write_chunk(struct put *put)
     return st;
 }
 
-/* What was written was hashed, and is in the page cache, but for what went past it: that has never
- * been read. Large objects are verified on every read. */
+/* Adds a newly written object to the verified cache, because the data in the page cache is what was
+ * just hashed. This does not apply to direct writes, or to large objects, which are verified on
+ * every read. */
 static void mark_verified(struct put *put)
 {
     if (!put->flow.result && !is_direct(put) && put->end.stored.size <= CHECKSUMS_ABOVE)
@@ -276,8 +281,6 @@ static void put_write(void *arg)
     mark_verified(put);
 }
 
-/* On the pool: values that are one chunk each, of one disk. begin_work() hands them to the queue of
- * the disk, which calls this (server.c says so to it). */
 void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue)
 {
     struct writing_last list[DISK_QUEUE_MANY];
@@ -305,7 +308,7 @@ static void put_written(void *arg)
 {
     struct put *put = arg;
     put->working = false;
-    drop_chunk(put, &put->flushing); /* a client that pauses now holds none */
+    drop_chunk(put, &put->flushing); /* A client that pauses now does not tie up this chunk. */
     if (put->failure || put->flow.result)
         put_fail(put, put->failure ? put->failure : put->flow.result);
     else if (put->last)
@@ -316,13 +319,13 @@ static void put_written(void *arg)
         http_request_resume_body(put->flow.req);
 }
 
-/* --- The end --- */
+/* --- Finishing --- */
 
 static void put_fail(struct put *put, enum status st)
 {
     put->failure = st;
-    /* Through the pool also where there is nothing to remove: the answer must not come from inside
-     * of the body's reading. */
+    /* Go through the pool even if there is no file to remove, because the response must not be sent
+     * from inside a body callback. */
     if (!put->working) {
         put->working = true;
         flow_continue(&put->flow, put_discard, put_finish);

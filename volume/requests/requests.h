@@ -1,4 +1,7 @@
-/* What the server needs of its requests: the handler, and what they share. */
+/*
+ * This header is the interface between server.c and the request handlers. It declares the entry
+ * point for requests, and the resources that the handlers share.
+ */
 #ifndef LARDER_VOLUME_REQUESTS_H
 #define LARDER_VOLUME_REQUESTS_H
 
@@ -9,20 +12,20 @@ struct buffer_pool;
 struct http_request;
 struct pulls;
 
-/* An http_handler; `arg` is the struct service. */
+/* Routes a request to its handler. This is an http_handler, and `arg` is the struct service. */
 void routes_handle(struct http_request *req, void *arg);
 
-/* The PUTs' memory, for service->chunks. NULL: there is none. */
+/* Creates the buffer pool for uploads (service->chunks). Returns NULL if there is no memory. */
 struct buffer_pool *put_chunks_new(void) MUST_CHECK;
-/* The queue's work on small values: `puts` of requests that have joined. */
+/* Writes several small objects together. This is the disk_queue_run function, and `puts` are the
+ * flows that flow_join() queued. */
 void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue);
 
-/* The copies that are fetched from other volumes, for service->pulls. NULL: no memory, or no
- * thread. */
+/* Creates the threads and state for pulls (pull.c). Returns NULL if memory or threads run out. */
 struct pulls *pulls_new(void) MUST_CHECK;
-/* Gives up all that are under way and all that come, without waiting. */
+/* Cancels all current and future pulls, without waiting for them. */
 void pulls_stop(struct pulls *pulls);
-/* Waits for those under way. NULL is fine. */
+/* Cancels the pulls in progress, waits for them, and frees everything. Accepts NULL. */
 void pulls_free(struct pulls *pulls);
 
 #endif

@@ -1,3 +1,7 @@
+/*
+ * Builds the status and headers of a response to GET or HEAD, and redirects clients to another
+ * replica (response.h).
+ */
 #include "volume/requests/response.h"
 
 #include <inttypes.h>
@@ -19,7 +23,7 @@ void plan_response(struct response_plan *plan, const struct http_request *req,
                    const struct store_value *object)
 {
     const struct conditions conditions = conditions_of(http_request_head(req));
-    /* The digest where it is known, else what nginx takes. */
+    /* The ETag is the MD5 if that is known. Otherwise it is the mtime and size, as in nginx. */
     if (object->attributes.md5[0])
         (void)snprintf(plan->etag, RESPONSE_ETAG, "\"%s\"", object->attributes.md5);
     else
@@ -32,8 +36,9 @@ void plan_response(struct response_plan *plan, const struct http_request *req,
     plan->sends = plan->status / 100 == 2 && http_request_method(req) == HTTP_GET;
 }
 
-/* Only what is in the list goes out, and only whole lines: anybody may have written the attribute.
- * `cached`: those alone that tell a cache about what it has (RFC 9110, 15.4.5). */
+/* Adds the stored headers. Any program may have written the attribute, so only well-formed headers
+ * on the allow list are sent. A 304 response gets only those that control caching (RFC 9110,
+ * 15.4.5). */
 static void add_stored_headers(struct http_request *req, const struct store_value *object,
                                bool not_modified)
 {
@@ -67,25 +72,26 @@ void response_headers(const struct response_plan *plan, struct http_request *req
     http_reply_header(req, "Content-Type",
                       attributes->type[0] ? attributes->type : META_TYPE_DEFAULT);
     http_reply_header(req, "Accept-Ranges", "bytes");
-    if (attributes->md5[0] && plan->status == 200) /* of what is sent: a part's is not known */
+    if (attributes->md5[0] && plan->status == 200) /* The MD5 of a range is not known. */
         http_reply_header(req, "Content-MD5", attributes->md5);
 }
 
-/* --- Another copy ---
+/*
+ * --- Redirecting to another replica ---
  *
- * The trap is a circle: a reader who is sent to and fro between a volume and a master that knows
- * nothing better. So the places that have failed him go along (?avoid=), and whoever names this
- * volume among them gets a 404 here. What comes from larder itself asks about this very copy.
+ * A client must not be sent back and forth between this server and the master. The redirect
+ * therefore carries `?avoid=`, a list of the replica locations that have failed. If this location
+ * is already in the list, the client is not redirected again.
  *
- * The place is told as the reader has it: by the Host of his request and the path before the key.
- * The master knows it by its address.
+ * This location is written as the client addressed it: the Host header, followed by the part of the
+ * path before the object's name.
  */
 
-/* A list of places of more bytes than this does not come from a master. */
+/* The size limit for `avoid`. A master never sends a longer list. */
 enum { AVOID_MAX = 4096 };
 
-/* Goes through the places of `avoid`, percent-decoded, and appends them to the Location, encoded
- * one by one. False where `here` is among them. */
+/* Appends each entry of the decoded list `avoid` to the Location, percent-encoded. Returns false if
+ * `here` is in the list. */
 static bool add_avoided(struct buf *location, const char *avoid, const char *here)
 {
     while (*avoid) {
@@ -112,7 +118,8 @@ bool redirect_to_replica(struct flow *flow)
     long avoid_len = flow_query(flow->req, "avoid", avoid, sizeof avoid);
     if (avoid_len < 0)
         avoid[0] = '\0';
-    /* Below -1: too long, or a broken escape, and so not from a master. */
+    /* A result below -1 means that `avoid` is too long or malformed, so it did not come from a
+     * master. */
     if (avoid_len < -1 || (internal && !strcmp(internal, "1")) || !host || !host[0] ||
         path_key(flow->path, &key, &prefix) || !access_list_living(flow->service->masters, master))
         return false;

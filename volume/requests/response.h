@@ -1,6 +1,6 @@
 /*
- * The head of the answer to a GET or HEAD of a value; and the way to another copy, for who cannot
- * have this one.
+ * These functions prepare the response to a GET or HEAD of an object, and redirect the client if
+ * this replica cannot be served.
  */
 #ifndef LARDER_VOLUME_RESPONSE_H
 #define LARDER_VOLUME_RESPONSE_H
@@ -18,25 +18,31 @@ struct http_request;
 enum { RESPONSE_ETAG = MD5_HEX + 16 };
 
 struct response_plan {
-    int status;              /* 200, 206; 304, 412, 416: without any bytes of the value */
-    uint64_t offset, length; /* of the part that is asked for */
-    bool sends;              /* its bytes leave: not for HEAD */
+    int status;              /* 200 or 206, or 304, 412 or 416, which send no object data. */
+    uint64_t offset, length; /* The requested range. */
+    bool sends;              /* True if object data is sent, which is never the case for HEAD. */
     char etag[RESPONSE_ETAG];
 };
 
-/* By the conditions and the range of the request. Reads only the head of it, so it may run on the
- * pool. */
+/* Plans the response from the request's conditional and Range headers. It only reads the request
+ * headers, so it may run on the pool. */
 void plan_response(struct response_plan *plan, const struct http_request *req,
                    const struct store_value *object);
 
-/* Adds the fields that the status asks for. */
+/* Adds the response headers that the planned status requires. */
 void response_headers(const struct response_plan *plan, struct http_request *req,
                       const struct store_value *object);
 
-/* The file should be here and is not, or is damaged: sends the reader to the master for another
- * copy, and returns true (larder-protocol(7), 'Missing copies'). False, with nothing answered,
- * where there is no master, the name tells no key, the request comes from larder itself
- * (`Larder-Internal: 1`), or the reader was here before. */
+/*
+ * Redirects the client to a master, which chooses another replica (larder-protocol(7), 'Missing
+ * copies'). Use this if the file is missing or corrupt. Returns false, without sending a response,
+ * in these cases:
+ *
+ * - No master is available.
+ * - The file name does not encode a key.
+ * - The request has `Larder-Internal: 1`, which asks for this particular replica.
+ * - The client has already been redirected from this location.
+ */
 bool redirect_to_replica(struct flow *flow) MUST_CHECK;
 
 #endif

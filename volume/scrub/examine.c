@@ -1,15 +1,18 @@
 /*
- * A value is read once past the page cache: what counts is what the disk has, and the cache is for
- * readers. Where that cannot be done it goes through the cache, which is told after every step to
- * forget it. What looks damaged is read a second time, through an emptied cache, the way a reader
- * would get it: one wrong read is no wrong value.
+ * Verifies one object for the scrub (examine.h).
  *
- * The file is opened anew for every step, and closed before the pause, so that a disk can be
- * unmounted while its scrub waits. So each step makes sure that it still reads the file of the
- * first: a PUT renames another one to the same path, and half of each would be 'damage'.
+ * The first pass bypasses the page cache, so that it checks what is really on the disk and does not
+ * evict data that clients need. If the file system does not support that, the pages are dropped
+ * from the cache after each step. An object that appears corrupt gets a second pass, because a
+ * single bad read does not prove corruption. That pass drops the cached pages and then reads
+ * through the cache, as a client's request would.
  *
- * The MD5 decides whether an object is intact. A large object that matches it gets new block
- * checksums, which costs less than finding out whether the old ones are still good.
+ * The file is reopened for every step and closed before each pause, so that the disk can be
+ * unmounted while the scrub waits. Each step must therefore check that it has opened the same file.
+ * Otherwise, an object that a PUT replaced in the middle of a pass would appear corrupt.
+ *
+ * The MD5 decides whether an object is intact. An intact large object always gets new block
+ * checksums, which is cheaper than checking the old ones.
  */
 #include "volume/scrub/examine.h"
 
@@ -26,20 +29,22 @@
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/checksums.h"
 
-/* What one pass over an object computes. */
+/* The checksums that one pass over an object computes. */
 struct pass {
     struct md5 *md5;
     struct checksums *sums;
     struct checksum_draft sums_file;
 };
 
-/* What a master has said about a file without an MD5. Both passes use the same response. */
+/* The metadata that a master has supplied for a file without an MD5. Both passes use the same
+ * response. */
 struct description {
     struct store_value object;
     struct lookup lookup;
 };
 
-/* Returns false if the file cannot be verified now, because no master has responded. */
+/* Asks a master for the MD5 if the file lacks one. Returns false if the file cannot be verified
+ * now, because no master has responded. */
 static bool describe(struct description *description, const struct examine *examine,
                      const struct store_value *object)
 {
@@ -66,10 +71,10 @@ static enum examine_result unreadable(struct examine *examine, int err)
     return EXAMINE_DAMAGED;
 }
 
-/* What it means that a value cannot be opened. store_open() has compared the size already. What is
- * short (descriptors, memory) or away passes. ST_IO stands for many errors; the value's are those
- * that the disk has failed with. A file that we may not open, say, says nothing of its disk, and
- * must not make it read-only. */
+/* Classifies a failure of store_open(), which has already checked the size. A shortage of memory or
+ * descriptors, or an offline disk, is temporary. ST_IO covers many errors, so it counts as
+ * corruption only if it has made the disk fail. A permission error, for example, is not the disk's
+ * fault and must not make it read-only. */
 static enum examine_result open_failed(struct examine *examine, struct subvolume *sub,
                                        const struct store_value *object, enum status st)
 {
@@ -87,8 +92,8 @@ static enum examine_result open_failed(struct examine *examine, struct subvolume
     return st == ST_IO && subvolume_failed(sub) ? unreadable(examine, EIO) : EXAMINE_LATER;
 }
 
-/* `direct`: past the cache, where the file system and its alignment allow it. The last read of a
- * file that is no multiple of the block is short, which O_DIRECT allows. */
+/* Reads one step. If `direct` is set, it bypasses the page cache when the file system allows that.
+ * The last read of a file may be short, which O_DIRECT permits. */
 static ssize_t read_some(const struct disk *disk, int fd, char *buffer, uint64_t offset,
                          bool direct)
 {
@@ -108,7 +113,8 @@ static ssize_t read_some(const struct disk *disk, int fd, char *buffer, uint64_t
     return n;
 }
 
-/* Broken attributes are looked at only now, behind the reading: an I/O error would say more. */
+/* Compares the computed MD5 with the stored one. Malformed attributes are reported only here, after
+ * the data has been read, because an I/O error would be the more useful diagnosis. */
 static enum examine_result compare(struct examine *examine, struct md5 *md5,
                                    const struct store_attributes *attributes)
 {
@@ -122,7 +128,7 @@ static enum examine_result compare(struct examine *examine, struct md5 *md5,
                        "its MD5 or size attribute is malformed");
         return EXAMINE_DAMAGED;
     }
-    /* Without an MD5 to compare with, that it could be read is all there is to know. */
+    /* If there is no MD5 to compare with, a readable file counts as intact. */
     if (!attributes->md5[0] || !strcmp(attributes->md5, hex))
         return EXAMINE_GOOD;
     (void)snprintf(examine->reason, sizeof examine->reason, "its MD5 is %s but should be %s", hex,
@@ -130,8 +136,9 @@ static enum examine_result compare(struct examine *examine, struct md5 *md5,
     return EXAMINE_DAMAGED;
 }
 
-/* One reading, from the first byte to the comparison. A value of no bytes is one step, too: that
- * opens it. One that is shorter all of a sudden was changed by others; the next round sees. */
+/* Makes one pass: reads the whole object and compares it with its MD5. An empty object also takes
+ * one step, which opens it. If the file is replaced or truncated during the pass, the result is
+ * EXAMINE_GONE, and the next round checks the file again. */
 static enum examine_result read_all(struct examine *examine, struct subvolume *sub,
                                     struct pass *pass, struct description *description, bool direct)
 {
@@ -181,7 +188,8 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
     return result;
 }
 
-/* `err` stays from the first reading also where the second is good: the disk has failed to read. */
+/* If the first pass sets examine->err, it stays set even if the second pass succeeds, because the
+ * disk did fail a read. */
 enum examine_result examine_value(struct examine *examine)
 {
     struct subvolume *sub = subvolumes_find(examine->at->all, examine->at->subvolume);

@@ -1,7 +1,9 @@
 /*
- * Whether a value is what it was: read whole, and compared with its attributes. Blocks; any thread,
- * one buffer each. An intact object gets the attributes that it lacks and, if it is large, new
- * block checksums. Nothing else is changed on the disk.
+ * This module checks whether an object is intact, by reading all of it and comparing it with its
+ * attributes. An intact object gets any attributes that it lacks and, if it is large, new block
+ * checksums. Nothing else on the disk is changed.
+ *
+ * examine_value() blocks. It may run on several threads at once if each has its own buffer.
  */
 #ifndef LARDER_VOLUME_EXAMINE_H
 #define LARDER_VOLUME_EXAMINE_H
@@ -16,38 +18,40 @@
 struct lookups;
 
 enum examine_result {
-    EXAMINE_GOOD,    /* or without attributes, and readable */
-    EXAMINE_DAMAGED, /* twice */
-    EXAMINE_GONE,    /* deleted or replaced meanwhile, or no value */
-    EXAMINE_STOPPED, /* by `pause` */
-    EXAMINE_LATER    /* the disk or the master is unavailable, or memory or descriptors are short */
+    EXAMINE_GOOD,    /* The object is intact, or it is readable and has no MD5. */
+    EXAMINE_DAMAGED, /* Two passes found the object corrupt or unreadable. */
+    EXAMINE_GONE,    /* The file was deleted or replaced, or is not a regular file. */
+    EXAMINE_STOPPED, /* The `pause` callback returned false. */
+    EXAMINE_LATER    /* The disk or the master is unavailable, or memory or descriptors ran out. */
 };
 
-/* Bytes. A step is what is read between two pauses. O_DIRECT wants memory, place and length in
- * multiples of the disk's block: 4096 serves those of 512, too. */
+/* EXAMINE_STEP is the number of bytes read between two pauses. O_DIRECT needs the buffer, offset
+ * and length to be aligned to the disk's block size. An alignment of 4096 also suits 512-byte
+ * blocks. */
 enum { EXAMINE_STEP = 1024 * 1024, EXAMINE_ALIGNMENT = 4096, EXAMINE_REASON = 200 };
 
 struct examine {
-    /* The caller's: */
+    /* These members are set by the caller. */
     const struct store_at *at;
-    struct lookups *lookups; /* may be NULL */
-    char *buffer;            /* of EXAMINE_STEP bytes, aligned to EXAMINE_ALIGNMENT */
-    /* Called after each step with the bytes that were read; may wait. Nothing of the disk is open
-     * then, and the buffer is free. False: give up. */
+    struct lookups *lookups; /* Used to ask a master for a missing MD5. May be NULL. */
+    char *buffer;            /* A buffer of EXAMINE_STEP bytes, aligned to EXAMINE_ALIGNMENT. */
+    /* Called after each step with the number of bytes read. It may sleep, and it may use the
+     * buffer. No file on the disk is open during the call. It returns false to stop the
+     * examination. */
     bool (*pause)(void *arg, uint64_t bytes);
     void *arg;
-    /* What was found: */
-    uint64_t bytes; /* of the value */
-    dev_t device;   /* these two say which file was examined; 0 where it could not be opened */
+    /* These members hold the results. */
+    uint64_t bytes; /* The size of the file. */
+    dev_t device;   /* The device and inode of the file, or 0 if it could not be opened. */
     ino_t inode;
-    /* A read failed with it, once at least; else 0. The caller notes it (subvolume_error) once the
-     * value is set aside: a disk that has failed takes no more writes. */
+    /* The errno of a failed read, or 0. The caller passes it to subvolume_error(), but only after
+     * quarantining the object, because a failed disk accepts no more writes. */
     int err;
-    char reason[EXAMINE_REASON]; /* of EXAMINE_DAMAGED: for people */
+    char reason[EXAMINE_REASON]; /* A readable explanation of EXAMINE_DAMAGED. */
 };
 
-/* Fills what was found. Damage is EXAMINE_DAMAGED only where two readings agree; one wrong reading
- * is logged. A value without MD5 and size is good where it can be read. */
+/* Examines the object and fills in the results. Returns EXAMINE_DAMAGED only if two passes fail. If
+ * only the first pass fails, that is logged as a warning. */
 enum examine_result examine_value(struct examine *examine) MUST_CHECK;
 
 #endif

@@ -1,8 +1,11 @@
 /*
- * Two races shape it. A PUT may replace the value while it is moved away: so the file at the path
- * is compared with the one that was examined, and moved, while owners_stop_changes() keeps every
- * rename to a value's name out. And a crash may come anywhere: so the note is durable first, then
- * the value moves, then both directories are synced.
+ * Moves corrupt replicas to the quarantine and lists them (quarantine.h). A move has to cope with
+ * two hazards:
+ *
+ * - A PUT may replace the object at the same time. So owners_stop_changes() blocks all renames
+ *   while the file is compared with the one that was examined, and moved.
+ * - The process may crash at any point. So the note is made durable first, then the file is moved,
+ *   and then both directories are synced.
  */
 #include "volume/scrub/quarantine.h"
 
@@ -28,21 +31,21 @@
 #include "volume/objects/checksum_file.h"
 #include "volume/scrub/examine.h"
 
-#define DIRECTORY  ".larder/quarantine" /* below the subvolume */
+#define DIRECTORY  ".larder/quarantine" /* Relative to the disk's root. */
 #define UNREPORTED ".untold"
 #define REPORTED   ".reason"
 
 enum {
     PIECE_BYTES = 64 * 1024,
-    PATH_PART = 200, /* bytes of a value's path in its name */
-    FILE_NAME = 256, /* bytes, with the NUL */
+    PATH_PART = 200, /* The most bytes of the original path that go into a file name. */
+    FILE_NAME = 256, /* Includes the NUL. */
     FILE_PATH = 300
 };
 
 /* --- Names --- */
 
-/* How much of a note's name is its ID, which its value's name begins with; 0: it is no such note. A
- * name that is nothing but the suffix is none of ours. */
+/* Returns the length of the ID that precedes `suffix` in `name`. Returns 0 if the name does not end
+ * in that suffix, or has nothing before it. */
 static size_t id_before(const char *name, const char *suffix)
 {
     size_t len = strlen(name), end = strlen(suffix);
@@ -55,8 +58,8 @@ static size_t note_id(const char *name)
     return len ? len : id_before(name, REPORTED);
 }
 
-/* "aa/bb/NAME" as "ID.aa%bb%NAME": '%' is not in the alphabet of names. The whole path is in the
- * note, so what is cut off is not lost. */
+/* Builds the name of a quarantined file: "aa/bb/NAME" becomes "ID.aa%bb%NAME". Object names never
+ * contain '%'. A long path is truncated, but the note has all of it. */
 static void object_name(const char *id, size_t id_len, const char *path, char name[FILE_NAME])
 {
     int len = snprintf(name, FILE_NAME, "%.*s.%.*s", (int)id_len, id, PATH_PART, path);
@@ -65,15 +68,15 @@ static void object_name(const char *id, size_t id_len, const char *path, char na
             name[i] = '%';
 }
 
-/* The path of ID.untold below the subvolume. */
+/* Builds the path of ID.untold, relative to the disk's root. */
 static void unreported_path(const char *id, char path[FILE_PATH])
 {
     (void)snprintf(path, FILE_PATH, DIRECTORY "/%s" UNREPORTED, id);
 }
 
-/* --- Taking --- */
+/* --- Adding a replica --- */
 
-/* Durable when it returns ST_OK, with the directories that were made for it. */
+/* Writes the note. After ST_OK, the note and any directories created for it are durable. */
 static enum status write_note(const struct store_at *op, struct subvolume *sub, int root,
                               const char *note, const char *reason)
 {
@@ -88,7 +91,7 @@ static enum status write_note(const struct store_at *op, struct subvolume *sub, 
         buf_ok(&text) ? parents_open(&p, sub, root, note, true, op->request) : ST_NO_MEMORY;
     if (!st) {
         st = durable_write(p.fd, parents_name(note), text.data, text.len);
-        if (st == ST_IO) /* also a failed fsync, after which nothing is believed */
+        if (st == ST_IO) /* This may be a failed fsync, after which the disk cannot be trusted. */
             st = subvolume_sync_error(sub, op->request, "write the quarantine note for", op->file,
                                       EIO);
         enum status closed = parents_close(&p, false);
@@ -98,14 +101,14 @@ static enum status write_note(const struct store_at *op, struct subvolume *sub, 
     return st;
 }
 
-/* Moves the value, if it is still the one that was examined. */
+/* Moves the file if it is still the one that was examined. Otherwise returns ST_NOT_FOUND. */
 static enum status move_object(const struct store_at *op, struct subvolume *sub, int from, int to,
                                const char *name, const struct examine *examine)
 {
     const struct disk *disk = subvolume_disk(sub);
     const char *file = parents_name(op->file);
     struct stat info;
-    /* From here to the end no PUT puts another file in its place. */
+    /* No PUT can replace the file until owners_end_change(). */
     owners_stop_changes(sub);
     int failed = disk->stat_at(from, file, &info);
     bool other = !failed && examine->inode &&
@@ -120,9 +123,8 @@ static enum status move_object(const struct store_at *op, struct subvolume *sub,
                   : ST_OK;
 }
 
-/* The note is removed again where the value has not moved, by whatever failed or because another
- * has taken its place; once it has moved, the note stays with it. Where the removal fails, the next
- * scan has a value examined that is good, or gone: no harm. */
+/* Writes the note and moves the file. If the file is not moved, the note is removed again. A
+ * leftover note is harmless, because it only makes the next scan examine that path once more. */
 static enum status move_with_note(const struct store_at *op, struct subvolume *sub, int root,
                                   const struct examine *examine, const char *id)
 {
@@ -152,8 +154,8 @@ static enum status move_with_note(const struct store_at *op, struct subvolume *s
     return st ? st : closed;
 }
 
-/* The time sorts ids, for people, and tells those of one process from another's; the count tells
- * two of one millisecond apart. */
+/* An ID consists of the time and a counter. The time makes IDs sort chronologically and keeps them
+ * unique across restarts. The counter separates IDs from the same millisecond. */
 enum status quarantine_take(const struct store_at *op, const struct examine *examine,
                             char id[QUARANTINE_ID])
 {
@@ -172,9 +174,9 @@ enum status quarantine_take(const struct store_at *op, const struct examine *exa
     return st;
 }
 
-/* --- Afterwards --- */
+/* --- Reporting and scanning --- */
 
-/* A rename, so there is always one of the two notes. */
+/* The note is renamed, so exactly one of its two names exists at any time. */
 enum status quarantine_told(const struct store_at *op, const char *id)
 {
     char path[FILE_PATH], reported[FILE_NAME];
@@ -199,12 +201,12 @@ enum status quarantine_told(const struct store_at *op, const char *id)
     return st;
 }
 
-/* Opens the quarantine for reading. NULL with ST_OK: there is none. */
+/* Opens the quarantine directory. If it does not exist, returns NULL and sets *st to ST_OK. */
 static DIR *open_quarantine(const struct store_at *op, struct subvolume **sub, enum status *st)
 {
     int root = store_enter(op, SUBVOLUME_READ, sub, st);
     if (root < 0) {
-        *st = *st == ST_NOT_FOUND ? ST_OK : *st; /* nothing was ever written there */
+        *st = *st == ST_NOT_FOUND ? ST_OK : *st; /* The disk has never been written to. */
         return NULL;
     }
     DIR *dir = disk_list(root, DIRECTORY, 0);
@@ -214,8 +216,9 @@ static DIR *open_quarantine(const struct store_at *op, struct subvolume **sub, e
     return dir;
 }
 
-/* The path that a note tells, and whether the value is there, under the name that id and path make.
- * False: it tells none. That is logged, and for people; it must not hide the others. */
+/* Reads the original path from a note, and sets *present if the quarantined file exists. Returns
+ * false if the note is unreadable. That is only logged, so that one bad note does not hide the
+ * others. */
 static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, struct buf *path,
                       bool *present)
 {
@@ -279,10 +282,10 @@ void quarantine_recount(const struct store_at *op)
 /* --- /admin/quarantine --- */
 
 struct quarantine_walk {
-    const struct store_at *op; /* the caller's */
+    const struct store_at *op; /* Owned by the caller. */
     struct subvolume *sub;
-    DIR *dir;           /* NULL: there is none */
-    const char *prefix; /* what comes before the next value */
+    DIR *dir;           /* The quarantine directory, or NULL if there is none. */
+    const char *prefix; /* The JSON text to write before the next entry. */
 };
 
 enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_at *op)

@@ -1,14 +1,17 @@
 /*
- * Values that turned out to be damaged, in `.larder/quarantine` of each subvolume:
+ * The quarantine holds replicas that were found to be corrupt. It is the directory
+ * `.larder/quarantine` on each disk. Each replica has an ID, and a note that is in one of two
+ * states:
  *
- *   ID.aa%bb%NAME   the value, with its attributes; what is too long is cut off
- *   ID.untold       JSON: path, reason, time. No master knows of it yet
- *   ID.reason       the same, afterwards
+ *   ID.aa%bb%NAME   the replica, with its attributes; a long name is truncated
+ *   ID.untold       the note (JSON with the path, reason and time), not yet reported
+ *   ID.reason       the same note, after a master has received the report
  *
- * All of it blocks.
+ * The note is durable before the replica is moved, so a crash cannot prevent the report. If a crash
+ * leaves a note without its replica, the replica is still at its original path and must be examined
+ * again.
  *
- * ID.untold is durable before the value moves, so that a crash leaves nothing of which nobody
- * knows. Where a crash left it without its value, the value is where it was, and to be examined.
+ * All functions block.
  */
 #ifndef LARDER_VOLUME_QUARANTINE_H
 #define LARDER_VOLUME_QUARANTINE_H
@@ -23,42 +26,42 @@ struct buf;
 struct examine;
 struct quarantine_walk;
 
-enum { QUARANTINE_ID = 40 }; /* bytes, with the NUL */
+enum { QUARANTINE_ID = 40 }; /* The size of an ID, including the NUL. */
 
 /*
- * Moves the value away, durably, and sets its new `id`, if the file at its path still is the one
- * that was examined. ST_NOT_FOUND where it is gone, or another one by now: nothing has changed.
- * ST_READ_ONLY and others: it stands where it was (or its move may not be durable), and is to be
- * reported all the same. Errors of the disk are noted (subvolume_error).
+ * Moves a replica to the quarantine durably, and stores its ID in `id`. Returns ST_NOT_FOUND, and
+ * changes nothing, if the file that was examined has been deleted or replaced.
+ *
+ * After any other error, such as ST_READ_ONLY, the replica was not moved or the move may not be
+ * durable. The caller must still report the replica. Disk errors are recorded with
+ * subvolume_error().
  */
 enum status quarantine_take(const struct store_at *op, const struct examine *examine,
                             char id[QUARANTINE_ID]) MUST_CHECK;
 
-/* Notes that a master knows of it, durably: ID.untold becomes ID.reason. ST_NOT_FOUND: somebody has
- * removed it. */
+/* Records durably that a master has received the report, by renaming ID.untold to ID.reason.
+ * Returns ST_NOT_FOUND if the note has been removed. */
 enum status quarantine_told(const struct store_at *op, const char *id) MUST_CHECK;
 
-/*
- * Calls `found` for each value of which no master knows, with its id and the path that it had. `id`
- * is "" where the value never came: it is to be examined where it stands, and its note is removed.
- * Not beside quarantine_take().
- */
+/* Calls `found` with the ID and original path of each replica that has not been reported. If a note
+ * has no replica, `id` is "" and the note is removed. The caller should then examine the file at
+ * the original path. This function must not run at the same time as quarantine_take(). */
 void quarantine_scan(const struct store_at *op,
                      void (*found)(void *arg, const char *id, const char *path), void *arg);
 
-/* Updates the subvolume's count of quarantined replicas, because an operator may have deleted some.
- * It must not run at the same time as quarantine_take(). */
+/* Updates the disk's count of quarantined replicas, because an operator may have deleted some. It
+ * must not run at the same time as quarantine_take(). */
 void quarantine_recount(const struct store_at *op);
 
-/* All values in the quarantine of a subvolume, as the JSON of /admin/quarantine, in pieces. `at`
- * must outlive the walk. On any result but ST_OK there is nothing to free. */
+/* Starts a walk over the quarantine of a disk. `op` must outlive the walk. After an error there is
+ * nothing to free. */
 enum status quarantine_walk_begin(struct quarantine_walk **walk,
                                   const struct store_at *op) MUST_CHECK;
-/* Appends the next part of {"quarantine": […]}, of about 64 KiB; *more is false when that was the
- * end. After an error the walk can only be freed. */
+/* Appends about 64 KiB of the JSON response to /admin/quarantine, and sets *more to false after the
+ * last piece. After an error, the walk can only be freed. */
 enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out,
                                  bool *more) MUST_CHECK;
-/* NULL is fine. */
+/* Accepts NULL. */
 void quarantine_walk_free(struct quarantine_walk *walk);
 
 #endif

@@ -1,19 +1,24 @@
 /*
- * A thread a disk (a lane): subvolumes on one file system share it, so that one disk is never read
- * by two at once. It goes through the directories of a subvolume in the order of their names
- * (read_round → read_directory → read_value), so the last path is all that is needed to go on after
- * it. Between two steps of a value it rests, for the rate and for requests, and does what has come
- * meanwhile (attend): disks that are new, and findings.
+ * Implements the scrub, which finds corrupt replicas in the background (scrub.h).
  *
- * A finding is a value that looks damaged, or is. One list has them all:
+ * Each file system has one thread, called a lane. Disks on the same file system share a lane, so
+ * that they do not compete for the device. A round visits a disk's files in order of their names
+ * (read_round, read_directory, read_object), so the last path is enough to resume it. After each
+ * step of a file, the lane sleeps to keep to its rate and to yield to client requests. It also does
+ * its chores then: it handles findings, and refreshes its disks' positions and quarantines.
  *
- *   SUSPECT   the disk's thread examines it, and sets it aside
- *   UNTOLD    the teller, a thread for all disks, reports it to a master (TELLING) until one
- * answers TOLD      the disk's thread marks that in the quarantine KNOWN     it stands where it
- * was, or could not be marked: not told again for an hour
+ * A finding is a replica that is, or may be, corrupt. All findings are in one list, in these
+ * states:
  *
- * One lock guards all that is shared; it is never held over a call on a disk or to a master. So
- * either of them that hangs stops its own thread and nothing else.
+ *   SUSPECT      The lane will examine the replica, and quarantine it if it is corrupt.
+ *   UNREPORTED   The reporter, one thread for all disks, will report it to a master.
+ *   REPORTING    The report is in progress. If it fails, it is retried.
+ *   REPORTED     The lane will mark the quarantine note as reported.
+ *   REMEMBERED   The replica was reported, but it is not in the quarantine or its note
+ *                could not be marked. It is not reported again for an hour.
+ *
+ * One lock guards all shared state. It is never held during disk I/O or a request to a master, so a
+ * disk or master that hangs blocks only one thread.
  */
 #include "volume/scrub/scrub.h"
 
@@ -49,36 +54,42 @@
 #include "volume/service.h"
 
 enum {
-    LANES = 64,                   /* threads at most: disks beyond share them */
-    FINDINGS = 1024,              /* suspects, and as many others; the next round finds the rest */
-    DEPTH = 16,                   /* of directories: names of the longest keys need 8 */
-    REFRESH_EVERY_MS = 60 * 1000, /* the quarantine, for what could not be told before */
-    SAVE_EVERY_MS = 10 * 60 * 1000, /* so much is read again after a crash */
-    RETRY_MS = 250,                 /* before what could not be read now is tried again */
-    TRIES = 5,                      /* for a value, where memory is short or the like */
-    YIELD_MAX_US = 50 * 1000,       /* else a slow disk that is always busy would never be done */
-    REPORT_FIRST_MS = 1000,         /* the pause after the first failure; then twice as long */
+    LANES = 64, /* The most threads. Further file systems share them. */
+    /* The most suspects, and also the most other findings. The next round finds any that were
+     * dropped. */
+    FINDINGS = 1024,
+    DEPTH = 16,                   /* The deepest directory nesting. The longest keys need 8. */
+    REFRESH_EVERY_MS = 60 * 1000, /* How often the quarantine is scanned for unreported replicas. */
+    /* How often the position is saved. A crash loses this much progress. */
+    SAVE_EVERY_MS = 10 * 60 * 1000,
+    RETRY_MS = 250, /* The delay before retrying after a temporary failure. */
+    TRIES = 5,      /* Attempts per file before it is skipped. */
+    /* The longest pause for client requests. Without a limit, the scrub of a slow, busy disk would
+     * never finish. */
+    YIELD_MAX_US = 50 * 1000,
+    REPORT_FIRST_MS = 1000, /* The delay after a failed report, which then doubles. */
     REPORT_LONGEST_MS = 30 * 1000,
     REPORT_AGAIN_MS = 3600 * 1000
 };
 
-/* A subvolume that was seen once. While it is `busy` a thread works on it: no other one touches its
- * position, and the thread itself may read it without the lock. */
+/* The scrub's state for one disk. While `busy` is set, one lane is working on the disk. That lane
+ * may read `position` without the lock. No other thread changes `position` then, except that
+ * scrub_force() sets its rate. */
 struct scrub_disk {
     unsigned subvolume;
     struct lane *lane;
     dev_t device;
-    uint64_t used, files; /* of its file system */
+    uint64_t used, files; /* The bytes and files in use on the file system. */
     bool present;
-    bool loaded; /* its position was read since it is */
+    bool loaded; /* True if the position has been read since the disk appeared. */
     bool busy;
-    bool requested; /* a forced round is to begin, at `wanted_rate` */
+    bool requested; /* True if a forced round should start, at `requested_rate`. */
     uint64_t requested_rate;
-    struct scrub_position position; /* but for the rate, which scrub_force() changes */
-    uint64_t skipped;               /* files that this round could not examine */
-    uint64_t retry_at;              /* loop_now_ms(); 0: now */
-    /* The thread's: */
-    unsigned tries; /* of the value that could not be examined */
+    struct scrub_position position;
+    uint64_t skipped;  /* Files that this round could not examine. */
+    uint64_t retry_at; /* When to retry (loop_now_ms()), or 0 for now. */
+    /* These members are used only by the lane that is working on the disk. */
+    unsigned tries; /* Failed attempts to examine the current file. */
     uint64_t saved_at;
 };
 
@@ -87,15 +98,16 @@ struct lane {
     pthread_t thread;
     bool running;
     dev_t device;
-    uint64_t refresh_at; /* loop_now_ms() when it looks at positions and quarantines; 0: now */
-    const struct finding *examining; /* the suspect that it has taken out of the list, or NULL */
-    /* The thread's: */
-    char *buffer;            /* made before the thread, freed by scrub_free() */
-    struct scrub_disk *disk; /* whose round it reads, or whose quarantine */
+    uint64_t refresh_at; /* When refresh_all() is due (loop_now_ms()), or 0 for now. */
+    /* The suspect that the lane has taken off the list to examine, or NULL. */
+    const struct finding *examining;
+    /* These members are used only by the lane's thread. */
+    char *buffer;            /* Allocated before the thread starts, and freed by scrub_free(). */
+    struct scrub_disk *disk; /* The disk whose files or quarantine the lane is reading. */
     struct scrub_pace pace;
-    uint64_t cost;     /* of finding the value, not paid yet */
-    uint64_t step_us;  /* when the step began */
-    uint64_t requests; /* that had come by then */
+    uint64_t cost;     /* The cost of opening the file, in bytes, not yet charged to `pace`. */
+    uint64_t step_us;  /* When the current step began. */
+    uint64_t requests; /* The number of client requests at the end of the previous step. */
 };
 
 enum state { SUSPECT, UNREPORTED, REPORTING, REPORTED, REMEMBERED };
@@ -104,9 +116,9 @@ struct finding {
     struct finding *next;
     struct scrub_disk *disk;
     enum state state;
-    uint64_t reported_ms;   /* loop_now_ms() when it was, or that was tried */
-    unsigned pause_ms;      /* from a try that failed to the next */
-    char id[QUARANTINE_ID]; /* "": it stands where it was */
+    uint64_t reported_ms;   /* The time of the last attempt to report (loop_now_ms()). */
+    unsigned pause_ms;      /* The delay before the next attempt. */
+    char id[QUARANTINE_ID]; /* The quarantine ID, or "" if the replica was not moved. */
     char path[];
 };
 
@@ -114,14 +126,14 @@ struct scrub {
     struct scrub_options options;
     struct report_damage report;
     pthread_t reporter;
-    bool has_reporter;    /* the teller runs */
-    pthread_mutex_t lock; /* guards what follows */
+    bool has_reporter;    /* True while the reporter thread exists. */
+    pthread_mutex_t lock; /* Guards the members below. */
     pthread_cond_t changed;
     bool stopping;
     uint64_t damaged_ever;
-    struct finding *findings; /* the oldest first */
+    struct finding *findings; /* The list of findings, oldest first. */
     struct lane lanes[LANES];
-    struct scrub_disk *disks[PATH_SUBVOLUMES]; /* only added to */
+    struct scrub_disk *disks[PATH_SUBVOLUMES]; /* Entries are added but never removed. */
 };
 
 static void *run_lane(void *arg);
@@ -140,7 +152,7 @@ static struct store_at op_for(const struct scrub *scrub, const struct scrub_disk
         .all = scrub->options.all, .subvolume = disk->subvolume, .file = path, .request = "scrub"};
 }
 
-/* With the lock held. At most until then, on the clock of now_us(). */
+/* Waits for a signal, or until now_us() reaches `until_us`. The caller must hold the lock. */
 static void wait_until(struct scrub *scrub, uint64_t until_us)
 {
     const struct timespec until = {.tv_sec = (time_t)(until_us / 1000000),
@@ -148,10 +160,11 @@ static void wait_until(struct scrub *scrub, uint64_t until_us)
     (void)thread_wait(&scrub->changed, &scrub->lock, &until);
 }
 
-/* --- Disks that come and go; with the lock held --- */
+/* --- Tracking disks. The static functions need the lock. --- */
 
-/* The thread of a disk goes on while the disk is away. One that cannot be started is tried again by
- * the next look. */
+/* Returns the lane for a file system, and starts its thread if necessary. A lane keeps running
+ * while its disks are offline. If the thread cannot be started, the next scrub_look() tries
+ * again. */
 static struct lane *lane_of(struct scrub *scrub, dev_t device)
 {
     unsigned i = 0;
@@ -168,8 +181,8 @@ static struct lane *lane_of(struct scrub *scrub, dev_t device)
     return lane;
 }
 
-/* One that comes back may be on another disk, and further than it was: so its position is to be
- * read anew. */
+/* Updates the scrub's state for one disk. A disk that comes back online may be a different device
+ * with a different position, so its position is reloaded. */
 static void update_disk(void *arg, struct subvolume *sub)
 {
     struct scrub *scrub = arg;
@@ -204,7 +217,7 @@ void scrub_look(struct scrub *scrub)
     (void)pthread_mutex_unlock(&scrub->lock);
 }
 
-/* --- Findings; with the lock held --- */
+/* --- Findings. These functions need the lock. --- */
 
 static void append(struct scrub *scrub, struct finding *finding)
 {
@@ -233,8 +246,9 @@ static struct finding **find_for(struct lane *lane)
     return link;
 }
 
-/* A SUSPECT, or one that is UNTOLD. The same is not noted twice. Where there are too many, one that
- * is only KNOWN makes room: never one that waits, which would be lost if it is in no quarantine. */
+/* Adds a SUSPECT or UNREPORTED finding, unless it is already in the list. If the list is full, a
+ * REMEMBERED finding is evicted. A finding that awaits its report is never evicted, because the
+ * list may be the only record of it. */
 static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char *path,
                         const char *id, enum state state)
 {
@@ -271,7 +285,7 @@ static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char
     }
 }
 
-/* --- The teller --- */
+/* --- The reporter thread --- */
 
 static bool has_master(const struct scrub *scrub)
 {
@@ -280,13 +294,14 @@ static bool has_master(const struct scrub *scrub)
            access_list_living(scrub->options.masters, master);
 }
 
-/* The first whose pause is over; else NULL, and how long to wait. None before `earliest`. */
+/* Returns the first finding that is due to be reported. No finding is due before `earliest`. If
+ * there is none, returns NULL and sets *wait_ms to the time to sleep. */
 static struct finding *next_to_report(struct scrub *scrub, uint64_t earliest, unsigned *wait_ms)
 {
     uint64_t now = loop_now_ms();
     *wait_ms = REPORT_LONGEST_MS;
     if (!has_master(scrub)) {
-        *wait_ms = REPORT_FIRST_MS; /* One may introduce itself at any time. */
+        *wait_ms = REPORT_FIRST_MS; /* A master may make contact at any time. */
         return NULL;
     }
     for (struct finding *f = scrub->findings; f; f = f->next) {
@@ -306,9 +321,10 @@ static unsigned next_backoff(unsigned pause_ms)
     return pause_ms < REPORT_LONGEST_MS ? pause_ms : REPORT_LONGEST_MS;
 }
 
-/* What a master cannot take goes to the end, and pauses alone: the others may be of other shards.
- * Where no master answers, all pause. Without masters everything waits, and /admin/scrub shows how
- * much. */
+/* Reports findings to the masters. If a report is refused, that finding moves to the end of the
+ * list and backs off alone, because the others may belong to other shards. If no master responds,
+ * all findings back off. If no master is known, the findings wait, and /admin/scrub shows their
+ * number. */
 static void *run_reporter(void *arg)
 {
     struct scrub *scrub = arg;
@@ -322,7 +338,7 @@ static void *run_reporter(void *arg)
             wait_until(scrub, now_us() + wait_ms * 1000ULL);
             continue;
         }
-        finding->state = REPORTING; /* nobody else changes or frees it now */
+        finding->state = REPORTING; /* No other thread changes or frees it in this state. */
         (void)pthread_mutex_unlock(&scrub->lock);
         bool done = report_damage(&scrub->report, finding->disk->subvolume, finding->path);
         (void)pthread_mutex_lock(&scrub->lock);
@@ -340,10 +356,11 @@ static void *run_reporter(void *arg)
     return NULL;
 }
 
-/* --- What a disk's thread does between values; without the lock --- */
+/* --- A lane's chores. Unless noted, these functions are called without the lock. --- */
 
-/* Examines a value, and sets a damaged one aside: before the disk is noted to have failed, after
- * which it takes no more writes. EXAMINE_GONE also where another value has taken its place. */
+/* Examines a replica and quarantines it if it is corrupt. A read error is recorded only afterwards,
+ * because it makes the disk read-only. Returns EXAMINE_GONE if the file was replaced before it
+ * could be moved. */
 static enum examine_result check(struct lane *lane, struct scrub_disk *disk, const char *path,
                                  bool (*pause)(void *arg, uint64_t bytes), uint64_t *bytes)
 {
@@ -377,7 +394,8 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
     return result;
 }
 
-/* A suspect is read as fast as it goes, since a reader has asked for it. */
+/* The pause callback for suspects. It does not throttle, because a client has asked for the
+ * object. */
 static bool is_running(void *arg, uint64_t bytes UNUSED)
 {
     struct scrub *scrub = ((struct lane *)arg)->scrub;
@@ -387,7 +405,7 @@ static bool is_running(void *arg, uint64_t bytes UNUSED)
     return !stopping;
 }
 
-/* True where nothing is left to do for it. */
+/* Handles a SUSPECT or REPORTED finding. Returns true if the finding can be freed. */
 static bool handle_finding(struct lane *lane, struct finding *finding)
 {
     struct scrub_disk *disk = finding->disk;
@@ -414,8 +432,8 @@ static void found_in_quarantine(void *arg, const char *id, const char *path)
     (void)pthread_mutex_unlock(&lane->scrub->lock);
 }
 
-/* Reads the position where that is to be done, and takes up what a restart or a crash left in the
- * quarantine. False: the disk is away. */
+/* Loads the disk's position if necessary, and picks up unreported replicas from the quarantine.
+ * Returns false if the position cannot be loaded now, for example because the disk is offline. */
 static bool refresh(struct lane *lane, struct scrub_disk *disk, bool loaded)
 {
     struct scrub *scrub = lane->scrub;
@@ -449,8 +467,8 @@ static void refresh_all(struct lane *lane)
         if (!disk || !disk->present || disk->lane != lane)
             continue;
         bool loaded = disk->loaded, busy = disk->busy, done = false;
-        /* First whoever reads a round has to let go of it: this thread, where the disk was away, or
-         * that of another disk. */
+        /* If another lane is using the disk, or its position must be reloaded while a round is in
+         * progress, retry after that round has stopped. */
         if (!busy || (loaded && disk == lane->disk)) {
             disk->busy = true;
             (void)pthread_mutex_unlock(&scrub->lock);
@@ -464,13 +482,13 @@ static void refresh_all(struct lane *lane)
     (void)pthread_mutex_unlock(&scrub->lock);
 }
 
-/* With the lock held. */
+/* Returns true if do_chores() has work to do. The caller must hold the lock. */
 static bool has_chores(struct lane *lane)
 {
     return !lane->scrub->stopping && (*find_for(lane) || loop_now_ms() >= lane->refresh_at);
 }
 
-/* With the lock held, which it lets go of meanwhile. */
+/* Does all pending chores. The caller must hold the lock, which is released during each chore. */
 static void do_chores(struct lane *lane)
 {
     struct scrub *scrub = lane->scrub;
@@ -493,15 +511,16 @@ static void do_chores(struct lane *lane)
 
 /* --- Rounds --- */
 
-/* With the lock held. Whether there is no reason to leave the round. */
+/* Returns true if the lane may continue the disk's round. The caller must hold the lock. */
 static bool may_read(const struct lane *lane, const struct scrub_disk *disk)
 {
     return !lane->scrub->stopping && disk->present && disk->loaded && !disk->requested &&
            disk->lane == lane;
 }
 
-/* After each step of a round: the rate and the requests each say until when to rest, and the later
- * counts. Where requests came during the step, as long as it took belongs to them. */
+/* Sleeps after each step of a round, for the longer of two delays. One keeps the scrub to its rate.
+ * The other applies if client requests arrived during the step, and equals the step's duration, up
+ * to YIELD_MAX_US. Returns false if the round has to stop. */
 static bool throttle(void *arg, uint64_t bytes)
 {
     struct lane *lane = arg;
@@ -525,7 +544,7 @@ static bool throttle(void *arg, uint64_t bytes)
         wait_until(scrub, until);
         do_chores(lane);
     }
-    if (disk->position.rate != asked) /* what was read at another rate is forgotten */
+    if (disk->position.rate != asked) /* A new rate starts with a clean slate. */
         lane->pace = (struct scrub_pace){.free_at_us = 0};
     bool good = may_read(lane, disk);
     (void)pthread_mutex_unlock(&scrub->lock);
@@ -541,8 +560,9 @@ static void save(struct scrub *scrub, struct scrub_disk *disk,
     scrub_position_save(position, &op);
 }
 
-/* False: the round cannot go on now, and does so from here. The position is behind a value that was
- * done, whatever it was. */
+/* Examines one file and advances the position past it. The position stays unchanged if the
+ * examination was interrupted or will be retried. Returns false if the round has to stop for
+ * now. */
 static bool read_object(struct lane *lane, struct scrub_disk *disk, const char *path)
 {
     struct scrub *scrub = lane->scrub;
@@ -578,7 +598,7 @@ static bool read_object(struct lane *lane, struct scrub_disk *disk, const char *
     return good;
 }
 
-/* Neither links nor pipes and the like are values, nor is what is ours. */
+/* Selects regular files and directories, except for larder's own directory. */
 static int is_wanted(const struct dirent *entry)
 {
     const char *name = entry->d_name;
@@ -592,8 +612,9 @@ static int by_name(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-/* The names in a directory, sorted; nothing of the disk is open afterwards. -1: the disk is away,
- * or something is short. One that cannot be read is noted, and passed over. */
+/* Reads a directory's entries in sorted order, leaving no descriptor open. Returns their number, or
+ * -1 if the disk is offline or memory or descriptors ran out. An unreadable directory is recorded
+ * as a disk error and treated as empty. */
 static int list(const struct scrub *scrub, const struct scrub_disk *disk, const char *path,
                 struct dirent ***names)
 {
@@ -607,7 +628,7 @@ static int list(const struct scrub *scrub, const struct scrub_disk *disk, const 
     int fd = openat(root, path[0] ? path : ".", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     int count = fd < 0 ? -1 : scandirat(fd, ".", names, is_wanted, by_name);
     int err = count < 0 ? errno : 0;
-    for (int i = 0; i < count; i++) /* where the file system does not tell */
+    for (int i = 0; i < count; i++) /* Some file systems do not fill in d_type. */
         if ((*names)[i]->d_type == DT_UNKNOWN &&
             !fstatat(fd, (*names)[i]->d_name, &info, AT_SYMLINK_NOFOLLOW))
             (*names)[i]->d_type = (unsigned char)IFTODT(info.st_mode);
@@ -621,8 +642,9 @@ static int list(const struct scrub *scrub, const struct scrub_disk *disk, const 
     return err ? 0 : count;
 }
 
-/* Reads all values in and below the directory `path` ("", or with a '/' at its end) that come after
- * the path `after` in it (NULL: all). False: the round cannot go on now. */
+/* Examines all files under the directory `path`, which is either "" or ends in '/'. If `after` is
+ * not NULL, it is a path relative to that directory, and files up to and including it are skipped.
+ * Returns false if the round has to stop for now. */
 static bool read_directory(struct lane *lane, struct scrub_disk *disk, struct buf *path,
                            const char *after, unsigned depth)
 {
@@ -634,7 +656,7 @@ static bool read_directory(struct lane *lane, struct scrub_disk *disk, struct bu
         const char *name = names[i]->d_name, *rest_of = NULL;
         int order = after ? strncmp(name, after, first) : 1;
         if (order == 0 && !name[first] && after[first])
-            rest_of = after + first + 1; /* it is on the way to where the round was left */
+            rest_of = after + first + 1; /* The round stopped inside this directory. */
         bool done = order < 0 || (order == 0 && !name[first] && !rest_of) ||
                     (disk->subvolume == 0 && depth == 0 && path_subvolume(name, strlen(name)));
         buf_adds(path, name);
@@ -661,7 +683,7 @@ static void log_round(const struct scrub_disk *disk, const struct scrub_position
         name, p->running ? "started" : "finished", p->forced != 0, p->values, p->bytes, p->damaged);
 }
 
-/* With the lock held. */
+/* Resets the position for a new round. The caller must hold the lock. */
 static void start_round(struct scrub_disk *disk)
 {
     disk->position = (struct scrub_position){.running = 1,
@@ -684,9 +706,9 @@ static bool may_clean_up(void *arg)
     return may;
 }
 
-/* A complete round has rewritten the checksum file of every large object. Older files belong to
- * objects that were removed by hand, by an earlier release, or just before a crash. The margin
- * allows for coarse file timestamps. */
+/* Removes checksum files that are older than the round. A complete round has rewritten the checksum
+ * file of every large object, so older files belong to objects that were removed by hand, by an
+ * earlier release, or just before a crash. The margin allows for coarse file timestamps. */
 static void remove_stale_checksums(struct lane *lane, const struct scrub_disk *disk,
                                    uint64_t started_ms)
 {
@@ -696,7 +718,7 @@ static void remove_stale_checksums(struct lane *lane, const struct scrub_disk *d
         checksum_files_remove_older(&op, started_ms - MARGIN_MS, may_clean_up, lane);
 }
 
-/* Goes on with the round, or begins one, until it is over or something else is to be done. */
+/* Starts or resumes the disk's round, and runs it until it finishes or is interrupted. */
 static void read_round(struct lane *lane, struct scrub_disk *disk)
 {
     struct scrub *scrub = lane->scrub;
@@ -727,7 +749,8 @@ static void read_round(struct lane *lane, struct scrub_disk *disk)
         p.total = p.bytes;
         log_round(disk, &p);
     }
-    if (same_disk) /* first: who sees that it is over sees it after a restart, too */
+    /* Save first, so that a round shown as finished stays finished after a restart. */
+    if (same_disk)
         save(scrub, disk, &p);
     if (finished) {
         (void)pthread_mutex_lock(&scrub->lock);
@@ -736,10 +759,11 @@ static void read_round(struct lane *lane, struct scrub_disk *disk)
     }
 }
 
-/* --- The thread of a disk --- */
+/* --- The lane's main loop --- */
 
-/* With the lock held. What there is to do for the part, from 3 to 0 (nothing): what was asked for
- * comes first, then the rounds that run, one after the other rather than all a little. */
+/* Returns the disk's priority: 3 for a forced round, 2 for a periodic round in progress, 1 for a
+ * round that is due, and 0 if there is nothing to do. A lane thus finishes one round before it
+ * starts another. The caller must hold the lock. */
 static int urgency(const struct lane *lane, const struct scrub_disk *disk)
 {
     uint64_t period = lane->scrub->options.period_ms;
@@ -753,7 +777,7 @@ static int urgency(const struct lane *lane, const struct scrub_disk *disk)
     return scrub_position_due(&disk->position, period, loop_wall_ms());
 }
 
-/* With the lock held. */
+/* Returns the disk with the highest priority, or NULL. The caller must hold the lock. */
 static struct scrub_disk *choose(const struct lane *lane)
 {
     struct scrub_disk *best = NULL;
@@ -771,10 +795,11 @@ static void *run_lane(void *arg)
 {
     struct lane *lane = arg;
     struct scrub *scrub = lane->scrub;
-    /* Requests come first. Where this cannot be had, the pauses must do. */
+    /* Lower the thread's CPU and I/O priority in favour of client requests. If that fails, the
+     * pauses in throttle() still apply. */
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), 10);
     (void)syscall(SYS_ioprio_set, 1, 0,
-                  3 << 13); /* IOPRIO_CLASS_IDLE, for schedulers that know it */
+                  3 << 13); /* IOPRIO_CLASS_IDLE, which not all I/O schedulers support. */
     (void)pthread_mutex_lock(&scrub->lock);
     while (!scrub->stopping) {
         do_chores(lane);
@@ -795,12 +820,12 @@ static void *run_lane(void *arg)
     return NULL;
 }
 
-/* --- From outside --- */
+/* --- Public functions --- */
 
 void scrub_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
 {
     (void)pthread_mutex_lock(&scrub->lock);
-    if (!scrub->disks[subvolume]) /* it was made a moment ago */
+    if (!scrub->disks[subvolume]) /* The disk has only just been created. */
         subvolumes_each(scrub->options.all, update_disk, scrub);
     if (scrub->disks[subvolume])
         add_finding(scrub, scrub->disks[subvolume], path, "", SUSPECT);
@@ -824,8 +849,8 @@ bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
     return found;
 }
 
-/* What runs at the usual rate begins anew, because whoever asks wants to know of every value as it
- * is now. With the look first, a disk that was mounted a moment ago is in it, too. */
+/* A periodic round in progress starts over, because the operator expects every object to be checked
+ * from now on. The list of disks is updated first, to include any that were just mounted. */
 void scrub_force(struct scrub *scrub, uint64_t rate)
 {
     (void)pthread_mutex_lock(&scrub->lock);
@@ -835,7 +860,7 @@ void scrub_force(struct scrub *scrub, uint64_t rate)
         if (!disk || !disk->present)
             continue;
         disk->retry_at = 0;
-        disk->lane->refresh_at = 0; /* The quarantine is counted again. */
+        disk->lane->refresh_at = 0; /* Count the quarantine again. */
         if (disk->loaded && disk->position.running && disk->position.forced) {
             disk->position.rate = rate;
             continue;
@@ -847,12 +872,17 @@ void scrub_force(struct scrub *scrub, uint64_t rate)
     (void)pthread_mutex_unlock(&scrub->lock);
 }
 
-/* A round that is asked for and has not begun counts as running, with nothing read: who asked must
- * not take the sums of the last one for its. What a round will read is what the last one did, or
- * this one has by now where that is more; before the first, what the file system holds, once. */
+/*
+ * A round that was requested but has not started is shown as running with nothing read. Otherwise,
+ * the previous round's totals could be mistaken for its result.
+ *
+ * A round's expected size is the size of the last round, or the bytes read so far if that is more.
+ * Before the first round has finished, it is the space in use on the file system, counted once per
+ * lane.
+ */
 void scrub_report(struct scrub *scrub, struct scrub_report *report)
 {
-    uint64_t counted = 0; /* a bit a lane */
+    uint64_t counted = 0; /* One bit per lane. */
     *report = (struct scrub_report){.running = false};
     (void)pthread_mutex_lock(&scrub->lock);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {

@@ -1,8 +1,11 @@
 /*
- * The scrub: every value is read and compared with its MD5, again and again, a round in
- * `period_ms`. A thread a disk does it, which also examines what requests found suspicious, and
- * keeps the disk's quarantine. larder-design(7) ('Scrub') has the rules; from outside it is what
- * follows.
+ * The scrub reads every object in the background and compares it with its MD5. One pass over a disk
+ * is called a round. Rounds repeat periodically, and an operator can force one at any time.
+ *
+ * The scrub also examines objects that appeared corrupt to a request, moves corrupt replicas to the
+ * quarantine, and reports them to a master. See larder-design(7), 'Scrub'.
+ *
+ * Except for scrub_stop(), these functions do not wait for a disk and may be called on any thread.
  */
 #ifndef LARDER_VOLUME_SCRUB_H
 #define LARDER_VOLUME_SCRUB_H
@@ -19,51 +22,53 @@ struct service_counters;
 struct subvolumes;
 
 struct scrub_options {
-    struct subvolumes *all;            /* these outlive it */
-    struct service_counters *counters; /* of requests: where they go up, the scrub gives way */
-    struct access_list *masters;       /* to be told of damage */
-    struct lookups *lookups;           /* NULL: files without an MD5 are only read */
-    char *base;                        /* of this volume; taken over, freed also on failure */
-    uint64_t period_ms;                /* 0: only rounds that are asked for */
+    struct subvolumes *all; /* The disks, counters, masters and lookups must outlive the scrub. */
+    struct service_counters *counters; /* The scrub slows down while these counters rise. */
+    struct access_list *masters;       /* The masters to which corruption is reported. */
+    struct lookups *lookups; /* If NULL, files without an MD5 are read but not verified. */
+    char *base; /* This volume server's address. scrub_new() takes ownership, even if it fails. */
+    /* The time between the starts of two rounds, or 0 for forced rounds only. */
+    uint64_t period_ms;
 };
 
-/* All subvolumes together. */
+/* The state of the scrub, summed over all disks. */
 struct scrub_report {
     bool running, forced;
-    uint64_t values, bytes, damaged; /* of the rounds that run, or ran last */
-    uint64_t skipped; /* files that those rounds could not examine, since the process started */
-    uint64_t total;   /* bytes that a round is expected to read */
-    uint64_t started, finished; /* unix milliseconds; 0: never */
-    uint64_t damaged_ever;      /* since the start of the process; by requests, too */
-    uint64_t waiting;           /* damaged values of which no master knows yet */
+    uint64_t values, bytes, damaged; /* Totals for the current or last round. */
+    uint64_t skipped; /* Files that those rounds could not examine. A restart resets this count. */
+    uint64_t total;   /* The number of bytes that a round is expected to read. */
+    uint64_t started, finished; /* Unix times in milliseconds, or 0 for never. */
+    /* Corrupt replicas found since startup, including suspects from requests. */
+    uint64_t damaged_ever;
+    uint64_t waiting; /* Corrupt replicas not yet reported to a master. */
 };
 
-/* Begins; a disk that nobody has looked at yet comes with the next scrub_look(). NULL: no memory or
- * threads. */
+/* Starts the scrub. Disks that have not been checked yet are picked up by a later scrub_look().
+ * Returns NULL if memory or threads run out. */
 struct scrub *scrub_new(const struct scrub_options *options) MUST_CHECK;
 
-/* Ends all threads, which save how far they are. False where one did not end in `timeout_ms` (of
- * all together): its disk may hang, and nothing may be freed. Blocks. NULL is fine. */
+/* Stops all threads, which save their positions, and waits about `timeout_ms` in total for them.
+ * Returns false if a thread is still running, probably because its disk hangs. Nothing may be freed
+ * in that case. Accepts NULL. */
 bool scrub_stop(struct scrub *scrub, unsigned timeout_ms) MUST_CHECK;
-/* After scrub_stop() said true. NULL is fine. */
+/* Frees the scrub after scrub_stop() has returned true. Accepts NULL. */
 void scrub_free(struct scrub *scrub);
 
-/* Looks for disks that came or went, by what is known of them: to be called every second. The rest
- * may be called on any thread. None of this blocks. */
+/* Picks up disks that have come online or gone offline. Call this once per second. */
 void scrub_look(struct scrub *scrub);
 
-/* This value looked damaged to a request: it is examined soon, before anything else of its disk.
- * One that waits already is not noted twice; beyond 1024 it is left to the next round. `path` is
- * copied. */
+/* Queues an object that appeared corrupt to a request, to be examined ahead of the disk's round.
+ * Duplicates are ignored. If 1024 suspects are already queued, the object is left to the next
+ * round. `path` is copied. */
 void scrub_suspect(struct scrub *scrub, unsigned subvolume, const char *path);
-/* Returns true from scrub_suspect() until the object has been examined. */
+/* Returns true if the object was passed to scrub_suspect() and has not been examined yet. */
 bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path) MUST_CHECK;
 
-/* Begins a round on all disks now, at `rate` bytes a second each (UINT64_MAX: as fast as they can).
- * One that was asked for before and still runs goes on, at the new rate. */
+/* Starts a round on every disk, at `rate` bytes per second each (UINT64_MAX for no limit). A forced
+ * round that is already in progress continues at the new rate. */
 void scrub_force(struct scrub *scrub, uint64_t rate);
 
-/* What is known now; the sums are of different moments of different disks. */
+/* Fills in the current state of the scrub. */
 void scrub_report(struct scrub *scrub, struct scrub_report *report);
 
 #endif

@@ -1,3 +1,4 @@
+/* Formats, parses, loads and saves the scrub's position on a disk (scrub_position.h). */
 #include "volume/scrub/scrub_position.h"
 
 #include <errno.h>
@@ -13,20 +14,21 @@
 #include "volume/disk/subvolume.h"
 #include "volume/objects/store.h"
 
-/* From beginning to beginning, since a round takes most of a period. A clock that was set back must
- * not put it off by years. */
+/* The period is measured from one start to the next, because a round takes most of it. A start time
+ * in the future means that the clock was set back, which must not postpone the next round. */
 bool scrub_position_due(const struct scrub_position *position, uint64_t period_ms, uint64_t now_ms)
 {
     return period_ms > 0 && (position->started == 0 || position->started > now_ms ||
                              position->started + period_ms <= now_ms);
 }
 
-/* --- The text --- */
+/* --- The file format --- */
 
 /* clang-format off */
 #define FIELD(name) {#name " ", offsetof(struct scrub_position, name)}
 /* clang-format on */
-/* The lines between the first and the last. */
+/* The numeric lines of the file. The member names are part of the file format, so they must not be
+ * renamed. */
 static const struct {
     const char *name;
     size_t offset;
@@ -40,10 +42,11 @@ void scrub_position_format(const struct scrub_position *position, struct buf *ou
     for (int i = 0; i < FIELDS; i++)
         buf_addf(out, "%s%" PRIu64 "\n", fields[i].name,
                  *(const uint64_t *)((const char *)position + fields[i].offset));
-    buf_addf(out, "after %s\n", position->after); /* the last byte of all: a path may have others */
+    /* The path comes last, because it may contain newlines. */
+    buf_addf(out, "after %s\n", position->after);
 }
 
-/* Moves on behind `word`, if the text begins with it. */
+/* Advances *text past `word` and returns true, if the text starts with that word. */
 static bool skip(const char **text, const char *word)
 {
     size_t len = strlen(word);
@@ -76,9 +79,9 @@ bool scrub_position_parse(struct scrub_position *position, const char *text)
     return good;
 }
 
-/* --- The disk --- */
+/* --- Loading and saving --- */
 
-/* By durable_read and not by the subvolume's disk: what fails here is only this text. */
+/* A failure to read this file loses only the position, so it is not recorded as a disk error. */
 enum status scrub_position_load(struct scrub_position *position, const struct store_at *op)
 {
     struct subvolume *sub;
@@ -110,7 +113,7 @@ void scrub_position_save(const struct scrub_position *position, const struct sto
     st = buf_ok(&text) ? durable_mkdir(root, ".larder") : ST_NO_MEMORY;
     if (!st)
         st = durable_write(root, ".larder/scrub", text.data, text.len);
-    if (st == ST_IO) /* also a failed fsync, after which nothing is believed */
+    if (st == ST_IO) /* This may be a failed fsync, after which the disk cannot be trusted. */
         (void)subvolume_sync_error(sub, "scrub", "write", ".larder/scrub", EIO);
     else if (st)
         log_event(LOG_WARN, "scrub",

@@ -1,12 +1,13 @@
 /*
- * How far the scrub of a subvolume has come: `.larder/scrub` of it. Text, a name and a number a
- * line, the path last:
+ * The position records how far the scrub of a disk has got, so that a round can resume after a
+ * restart. It is saved in `.larder/scrub` on that disk. The file has these lines, separated here by
+ * slashes:
  *
  *   scrub 1 / running 0|1 / forced 0|1 / rate N / started MS / finished MS / values N / bytes N /
  *   damaged N / total N / after PATH
  *
- * It is a path and not a place in a directory: values in the order of their paths can be gone on
- * with after any of them, also after one that was deleted meanwhile.
+ * The position is a path and not a directory offset. Files are visited in sorted order, so a round
+ * can resume after any path, even if that file has since been deleted.
  */
 #ifndef LARDER_VOLUME_SCRUB_POSITION_H
 #define LARDER_VOLUME_SCRUB_POSITION_H
@@ -22,27 +23,30 @@ struct buf;
 struct store_at;
 
 struct scrub_position {
-    uint64_t running, forced;        /* 0 or 1; forced: asked for, not at the usual rate */
-    uint64_t rate;                   /* bytes a second of a forced round; UINT64_MAX: no limit */
-    uint64_t started, finished;      /* unix milliseconds; 0: never */
-    uint64_t values, bytes, damaged; /* of this round */
-    uint64_t total;                  /* bytes of the last round that was finished */
-    char after[PATH_LIMIT];          /* the last value that was done; "": none */
+    uint64_t running, forced; /* Flags, 0 or 1. A forced round is one that an operator requested. */
+    uint64_t rate;            /* Bytes per second for a forced round, or UINT64_MAX for no limit. */
+    uint64_t started, finished; /* Unix times in milliseconds, or 0 for never. */
+    /* The objects and bytes read, and the corrupt objects found, in this round. */
+    uint64_t values, bytes, damaged;
+    uint64_t total;         /* The bytes read by the last complete round. */
+    char after[PATH_LIMIT]; /* The path of the last file that was examined, or "". */
 };
 
-/* Whether the next usual round is to begin; never without a period. */
+/* Returns true if a periodic round should start. Returns false if `period_ms` is 0. */
 bool scrub_position_due(const struct scrub_position *position, uint64_t period_ms,
                         uint64_t now_ms) MUST_CHECK;
 
 void scrub_position_format(const struct scrub_position *position, struct buf *out);
-/* False, and zeros, where the text is none: the round begins anew. */
+/* Parses the file's text. If it is invalid, returns false and zeroes the position, so the round
+ * starts over. */
 bool scrub_position_parse(struct scrub_position *position, const char *text) MUST_CHECK;
 
-/* From and to the disk of `at`; both block. Without a text that is whole the position is all zeros.
- * Other results than ST_OK: the disk is away, or something is short. */
+/* Loads the position from the operation's disk, which blocks. A missing or invalid file gives a
+ * position of all zeros. Returns an error only if the disk is unavailable or resources ran out. */
 enum status scrub_position_load(struct scrub_position *position,
                                 const struct store_at *op) MUST_CHECK;
-/* What fails is logged: it costs a little reading after a restart. One thread at a time. */
+/* Saves the position, which blocks. A failure is not returned, because it only causes some files to
+ * be read again after a restart. Only one thread at a time may save a disk's position. */
 void scrub_position_save(const struct scrub_position *position, const struct store_at *op);
 
 #endif
