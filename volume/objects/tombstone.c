@@ -52,7 +52,7 @@ static enum status read_generation(int root, const char *path, uint64_t *generat
 /* --- Changing one tombstone --- */
 
 /* The state of a change to one tombstone. */
-struct update {
+struct tombstone {
     const struct store_at *op;
     struct subvolume *sub;
     int root; /* The disk's root directory. */
@@ -62,82 +62,80 @@ struct update {
 };
 
 /* Records and logs a disk error. Returns the status for the client. */
-static enum status failed(const struct update *update, const char *action, int err)
+static enum status failed(const struct tombstone *tomb, const char *action, int err)
 {
-    return subvolume_error(update->sub, update->op->request, action, update->path, err);
+    return subvolume_error(tomb->sub, tomb->op->request, action, tomb->path, err);
 }
 
 /* Writes the new tombstone to a temporary file and syncs it. */
-static enum status write_temp(struct update *update)
+static enum status write_temp(struct tombstone *tomb)
 {
-    const struct disk *disk = subvolume_disk(update->sub);
+    const struct disk *disk = subvolume_disk(tomb->sub);
     char line[32];
-    size_t len = (size_t)snprintf(line, sizeof line, "%" PRIu64 "\n", update->generation);
+    size_t len = (size_t)snprintf(line, sizeof line, "%" PRIu64 "\n", tomb->generation);
     enum status st = ST_OK;
-    int fd = subvolume_make_temp(update->sub, update->root, update->temp);
+    int fd = subvolume_make_temp(tomb->sub, tomb->root, tomb->temp);
     if (fd < 0) {
-        update->temp[0] = '\0';
-        return failed(update, "create a temp file", errno);
+        tomb->temp[0] = '\0';
+        return failed(tomb, "create a temp file", errno);
     }
     for (size_t done = 0; done < len && !st;) {
         ssize_t n = disk->write(fd, line + done, len - done);
         if (n > 0)
             done += (size_t)n;
         else if (n == 0 || errno != EINTR)
-            st = failed(update, "write", n < 0 ? errno : EIO);
+            st = failed(tomb, "write", n < 0 ? errno : EIO);
     }
     if (!st && disk->sync(fd))
-        st = subvolume_sync_error(update->sub, update->op->request, "fsync", update->path, errno);
+        st = subvolume_sync_error(tomb->sub, tomb->op->request, "fsync", tomb->path, errno);
     if (disk->close(fd) && !st)
-        st = failed(update, "close", errno);
+        st = failed(tomb, "close", errno);
     return st;
 }
 
 /* Renames the temporary file into place, unless the existing tombstone has the same or a larger
  * generation. A corrupt tombstone is replaced. The caller must hold subvolume_lock(). */
-static enum status replace(struct update *update, int dir)
+static enum status replace(struct tombstone *tomb, int dir)
 {
     uint64_t current;
-    enum status st = read_generation(update->root, update->path, &current);
-    if (!st && current >= update->generation)
+    enum status st = read_generation(tomb->root, tomb->path, &current);
+    if (!st && current >= tomb->generation)
         return ST_OK;
     if (st && st != ST_NOT_FOUND && st != ST_CORRUPT) {
         log_event(LOG_ERROR, "tombstone", "request=%s path=\"%s\" doing=read error=\"%s\"",
-                  update->op->request, update->path, status_text(st));
+                  tomb->op->request, tomb->path, status_text(st));
         return st;
     }
-    if (subvolume_disk(update->sub)
-            ->rename(update->root, update->temp, dir, parents_name(update->path)))
-        return failed(update, "rename", errno);
-    update->temp[0] = '\0';
+    if (subvolume_disk(tomb->sub)->rename(tomb->root, tomb->temp, dir, parents_name(tomb->path)))
+        return failed(tomb, "rename", errno);
+    tomb->temp[0] = '\0';
     return ST_OK;
 }
 
 /* Removes the tombstone. The caller must hold subvolume_lock(). */
-static enum status drop(struct update *update, int dir)
+static enum status drop(struct tombstone *tomb, int dir)
 {
-    if (subvolume_disk(update->sub)->unlink(dir, parents_name(update->path)) == 0)
+    if (subvolume_disk(tomb->sub)->unlink(dir, parents_name(tomb->path)) == 0)
         return ST_OK;
-    return errno == ENOENT ? ST_NOT_FOUND : failed(update, "unlink", errno);
+    return errno == ENOENT ? ST_NOT_FOUND : failed(tomb, "unlink", errno);
 }
 
 /* Runs `action` in the tombstone's directory, and then syncs that directory. It syncs even if
  * nothing changed, because another request may have made the same change and not synced yet. Empty
  * directories are not removed. */
-static enum status change(struct update *update,
-                          enum status (*action)(struct update *update, int dir), bool create)
+static enum status change(struct tombstone *tomb,
+                          enum status (*action)(struct tombstone *tomb, int dir), bool create)
 {
     struct parents p;
-    enum status st =
-        parents_open(&p, update->sub, update->root, update->path, create, update->op->request);
+    enum status st = parents_open(&p, tomb->sub, tomb->root, tomb->path, create, tomb->op->request);
     if (st)
         return st;
-    st = store_begin_change(update->op, update->root);
+    st = store_begin_change(tomb->op, tomb->root);
     if (!st) {
-        subvolume_lock(update->sub);
-        st = action(update, p.fd);
-        subvolume_unlock(update->sub);
-        owners_end_change(update->sub);
+        subvolume_lock(tomb->sub);
+        st = action(tomb, p.fd);
+        subvolume_unlock(tomb->sub);
+        owners_end_change(tomb->sub);
     }
     enum status closed = parents_close(&p, st == ST_OK || st == ST_NOT_FOUND);
     return closed ? closed : st;
@@ -150,24 +148,24 @@ static enum status update_tombstone(const struct store_at *op, const struct key 
                                     uint64_t generation)
 {
     struct buf path = BUF_INIT;
-    struct update update = {.op = op, .root = -1, .generation = generation};
+    struct tombstone tomb = {.op = op, .root = -1, .generation = generation};
     buf_adds(&path, TOMBSTONES);
     enum status st = name_path(&path, key, 0, NAMING_LARDER);
     if (!st && !buf_ok(&path))
         st = ST_NO_MEMORY;
-    update.path = buf_text(&path);
+    tomb.path = buf_text(&path);
     if (!st)
-        update.root = store_enter(op, SUBVOLUME_DELETE, &update.sub, &st);
+        tomb.root = store_enter(op, SUBVOLUME_DELETE, &tomb.sub, &st);
     /* If the disk has no directory yet, create it, because the deletion must still be recorded. */
-    if (update.root < 0 && st == ST_NOT_FOUND && writes)
-        update.root = store_enter(op, SUBVOLUME_WRITE, &update.sub, &st);
-    if (update.root >= 0) {
-        st = writes ? write_temp(&update) : ST_OK;
+    if (tomb.root < 0 && st == ST_NOT_FOUND && writes)
+        tomb.root = store_enter(op, SUBVOLUME_WRITE, &tomb.sub, &st);
+    if (tomb.root >= 0) {
+        st = writes ? write_temp(&tomb) : ST_OK;
         if (!st)
-            st = change(&update, writes ? replace : drop, writes);
-        if (update.temp[0] && subvolume_disk(update.sub)->unlink(update.root, update.temp))
-            (void)failed(&update, "remove the temp file", errno);
-        (void)subvolume_disk(update.sub)->close(update.root);
+            st = change(&tomb, writes ? replace : drop, writes);
+        if (tomb.temp[0] && subvolume_disk(tomb.sub)->unlink(tomb.root, tomb.temp))
+            (void)failed(&tomb, "remove the temp file", errno);
+        (void)subvolume_disk(tomb.sub)->close(tomb.root);
     }
     buf_free(&path);
     return st;

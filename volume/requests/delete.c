@@ -27,9 +27,7 @@ static void delete_finish(void *arg)
     struct delete_request *del = arg;
     struct http_request *req = del->flow.req;
     if (del->flow.result == ST_NOT_IMPLEMENTED)
-        http_reply_status(
-            req, ST_NOT_IMPLEMENTED,
-            "UNLINK needs extended attributes, which this file system does not support");
+        http_reply_status(req, ST_NOT_IMPLEMENTED, "UNLINK needs a file system with xattrs");
     else if (del->flow.result)
         flow_refuse(req, del->flow.result);
     else

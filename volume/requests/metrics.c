@@ -81,8 +81,11 @@ static void add_requests(struct buf *text, const struct service_counters *counte
 static void add_http(struct buf *text, const struct service_lane *lanes)
 {
     struct http_server_stats sum = {0};
-    for (const struct service_lane *lane = lanes; lane; lane = lane->next)
+    struct http_latency latency = {0};
+    for (const struct service_lane *lane = lanes; lane; lane = lane->next) {
         http_stats_add(&sum, http_server_stats(lane->http));
+        http_latency_add(&latency, lane->latency);
+    }
     add_head(text, "answers_total", "counter", "Responses by status class.");
     for (unsigned i = 2; i < sizeof sum.answers / sizeof *sum.answers; i++)
         buf_addf(text, "larder_volume_answers_total{class=\"%uxx\"} %" PRIu64 "\n", i,
@@ -93,15 +96,8 @@ static void add_http(struct buf *text, const struct service_lane *lanes)
     add_metric(text, "connections_refused_total", "counter", "Connections refused.", sum.refused);
     add_metric(text, "received_bytes_total", "counter", "Bytes received.", sum.bytes_in);
     add_metric(text, "sent_bytes_total", "counter", "Bytes sent.", sum.bytes_out);
-}
-
-static void add_latency(struct buf *text, const struct service_lane *lanes)
-{
-    struct http_latency sum = {0};
-    for (const struct service_lane *lane = lanes; lane; lane = lane->next)
-        http_latency_add(&sum, lane->latency);
     add_head(text, "request_duration_seconds", "histogram", HTTP_LATENCY_HELP);
-    http_latency_metrics(&sum, "larder_volume_request_duration_seconds", "", text);
+    http_latency_metrics(&latency, "larder_volume_request_duration_seconds", "", text);
 }
 
 /* The metrics that have one series per disk. Prometheus requires all lines of a metric to be
@@ -159,7 +155,6 @@ void admin_metrics_start(struct service *service, struct http_request *req)
     buf_adds(&text, "larder_volume_build_info{version=\"" LARDER_VERSION "\"} 1\n");
     add_requests(&text, &service->counters);
     add_http(&text, service->lanes);
-    add_latency(&text, service->lanes);
     for (size_t i = 0; i < sizeof disk_metrics / sizeof *disk_metrics; i++) {
         struct pass pass = {&text, i};
         add_head(&text, disk_metrics[i].name, disk_metrics[i].type, disk_metrics[i].help);

@@ -286,7 +286,7 @@ void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue)
     struct writing_last list[DISK_QUEUE_MANY];
     struct put *items[DISK_QUEUE_MANY];
     unsigned n = 0;
-    _Static_assert((int)DISK_QUEUE_MANY <= (int)WRITING_MANY, "they are finished at once");
+    _Static_assert((int)DISK_QUEUE_MANY <= (int)WRITING_MANY, "a group must fit in one call");
     for (unsigned i = 0; i < count; i++) {
         struct put *put = puts[i];
         put->flow.result = put_write_chunk(put);

@@ -130,7 +130,7 @@ struct scrub {
     pthread_mutex_t lock; /* Guards the members below. */
     pthread_cond_t changed;
     bool stopping;
-    uint64_t damaged_ever;
+    uint64_t corrupt_total;
     struct finding *findings; /* The list of findings, oldest first. */
     struct lane lanes[LANES];
     struct scrub_disk *disks[PATH_SUBVOLUMES]; /* Entries are added but never removed. */
@@ -279,8 +279,7 @@ static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char
     } else if (state == UNREPORTED) {
         log_event(LOG_WARN, "scrub",
                   "subvolume=%u path=\"%s\" error=\"too many corrupt replicas are waiting to be "
-                  "reported\" "
-                  "advice=\"check that a master is running\"",
+                  "reported\" advice=\"check that a master is running\"",
                   disk->subvolume, path);
     }
 }
@@ -385,7 +384,7 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
                   subvolume_name(sub), path, examine.reason, st ? "" : id,
                   st ? status_text(st) : "set aside");
         (void)pthread_mutex_lock(&scrub->lock);
-        scrub->damaged_ever++;
+        scrub->corrupt_total++;
         add_finding(scrub, disk, path, st ? "" : id, UNREPORTED);
         (void)pthread_mutex_unlock(&scrub->lock);
     }
@@ -539,12 +538,12 @@ static bool throttle(void *arg, uint64_t bytes)
     uint64_t until = now + (paid > yield ? paid : yield);
     lane->cost = 0;
     do_chores(lane);
-    const uint64_t asked = disk->position.rate;
-    while (may_read(lane, disk) && disk->position.rate == asked && now_us() < until) {
+    const uint64_t old_rate = disk->position.rate;
+    while (may_read(lane, disk) && disk->position.rate == old_rate && now_us() < until) {
         wait_until(scrub, until);
         do_chores(lane);
     }
-    if (disk->position.rate != asked) /* A new rate starts with a clean slate. */
+    if (disk->position.rate != old_rate) /* A new rate starts with a clean slate. */
         lane->pace = (struct scrub_pace){.free_at_us = 0};
     bool good = may_read(lane, disk);
     (void)pthread_mutex_unlock(&scrub->lock);
@@ -795,11 +794,10 @@ static void *run_lane(void *arg)
 {
     struct lane *lane = arg;
     struct scrub *scrub = lane->scrub;
-    /* Lower the thread's CPU and I/O priority in favour of client requests. If that fails, the
-     * pauses in throttle() still apply. */
+    /* Lower the thread's CPU and I/O priority in favour of client requests. If that fails, or the
+     * I/O scheduler ignores it, the pauses in throttle() still apply. */
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), 10);
-    (void)syscall(SYS_ioprio_set, 1, 0,
-                  3 << 13); /* IOPRIO_CLASS_IDLE, which not all I/O schedulers support. */
+    (void)syscall(SYS_ioprio_set, 1, 0, 3 << 13); /* IOPRIO_CLASS_IDLE */
     (void)pthread_mutex_lock(&scrub->lock);
     while (!scrub->stopping) {
         do_chores(lane);
@@ -907,7 +905,7 @@ void scrub_report(struct scrub *scrub, struct scrub_report *report)
     }
     for (const struct finding *f = scrub->findings; f; f = f->next)
         report->waiting += f->state == UNREPORTED || f->state == REPORTING;
-    report->damaged_ever = scrub->damaged_ever;
+    report->damaged_ever = scrub->corrupt_total;
     (void)pthread_mutex_unlock(&scrub->lock);
 }
 
