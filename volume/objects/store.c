@@ -158,9 +158,9 @@ static int open_file(struct subvolume *sub, int root, const struct store_at *op,
     return -1;
 }
 
-/* Returns false, and logs an error, if the file's size differs from its size attribute. A crash or
- * the file system has then damaged the file. The caller treats it as missing, so that the client is
- * sent to another replica. */
+/* Returns false, and logs an error, if the file's size differs from its size attribute. Such a file
+ * is corrupt, typically because a crash truncated it. The caller treats it as missing, so that the
+ * client is sent to another replica. */
 static bool has_right_size(const struct store_at *op, const struct store_value *object)
 {
     const struct store_attributes *attributes = &object->attributes;

@@ -2,7 +2,7 @@
  * This module gives access to the objects on a disk. Each object is an ordinary file, and its
  * metadata is in extended attributes.
  *
- * The functions that access a disk block and must run on a thread pool. The exception is
+ * Any function that does disk I/O may block, so it must run on a thread pool. The exception is
  * store_open_now(), which is meant for event loops.
  */
 #ifndef LARDER_VOLUME_STORE_H
@@ -26,8 +26,8 @@ struct stat;
 struct subvolume;
 struct verified_cache;
 
-/* Describes an operation: the file that it works on, and the request and master that it is done
- * for. The caller owns the strings. */
+/* Describes an operation: which file it affects, and which request and master it comes from. The
+ * caller owns the strings. */
 struct store_at {
     struct subvolumes *all;
     unsigned subvolume;        /* The number of the disk; see struct path. */
@@ -47,7 +47,7 @@ struct store_attributes {
     uint64_t created;             /* Unix time in milliseconds, or 0 if unknown. */
     bool loose;      /* True if the object was written without an epoch (volume/disk/owner.h). */
     bool unlinked;   /* True if UNLINK has marked the object. */
-    bool has_fields; /* True if struct store_value has stored headers for it. */
+    bool has_fields; /* True if the object has stored headers. */
     /* True if the MD5 or size attribute exists but is invalid. That counts as corruption, whereas a
      * missing attribute does not. */
     bool broken;
@@ -69,8 +69,8 @@ struct store_value {
     struct timespec changed; /* The ctime, which changes whenever the data or attributes do. */
     bool damaged;            /* True if the file has the wrong size. It is not open in that case. */
     struct store_attributes attributes;
-    char fields[STORED_HEADERS_MAX +
-                1]; /* The stored headers in the format of common/format/stored_headers.h, or "". */
+    /* The stored headers in the format of common/format/stored_headers.h, or "". */
+    char fields[STORED_HEADERS_MAX + 1];
 };
 
 /* These functions return the identity of a file, which is its key in the verified cache. */

@@ -33,7 +33,7 @@
 #define TOMBSTONES ".larder/tombstones"
 enum {
     PIECE_BYTES = 64 * 1024,
-    DEPTH_MAX = 12 /* The deepest directory nesting. A key of 1,024 bytes is split five times. */
+    DEPTH_MAX = 12 /* The limit on directory nesting. A 1,024-byte key adds five levels. */
 };
 
 /* Reads the generation from a tombstone file. Returns ST_NOT_FOUND if there is no file, or

@@ -32,6 +32,7 @@ void verified_cache_free(struct verified_cache *cache);
  * the caller does not have them. Does nothing if file->inode is 0. */
 void verified_cache_add(struct verified_cache *cache, const struct verified_file *file,
                         const struct store_attributes *attributes, uint64_t now_ms);
+/* Returns true if the file, in its current state, was verified recently. */
 bool verified_cache_has(struct verified_cache *cache, const struct verified_file *file,
                         uint64_t now_ms) MUST_CHECK;
 /* Returns true if the cache has both the file and its attributes. In that case it fills in the MD5,

@@ -40,7 +40,7 @@
  * quick. */
 enum {
     WRITEBACK_BYTES = 2 * 1024 * 1024,
-    LARGE = 256 * 1024, /* Writes above this size are reported to disk_queue_large(). */
+    LARGE = 256 * 1024, /* Larger objects are reported to disk_queue_large(). */
     RENAME_TRIES = 3
 };
 

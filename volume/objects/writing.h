@@ -21,8 +21,8 @@
 
 struct writing;
 
-/* Enters the disk and creates the temporary file. `op` must outlive the write. Errors include
- * ST_UNAVAILABLE, ST_READ_ONLY, ST_NO_SPACE and ST_IO. */
+/* Starts a write by creating the temporary file on the operation's disk. `op` must outlive the
+ * write. Errors include ST_UNAVAILABLE, ST_READ_ONLY, ST_NO_SPACE and ST_IO. */
 enum status writing_begin(struct writing **writing, const struct store_at *op) MUST_CHECK;
 
 /* writing_bypass_cache() makes later writes bypass the page cache, if the file system supports
@@ -66,7 +66,7 @@ enum status writing_finish(struct writing *writing, struct writing_end *end) MUS
 /* One of the objects that writing_finish_many() finishes. */
 struct writing_last {
     struct writing *value;   /* The write, which is freed whatever the result. */
-    struct writing_end *end; /* The same as for writing_finish(). */
+    struct writing_end *end; /* The inputs and outputs, as for writing_finish(). */
     enum status result;      /* Output: the status that writing_finish() would return. */
 };
 

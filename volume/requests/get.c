@@ -15,8 +15,8 @@
  *
  * If the first chunk is corrupt or unreadable, the client is redirected to another replica or gets
  * an error. If a later chunk fails, the connection is closed. In both cases the scrub examines the
- * object and quarantines it if it is corrupt. While a large object waits for that, other requests
- * for it are redirected too.
+ * object and quarantines it if it is corrupt. Until a large object has been examined, other
+ * requests for it are redirected too.
  *
  * A client may pause for minutes while it holds a chunk, so chunks share a memory budget. When that
  * is used up, a small object is sent from the page cache right after it was verified, and a large

@@ -32,7 +32,7 @@
 #include "volume/disk/subvolume.h"
 
 enum {
-    RUN_ENTRIES = 8192,      /* The most entries that are read and sorted at once. */
+    RUN_ENTRIES = 8192,      /* The number of entries read and sorted at once. */
     PIECE_BYTES = 64 * 1024, /* A piece ends with the entry that reaches this size. */
     BELOW_ENTRIES = 4096,    /* No more nested listings are added after this many entries. */
     /* No more nested listings are added after this time, because the client has a timeout. */

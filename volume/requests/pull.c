@@ -1,6 +1,6 @@
 /*
- * Handles pulls, which are writes whose data the volume server obtains itself, so that it does not
- * pass through the master. There are two kinds:
+ * Handles pulls. In a pull, the volume server fetches the data for a new file itself, so the data
+ * does not pass through the master. There are two kinds:
  *
  * - PUT with `Larder-Copy-From: MD5 URL` fetches a replica from another volume server, and stores
  *   it if it has that MD5.
@@ -222,8 +222,8 @@ void pull_start(struct service *service, struct http_request *req, struct path *
 }
 
 /* Returns the path of the URL, or NULL if the URL is not acceptable. The path goes into an outgoing
- * request, so white space is rejected. A query is rejected too, because it would let a URL for any
- * resource end in an object's name. */
+ * request, so white space is rejected. A query is rejected too. Otherwise, the URL of any resource
+ * could pass for an object by having the object's name in its query. */
 static const char *target_of(const char *url)
 {
     size_t scheme = url_scheme_in(url);

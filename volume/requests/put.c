@@ -36,9 +36,9 @@
 #include "volume/requests/requests.h"
 #include "volume/service.h"
 
-/* Objects of at least DIRECT_MIN bytes bypass the page cache. Copying them into it would cost more
- * CPU time than hashing them, and would evict data that clients need. Each direct write waits for
- * the disk, so these objects use larger chunks. */
+/* Objects of at least DIRECT_MIN bytes bypass the page cache. Copying them into the cache would
+ * cost more CPU time than hashing them, and would evict data that clients need. Each direct write
+ * waits for the disk, so these objects use larger chunks. */
 enum {
     SMALL = 64 * 1024,
     CHUNK_BYTES = 256 * 1024,
@@ -105,7 +105,8 @@ void put_start(struct service *service, struct http_request *req, struct path *p
         put_finish(put);
         return;
     }
-    if (http_request_header(req, "Larder-Internal")) /* The master's client may pause. */
+    /* The master is relaying the upload of a client, which may pause. */
+    if (http_request_header(req, "Larder-Internal"))
         http_request_allow_pause(req, CONFIG_PAUSE_MAX_MS);
     http_request_read_body(req, &sink, put);
 }

@@ -37,7 +37,7 @@
 
 enum {
     PIECE_BYTES = 64 * 1024,
-    PATH_PART = 200, /* The most bytes of the original path that go into a file name. */
+    PATH_PART = 200, /* The limit on the path within a file name, in bytes. */
     FILE_NAME = 256, /* Includes the NUL. */
     FILE_PATH = 300
 };

@@ -3,9 +3,10 @@
  *
  * Each file system has one thread, called a lane. Disks on the same file system share a lane, so
  * that they do not compete for the device. A round visits a disk's files in order of their names
- * (read_round, read_directory, read_object), so the last path is enough to resume it. After each
- * step of a file, the lane sleeps to keep to its rate and to yield to client requests. It also does
- * its chores then: it handles findings, and refreshes its disks' positions and quarantines.
+ * (read_round, read_directory, read_object), so the last path is enough to resume it. Files are
+ * read in steps of EXAMINE_STEP bytes. Between steps, the lane sleeps to limit its read rate and to
+ * yield to client requests. It also does its chores, which are to handle findings and to refresh
+ * its disks' positions and quarantines.
  *
  * A finding is a replica that is, or may be, corrupt. All findings are in one list, in these
  * states:
@@ -54,11 +55,11 @@
 #include "volume/service.h"
 
 enum {
-    LANES = 64, /* The most threads. Further file systems share them. */
-    /* The most suspects, and also the most other findings. The next round finds any that were
-     * dropped. */
+    LANES = 64, /* The maximum number of threads. Further file systems share them. */
+    /* The limit on suspects, and separately on all other findings. If one is dropped, the next
+     * round finds it again. */
     FINDINGS = 1024,
-    DEPTH = 16,                   /* The deepest directory nesting. The longest keys need 8. */
+    DEPTH = 16,                   /* The limit on directory nesting. The longest keys need 8. */
     REFRESH_EVERY_MS = 60 * 1000, /* How often the quarantine is scanned for unreported replicas. */
     /* How often the position is saved. A crash loses this much progress. */
     SAVE_EVERY_MS = 10 * 60 * 1000,
@@ -73,8 +74,8 @@ enum {
 };
 
 /* The scrub's state for one disk. While `busy` is set, one lane is working on the disk. That lane
- * may read `position` without the lock. No other thread changes `position` then, except that
- * scrub_force() sets its rate. */
+ * may read `position` without the lock. No other thread changes `position` during that time, except
+ * that scrub_force() sets its rate. */
 struct scrub_disk {
     unsigned subvolume;
     struct lane *lane;
@@ -236,7 +237,8 @@ static struct finding *unlink_finding(struct finding **link)
     return finding;
 }
 
-/* The first that the lane's thread has to do something for; *link is NULL without one. */
+/* Returns the link to the first finding that this lane must handle. If there is none, the link
+ * points to NULL. */
 static struct finding **find_for(struct lane *lane)
 {
     struct finding **link = &lane->scrub->findings;
@@ -294,7 +296,7 @@ static bool has_master(const struct scrub *scrub)
 }
 
 /* Returns the first finding that is due to be reported. No finding is due before `earliest`. If
- * there is none, returns NULL and sets *wait_ms to the time to sleep. */
+ * nothing is due, returns NULL and sets *wait_ms to the time to sleep. */
 static struct finding *next_to_report(struct scrub *scrub, uint64_t earliest, unsigned *wait_ms)
 {
     uint64_t now = loop_now_ms();
@@ -320,10 +322,10 @@ static unsigned next_backoff(unsigned pause_ms)
     return pause_ms < REPORT_LONGEST_MS ? pause_ms : REPORT_LONGEST_MS;
 }
 
-/* Reports findings to the masters. If a report is refused, that finding moves to the end of the
- * list and backs off alone, because the others may belong to other shards. If no master responds,
- * all findings back off. If no master is known, the findings wait, and /admin/scrub shows their
- * number. */
+/* Reports findings to the masters. If a report fails only for its key's shard, that finding moves
+ * to the end of the list and backs off alone, because the others may belong to other shards. After
+ * any other failure, all findings back off. If no master is known, the findings wait, and
+ * /admin/scrub shows their number. */
 static void *run_reporter(void *arg)
 {
     struct scrub *scrub = arg;
@@ -393,8 +395,8 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
     return result;
 }
 
-/* The pause callback for suspects. It does not throttle, because a client has asked for the
- * object. */
+/* Returns false if the scrub is stopping. This is the pause callback for suspects, which are read
+ * at full speed because a client needs them. */
 static bool is_running(void *arg, uint64_t bytes UNUSED)
 {
     struct scrub *scrub = ((struct lane *)arg)->scrub;
@@ -517,9 +519,9 @@ static bool may_read(const struct lane *lane, const struct scrub_disk *disk)
            disk->lane == lane;
 }
 
-/* Sleeps after each step of a round, for the longer of two delays. One keeps the scrub to its rate.
- * The other applies if client requests arrived during the step, and equals the step's duration, up
- * to YIELD_MAX_US. Returns false if the round has to stop. */
+/* Sleeps after each step of a round, for the longer of two delays. The first delay enforces the
+ * rate. The second applies if client requests arrived during the step, and equals the step's
+ * duration, up to YIELD_MAX_US. Returns false if the round has to stop. */
 static bool throttle(void *arg, uint64_t bytes)
 {
     struct lane *lane = arg;
@@ -543,7 +545,8 @@ static bool throttle(void *arg, uint64_t bytes)
         wait_until(scrub, until);
         do_chores(lane);
     }
-    if (disk->position.rate != old_rate) /* A new rate starts with a clean slate. */
+    /* Reads at the old rate do not count against the new one. */
+    if (disk->position.rate != old_rate)
         lane->pace = (struct scrub_pace){.free_at_us = 0};
     bool good = may_read(lane, disk);
     (void)pthread_mutex_unlock(&scrub->lock);
@@ -597,7 +600,7 @@ static bool read_object(struct lane *lane, struct scrub_disk *disk, const char *
     return good;
 }
 
-/* Selects regular files and directories, except for larder's own directory. */
+/* Selects regular files and directories, except for .larder and lost+found. */
 static int is_wanted(const struct dirent *entry)
 {
     const char *name = entry->d_name;
@@ -761,8 +764,8 @@ static void read_round(struct lane *lane, struct scrub_disk *disk)
 /* --- The lane's main loop --- */
 
 /* Returns the disk's priority: 3 for a forced round, 2 for a periodic round in progress, 1 for a
- * round that is due, and 0 if there is nothing to do. A lane thus finishes one round before it
- * starts another. The caller must hold the lock. */
+ * round that is due, and 0 if there is nothing to do. A lane thus finishes one periodic round
+ * before it starts another. The caller must hold the lock. */
 static int urgency(const struct lane *lane, const struct scrub_disk *disk)
 {
     uint64_t period = lane->scrub->options.period_ms;
@@ -947,7 +950,7 @@ bool scrub_stop(struct scrub *scrub, unsigned timeout_ms)
     (void)pthread_cond_broadcast(&scrub->changed);
     (void)pthread_mutex_unlock(&scrub->lock);
     http_fetcher_interrupt(scrub->report.fetcher);
-    (void)clock_gettime(CLOCK_REALTIME, &until); /* the clock of pthread_timedjoin_np() */
+    (void)clock_gettime(CLOCK_REALTIME, &until); /* pthread_timedjoin_np() uses this clock. */
     until.tv_sec += timeout_ms / 1000 + 1;
     scrub->has_reporter =
         scrub->has_reporter && pthread_timedjoin_np(scrub->reporter, NULL, &until) != 0;

@@ -2,8 +2,9 @@
  * The scrub reads every object in the background and compares it with its MD5. One pass over a disk
  * is called a round. Rounds repeat periodically, and an operator can force one at any time.
  *
- * The scrub also examines objects that appeared corrupt to a request, moves corrupt replicas to the
- * quarantine, and reports them to a master. See larder-design(7), 'Scrub'.
+ * The scrub also examines suspects, which are objects that failed verification during a request. It
+ * moves corrupt replicas to the quarantine, and reports them to a master. See larder-design(7),
+ * 'Scrub'.
  *
  * Except for scrub_stop(), these functions do not wait for a disk and may be called on any thread.
  */
@@ -38,7 +39,7 @@ struct scrub_report {
     uint64_t skipped; /* Files that those rounds could not examine. A restart resets this count. */
     uint64_t total;   /* The number of bytes that a round is expected to read. */
     uint64_t started, finished; /* Unix times in milliseconds, or 0 for never. */
-    /* Corrupt replicas found since startup, including suspects from requests. */
+    /* Corrupt replicas found since startup, by rounds or among the suspects. */
     uint64_t damaged_ever;
     uint64_t waiting; /* Corrupt replicas not yet reported to a master. */
 };
@@ -57,9 +58,8 @@ void scrub_free(struct scrub *scrub);
 /* Picks up disks that have come online or gone offline. Call this once per second. */
 void scrub_look(struct scrub *scrub);
 
-/* Queues an object that appeared corrupt to a request, to be examined ahead of the disk's round.
- * Duplicates are ignored. If 1024 suspects are already queued, the object is left to the next
- * round. `path` is copied. */
+/* Queues a suspect to be examined ahead of the disk's round. Duplicates are ignored. If 1024
+ * suspects are already queued, the object is left to the next round. `path` is copied. */
 void scrub_suspect(struct scrub *scrub, unsigned subvolume, const char *path);
 /* Returns true if the object was passed to scrub_suspect() and has not been examined yet. */
 bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path) MUST_CHECK;

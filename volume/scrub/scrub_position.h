@@ -1,5 +1,5 @@
 /*
- * The position records how far the scrub of a disk has got, so that a round can resume after a
+ * The position records the progress of the scrub on a disk, so that a round can resume after a
  * restart. It is saved in `.larder/scrub` on that disk. The file has these lines, separated here by
  * slashes:
  *
