@@ -1,4 +1,4 @@
-/* These functions read an open object for a client and compare it with its MD5. They block. */
+/* These functions read an open object for a client and compare it with its MD5. They may block. */
 #ifndef LARDER_VOLUME_CHECK_H
 #define LARDER_VOLUME_CHECK_H
 

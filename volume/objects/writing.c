@@ -227,8 +227,8 @@ static enum status set_headers(struct writing *w, const char *headers)
 
 /* Sets all attributes, in an order that is tuned for ext4. A 256-byte inode has space for the size
  * and the creation time, and only the MD5 goes to a separate block. If the MD5 came first, the
- * other two would go to that block one at a time. ext4 shares identical attribute blocks between
- * files, so it would then allocate and free an extra block for each file. */
+ * other two would go to that block one at a time. Because ext4 shares identical attribute blocks
+ * between files, that order would allocate and free an extra block for each file. */
 static enum status set_attributes(struct writing *w, const struct writing_end *end)
 {
     char number[32];

@@ -51,7 +51,7 @@ static void add_scrub(struct buf *text, struct scrub *scrub)
 }
 
 /* Reads the `rate` parameter, in bytes per second. If it is absent, there is no limit. Returns
- * false unless it is absent or a positive number, so that a typo cannot remove the limit. */
+ * false if it is zero or malformed, so that a typo cannot remove the limit. */
 static bool read_rate(const struct http_request *req, uint64_t *rate)
 {
     char text[32];
@@ -82,19 +82,19 @@ void admin_scrub_start(struct service *service, struct http_request *req)
 struct health_check {
     struct buf text;
     struct subvolumes
-        /* The disks if the request has `?owners`, and otherwise NULL. Owners are optional because
-         * they would make the response too long for older masters. */
-        *owners;
+        /* Points to the disks if the request has `?owners`, and is NULL otherwise. Owners are
+         * optional because they would make the response too long for older masters. */
+            *owners;
     unsigned shard;              /* The shard that sent the request. */
     unsigned count;              /* The number of disks added so far. */
-    struct subvolume_report top; /* The report for the top directory, DIR. */
+    struct subvolume_report top; /* The report for DIR, the --dir directory. */
     uint64_t free, total;        /* The space on the file systems that hold objects. */
     dev_t devices[64]; /* The file systems counted so far. Any beyond 64 may be counted twice. */
     unsigned device_count;
 };
 
-/* Returns true if the file system has already been counted, and otherwise remembers it. Disks that
- * share a file system must not multiply its free space. */
+/* Returns true if the file system has already been counted, and otherwise remembers it. A file
+ * system that several disks share must be counted only once. */
 static bool is_counted(struct health_check *health, dev_t device)
 {
     for (unsigned i = 0; i < health->device_count; i++)

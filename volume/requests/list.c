@@ -24,13 +24,13 @@
 
 enum list_kind { LIST_DIRECTORY, LIST_TOMBSTONES, LIST_QUARANTINE };
 
-/* The loop and the pool never use this at the same time, because the next piece is filled only
- * after the previous one has been sent. */
+/* The loop and the pool never use this struct at the same time, because the next piece is filled
+ * only after the previous one has been sent. */
 struct list {
     struct flow flow;
     enum list_kind kind;
     enum listing_form form; /* Used only for LIST_DIRECTORY. */
-    /* One of these three is used, depending on `kind`. It is created with the first piece. */
+    /* `kind` selects one of the next three members, which is created for the first piece. */
     struct listing *listing;
     struct tombstone_walk *tombstones;
     struct quarantine_walk *quarantine;

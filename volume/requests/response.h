@@ -18,7 +18,7 @@ struct http_request;
 enum { RESPONSE_ETAG = MD5_HEX + 16 };
 
 struct response_plan {
-    int status;              /* 200 or 206, or 304, 412 or 416, which send no object data. */
+    int status;              /* 200, 206, 304, 412 or 416. */
     uint64_t offset, length; /* The requested range. */
     bool sends;              /* True if object data is sent, which is never the case for HEAD. */
     char etag[RESPONSE_ETAG];
