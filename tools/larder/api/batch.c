@@ -12,7 +12,7 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/workers.h"
 
-enum { TROUBLES_MAX = 10 }; /* in a row */
+enum { ERRORS_IN_A_ROW_MAX = 10 }; /* in a row */
 
 struct batch {
     const struct batch_plan *plan;
@@ -22,41 +22,41 @@ struct batch {
     uint64_t total_items, total_bytes;
     _Atomic uint64_t results[BATCH_TROUBLE + 1];
     _Atomic uint64_t bytes; /* of BATCH_DONE */
-    atomic_uint troubles;
-    atomic_bool given_up, met_other_value;
+    atomic_uint errors_in_a_row;
+    atomic_bool aborted, met_existing_key;
 };
 
 struct item {
-    struct listed value;
+    struct listed object;
     char path[];
 };
 
-static bool goes_on(const struct batch *batch)
+static bool should_continue(const struct batch *batch)
 {
-    return !batch->given_up && !interrupt_seen();
+    return !batch->aborted && !interrupt_seen();
 }
 
 /* --- listing --- */
 
-bool batch_add(struct batch *batch, const struct listed *value, const char *path)
+bool batch_add(struct batch *batch, const struct listed *object, const char *path)
 {
     if (!batch->workers) {
         batch->total_items++;
-        batch->total_bytes += value->size;
+        batch->total_bytes += object->size;
         progress_add(batch->progress, 1);
-        return goes_on(batch);
+        return should_continue(batch);
     }
     size_t size = strlen(path) + 1;
     struct item *item = malloc(sizeof *item + size);
     if (item) {
-        item->value = *value;
+        item->object = *object;
         memcpy(item->path, path, size);
         workers_give(batch->workers, item);
     } else {
         output_error("%s", status_text(ST_NO_MEMORY));
-        batch->given_up = true;
+        batch->aborted = true;
     }
-    return goes_on(batch);
+    return should_continue(batch);
 }
 
 bool batch_leave_out(struct batch *batch, enum batch_result result, const char *path,
@@ -66,7 +66,7 @@ bool batch_leave_out(struct batch *batch, enum batch_result result, const char *
         output_file_error(result == BATCH_SKIPPED ? "skipped" : "could not store", path, why);
         batch->results[result]++;
     }
-    return goes_on(batch);
+    return should_continue(batch);
 }
 
 /* False: said. */
@@ -78,19 +78,19 @@ static bool list_items(struct batch *batch)
         return true;
     }
     struct values list = {.client = batch->client, .prefix = plan->prefix, .patient = true};
-    struct listed value;
-    enum status st = values_next(&list, &value);
-    bool none = st == ST_NOT_FOUND;
-    while (!st && batch_add(batch, &value, ""))
-        st = values_next(&list, &value);
+    struct listed object;
+    enum status st = values_next(&list, &object);
+    bool empty = st == ST_NOT_FOUND;
+    while (!st && batch_add(batch, &object, ""))
+        st = values_next(&list, &object);
     values_free(&list);
-    if (none) {
+    if (empty) {
         struct buf name = BUF_INIT;
         key_encode(&name, plan->prefix->data, plan->prefix->len);
         output_error("no key begins with %s", buf_text(&name));
         buf_free(&name);
     }
-    return !none && (!st || st == ST_NOT_FOUND);
+    return !empty && (!st || st == ST_NOT_FOUND);
 }
 
 /* --- one item --- */
@@ -121,55 +121,55 @@ static bool job_connect(struct batch_job *job)
     }
     if (job->client && job->fetcher)
         return true;
-    if (!atomic_exchange(&job->batch->given_up, true))
+    if (!atomic_exchange(&job->batch->aborted, true))
         output_error("could not open another connection; try fewer --jobs");
     return false;
 }
 
-static void job_run(void *state, void *given)
+static void job_run(void *state, void *queued)
 {
     struct batch_job *job = state;
     struct batch *batch = job->batch;
     const struct batch_plan *plan = batch->plan;
-    struct item *item = given;
-    if (goes_on(batch) && job_connect(job)) {
-        job->value = &item->value;
+    struct item *item = queued;
+    if (should_continue(batch) && job_connect(job)) {
+        job->value = &item->object;
         job->path = item->path;
         job->share = (struct progress_share){.progress = batch->progress};
         enum batch_result result = plan->work(plan->arg, job);
         if (result < BATCH_FAILED || !interrupt_seen())
             batch->results[result]++;
         if (result == BATCH_DONE)
-            batch->bytes += item->value.size;
+            batch->bytes += item->object.size;
         if (result != BATCH_TROUBLE)
-            batch->troubles = 0;
-        else if (++batch->troubles >= TROUBLES_MAX)
-            batch->given_up = true;
-        progress_reach(&job->share, plan->moves_bytes ? item->value.size : 1);
+            batch->errors_in_a_row = 0;
+        else if (++batch->errors_in_a_row >= ERRORS_IN_A_ROW_MAX)
+            batch->aborted = true;
+        progress_reach(&job->share, plan->moves_bytes ? item->object.size : 1);
     }
     free(item);
 }
 
-static enum batch_result fail(const char *doing, const struct key *key, const char *why)
+static enum batch_result fail(const char *action, const struct key *key, const char *why)
 {
     struct buf name = BUF_INIT;
     key_encode(&name, key->bytes, key->len);
-    output_error("could not %s %s: %s", doing, buf_text(&name), why);
+    output_error("could not %s %s: %s", action, buf_text(&name), why);
     buf_free(&name);
     return BATCH_FAILED;
 }
 
-enum batch_result batch_fail(const struct batch_job *job, const char *doing, const char *why)
+enum batch_result batch_fail(const struct batch_job *job, const char *action, const char *why)
 {
-    return fail(doing, &job->value->key, why);
+    return fail(action, &job->value->key, why);
 }
 
-enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *doing,
+enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *action,
                                 const struct key *key)
 {
     int http = client_status(job->client);
-    if (goes_on(job->batch))
-        client_explain(job->client, st, doing, key);
+    if (should_continue(job->batch))
+        client_explain(job->client, st, action, key);
     return st || http == 401 || http == 403 || http > 500 ? BATCH_TROUBLE : BATCH_FAILED;
 }
 
@@ -194,12 +194,13 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
                                    const struct key *key, const char *md5)
 {
     size_t len;
-    struct listed there;
+    struct listed existing;
     if (st || client_status(job->client) != 403 ||
         !strstr(client_body(job->client, &len), status_text(ST_EXISTS)))
         return batch_explain(job, st, "store", key);
-    bool known = *md5 && values_find(job->client, key, &there, &st) == VALUES_FOUND && *there.md5;
-    if (known && strcmp(there.md5, md5) == 0) {
+    bool known =
+        *md5 && values_find(job->client, key, &existing, &st) == VALUES_FOUND && *existing.md5;
+    if (known && strcmp(existing.md5, md5) == 0) {
         enum batch_result result = batch_check_readable(job, key);
         if (result != BATCH_DONE)
             return result;
@@ -210,7 +211,7 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
     }
     if (interrupt_seen())
         return BATCH_FAILED;
-    job->batch->met_other_value = true;
+    job->batch->met_existing_key = true;
     return fail("store", key, known ? "it exists, with another value" : "it exists");
 }
 
@@ -226,7 +227,7 @@ void batch_print(const struct batch_job *job)
 /* --- all of them --- */
 
 /* False: said. */
-static bool work_off(struct batch *batch)
+static bool process_items(struct batch *batch)
 {
     const struct batch_plan *plan = batch->plan;
     enum status st = client_request(batch->client, "GET", "/admin/health");
@@ -249,7 +250,7 @@ static bool work_off(struct batch *batch)
         output_error("could not start threads; try fewer --jobs");
         return false;
     }
-    bool listed = goes_on(batch) && list_items(batch);
+    bool listed = should_continue(batch) && list_items(batch);
     workers_finish(batch->workers);
     return listed;
 }
@@ -261,7 +262,7 @@ static void add_count(struct buf *line, const char *text, uint64_t count)
 }
 
 /* "1,200 stored (3.4G), 17 there already, 1 failed, in 0:41" */
-static void sum_up(const struct batch *batch, uint64_t failed, uint64_t ms)
+static void print_summary(const struct batch *batch, uint64_t failed, uint64_t ms)
 {
     struct buf line = BUF_INIT;
     progress_number(&line, batch->results[BATCH_DONE]);
@@ -288,18 +289,18 @@ int batch_run(const struct batch_plan *plan)
         return EXIT_TROUBLE;
     client_raise_fd_limit();
     interrupt_watch();
-    bool listed = work_off(&batch);
+    bool listed = process_items(&batch);
     progress_free(batch.progress);
     client_free(batch.client);
     uint64_t failed = batch.results[BATCH_FAILED] + batch.results[BATCH_TROUBLE];
-    bool well = output_flush() && listed && !failed && goes_on(&batch);
-    if (well ? output_is_terminal() : failed || batch.results[BATCH_DONE])
-        sum_up(&batch, failed, loop_now_ms() - began);
-    if (batch.met_other_value)
+    bool ok = output_flush() && listed && !failed && should_continue(&batch);
+    if (ok ? output_is_terminal() : failed || batch.results[BATCH_DONE])
+        print_summary(&batch, failed, loop_now_ms() - began);
+    if (batch.met_existing_key)
         output_error("this master replaces no values: start it with --overwrite, or delete those "
                      "keys with 'larder rm'; then give the command again");
-    if (!goes_on(&batch))
+    if (!should_continue(&batch))
         output_error("%s; give the command again to go on",
                      interrupt_seen() ? "interrupted" : "gave up, since one after the other fails");
-    return well ? EXIT_OK : EXIT_FAILED;
+    return ok ? EXIT_OK : EXIT_FAILED;
 }

@@ -23,10 +23,10 @@ struct batch_options {
 };
 
 /* clang-format off */
-#define BATCH_OPTIONS(of)                                                                          \
-    {"master", 'm', OPTION_TEXT, &(of).master, 0, 0, NULL, "URL", "the master"},                   \
-    {"jobs", 0, OPTION_UNSIGNED, &(of).jobs, 1, 256, NULL, "N", "of many, N at a time (32)"},      \
-    {"raw", 0, OPTION_FLAG, &(of).raw, 0, 0, NULL, NULL, "keys are not percent-encoded"}
+#define BATCH_OPTIONS(options)                                                                          \
+    {"master", 'm', OPTION_TEXT, &(options).master, 0, 0, NULL, "URL", "the master"},                   \
+    {"jobs", 0, OPTION_UNSIGNED, &(options).jobs, 1, 256, NULL, "N", "of many, N at a time (32)"},      \
+    {"raw", 0, OPTION_FLAG, &(options).raw, 0, 0, NULL, NULL, "keys are not percent-encoded"}
 /* clang-format on */
 
 enum batch_result {
@@ -64,15 +64,15 @@ struct batch_plan {
 int batch_run(const struct batch_plan *plan);
 
 /* For list(). Both return false where it is to end. */
-bool batch_add(struct batch *batch, const struct listed *value, const char *path);
+bool batch_add(struct batch *batch, const struct listed *object, const char *path);
 /* Says why a file is left out: BATCH_SKIPPED or BATCH_FAILED. */
 bool batch_leave_out(struct batch *batch, enum batch_result result, const char *path,
                      const char *why);
 
 /* For work(). "could not DOING KEY: WHY"; BATCH_FAILED. */
-enum batch_result batch_fail(const struct batch_job *job, const char *doing, const char *why);
+enum batch_result batch_fail(const struct batch_job *job, const char *action, const char *why);
 /* Says why the last request of the job's client did not do. */
-enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *doing,
+enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *action,
                                 const struct key *key);
 /* For an object that has the wanted content according to the index. Returns BATCH_SAME if the
  * master knows of a readable replica, and BATCH_DONE if the object has to be stored again. */

@@ -43,37 +43,37 @@
 enum {
     MASTERS_MAX = 16,
     CONNECT_MS = 3000,
-    ANSWER_MS = 300 * 1000,
-    LOOK_NAME_MS = 2000, /* for a master to say that it lives: its name, where there are others, */
-    LOOK_CONNECT_MS = 1000,    /* the connection */
-    LOOK_MS = 2000,            /* and the answer */
-    LOOK_ALONE_MS = 10 * 1000, /* where there is no other to try */
-    LIVES_MS = 3000,           /* who has answered is believed to live for so long */
-    SILENT_MS = 250,           /* and where nobody did, nobody is asked for so long */
-    ELECTION_MS = 30 * 1000,   /* masters take --session-ttl to replace one that writes (10 s) */
+    RESPONSE_MS = 300 * 1000,
+    PROBE_DNS_MS = 2000, /* for a master to say that it lives: its name, where there are others, */
+    PROBE_CONNECT_MS = 1000,    /* the connection */
+    PROBE_MS = 2000,            /* and the answer */
+    PROBE_ALONE_MS = 10 * 1000, /* where there is no other to try */
+    ALIVE_MS = 3000,            /* who has answered is believed to live for so long */
+    DOWN_MS = 250,              /* and where nobody did, nobody is asked for so long */
+    ELECTION_MS = 30 * 1000,    /* masters take --session-ttl to replace one that writes (10 s) */
     ELECTION_PAUSE_MS = 250,
     HOPS = 8, /* between shards, before a request begins anew */
     RETRIES = 9,
-    RETRY_PAUSE_MS = 50, /* before the first; doubled each time */
-    GONE_MS = 25 * 1000, /* of silence, after which nothing is tried again */
-    WHY = 300
+    RETRY_PAUSE_MS = 50,    /* before the first; doubled each time */
+    GIVE_UP_MS = 25 * 1000, /* of silence, after which nothing is tried again */
+    WHY_SIZE = 300
 };
 
 struct client {
     struct http_fetcher *fetcher;
     char *masters[MASTERS_MAX + 1]; /* "http://host:port"; NULL behind the last */
     size_t count;
-    size_t current;             /* who answered last */
-    char why[MASTERS_MAX][WHY]; /* each did not do, when it was last tried */
-    uint64_t lives_until;       /* loop_now_ms() up to which `current` is believed to live */
-    uint64_t silent_until;      /* up to which all are believed not to */
-    uint64_t silent_since;      /* 0: the last search found one */
-    const char *post_fields[2];
-    bool sharded;          /* the store is, by the last answer of `current` */
-    char other[WHY];       /* "http://host:port" that got the last request; "": `current` did */
-    char other_why[WHY];   /* why its last health check failed */
-    struct buf living;     /* such ones that have answered, each with a '/' behind, */
-    uint64_t living_until; /* and are believed to live up to then */
+    size_t current;                  /* who answered last */
+    char why[MASTERS_MAX][WHY_SIZE]; /* each did not do, when it was last tried */
+    uint64_t alive_until;            /* loop_now_ms() up to which `current` is believed to live */
+    uint64_t down_until;             /* up to which all are believed not to */
+    uint64_t down_since;             /* 0: the last search found one */
+    const char *post_headers[2];
+    bool sharded;             /* the store is, by the last answer of `current` */
+    char other[WHY_SIZE];     /* "http://host:port" that got the last request; "": `current` did */
+    char other_why[WHY_SIZE]; /* why its last health check failed */
+    struct buf alive_others;  /* such ones that have answered, each with a '/' behind, */
+    uint64_t alive_others_until; /* and are believed to live up to then */
 };
 
 /* --- who to ask --- */
@@ -120,7 +120,7 @@ void client_free(struct client *client)
     for (size_t i = 0; i < client->count; i++)
         free(client->masters[i]);
     http_fetcher_free(client->fetcher);
-    buf_free(&client->living);
+    buf_free(&client->alive_others);
     free(client);
 }
 
@@ -165,25 +165,25 @@ static enum status send_to(struct client *client, const char *master, struct htt
 
 /* What an address that was looked at turned out to be. */
 enum found {
-    FOUND_NOBODY, /* it did not answer */
+    FOUND_NOTHING, /* it did not answer */
     FOUND_MASTER,
-    FOUND_ANOTHER /* a volume, or no part of larder: nothing may be stored there */
+    FOUND_OTHER_SERVER /* a volume, or no part of larder: nothing may be stored there */
 };
 
 /* Reads the answer to GET /admin/health. A master that is ill, or has a proxy before it, may say
  * anything; a volume of larder's says what it is, and any other server that it has no such page. */
-static enum found judge(struct client *client, char why[WHY])
+static enum found identify_server(struct client *client, char why[WHY_SIZE])
 {
     struct json *json = client_json(client);
     const char *server = json_text(json_member(json, "server"));
     const char *master = json_text(json_member(json, "master"));
-    enum found found = FOUND_ANOTHER;
+    enum found found = FOUND_OTHER_SERVER;
     if (server && strcmp(server, "larder-volume") == 0)
-        (void)snprintf(why, WHY, "that is a volume; its master is %s%s",
+        (void)snprintf(why, WHY_SIZE, "that is a volume; its master is %s%s",
                        master && *master ? url_scheme() : "another",
                        master && *master ? master : "");
     else if (client_status(client) == 404)
-        (void)snprintf(why, WHY, "that is no larder master: it has no /admin/health");
+        (void)snprintf(why, WHY_SIZE, "that is no larder master: it has no /admin/health");
     else
         found = FOUND_MASTER;
     json_free(json);
@@ -191,18 +191,18 @@ static enum found judge(struct client *client, char why[WHY])
 }
 
 /* Records why a health check did not reach its master. Returns false if it did reach it. */
-static bool health_failed(const struct client *client, enum status st, char why[WHY])
+static bool health_failed(const struct client *client, enum status st, char why[WHY_SIZE])
 {
     int http = client_status(client);
     if (st)
-        (void)snprintf(why, WHY, "%s%s", http_fetch_why(client->fetcher),
+        (void)snprintf(why, WHY_SIZE, "%s%s", http_fetch_why(client->fetcher),
                        proxy_is_used() && (st == ST_PEER || st == ST_PEER_TIMEOUT)
                            ? " (" HTTP_PROXY_FAULT "it sent no valid response)"
                        : st == ST_PEER ? "; does something else listen there?"
                                        : "");
     else if (proxy_sent_error(client->fetcher))
-        (void)snprintf(why, WHY, "no connection (" HTTP_PROXY_FAULT "it responded with HTTP %d)",
-                       http);
+        (void)snprintf(why, WHY_SIZE,
+                       "no connection (" HTTP_PROXY_FAULT "it responded with HTTP %d)", http);
     else
         return false;
     return true;
@@ -210,24 +210,24 @@ static bool health_failed(const struct client *client, enum status st, char why[
 
 /* A master answers this at once, whatever it is at; so its silence costs seconds, and not as
  * long as a request may take. */
-static enum found look(struct client *client, size_t i)
+static enum found probe_master(struct client *client, size_t i)
 {
     bool alone = client->count == 1;
     const struct http_call_spec spec = {.method = "GET",
-                                        .name_timeout_ms = alone ? 0 : LOOK_NAME_MS,
-                                        .connect_timeout_ms = alone ? CONNECT_MS : LOOK_CONNECT_MS,
-                                        .timeout_ms = alone ? LOOK_ALONE_MS : LOOK_MS};
+                                        .name_timeout_ms = alone ? 0 : PROBE_DNS_MS,
+                                        .connect_timeout_ms = alone ? CONNECT_MS : PROBE_CONNECT_MS,
+                                        .timeout_ms = alone ? PROBE_ALONE_MS : PROBE_MS};
     char *why = client->why[i];
     enum status st = send_to(client, client->masters[i], spec, "/admin/health");
-    client->lives_until = 0;
+    client->alive_until = 0;
     if (health_failed(client, st, why))
-        return FOUND_NOBODY;
-    enum found found = judge(client, why);
+        return FOUND_NOTHING;
+    enum found found = identify_server(client, why);
     if (found == FOUND_MASTER) {
         client->current = i;
         client->sharded = client_header(client, "Larder-Shard") != NULL;
-        client->silent_since = 0;
-        client->lives_until = loop_now_ms() + LIVES_MS;
+        client->down_since = 0;
+        client->alive_until = loop_now_ms() + ALIVE_MS;
     }
     return found;
 }
@@ -236,23 +236,23 @@ static enum found look(struct client *client, size_t i)
  * there is none. */
 static enum found find_master(struct client *client)
 {
-    enum found all = FOUND_ANOTHER;
+    enum found result = FOUND_OTHER_SERVER;
     size_t first = client->current;
-    if (loop_now_ms() < client->lives_until)
+    if (loop_now_ms() < client->alive_until)
         return FOUND_MASTER;
-    if (loop_now_ms() < client->silent_until)
-        return FOUND_NOBODY;
+    if (loop_now_ms() < client->down_until)
+        return FOUND_NOTHING;
     for (size_t i = 0; i < client->count; i++) {
-        enum found found = look(client, (first + i) % client->count);
+        enum found found = probe_master(client, (first + i) % client->count);
         if (found == FOUND_MASTER)
             return found;
-        if (found == FOUND_NOBODY)
-            all = found;
+        if (found == FOUND_NOTHING)
+            result = found;
     }
-    if (!client->silent_since)
-        client->silent_since = loop_now_ms();
-    client->silent_until = loop_now_ms() + SILENT_MS;
-    return all;
+    if (!client->down_since)
+        client->down_since = loop_now_ms();
+    client->down_until = loop_now_ms() + DOWN_MS;
+    return result;
 }
 
 /* The order is that of all commands: option, environment, this machine. */
@@ -270,7 +270,7 @@ struct client *client_new(const char *masters)
         client_free(client);
         return NULL;
     }
-    if (find_master(client) == FOUND_ANOTHER) {
+    if (find_master(client) == FOUND_OTHER_SERVER) {
         for (size_t i = 0; i < client->count; i++)
             output_error("%s: %s; give the master with -m URL, or in LARDER_MASTER",
                          client->masters[i], client->why[i]);
@@ -284,7 +284,7 @@ struct client *client_new(const char *masters)
 
 /* `url` begins with the address of the master that writes, as another one says. It is asked from
  * now on; false where it does not answer. */
-static bool go_to(struct client *client, const char *url)
+static bool switch_to(struct client *client, const char *url)
 {
     size_t scheme = url_scheme_in(url);
     if (!scheme)
@@ -296,9 +296,9 @@ static bool go_to(struct client *client, const char *url)
         i++;
     if (i == client->count && !add_master(client, url, len))
         return false;
-    if (i == client->current && loop_now_ms() < client->lives_until)
+    if (i == client->current && loop_now_ms() < client->alive_until)
         return true;
-    return look(client, i) == FOUND_MASTER;
+    return probe_master(client, i) == FOUND_MASTER;
 }
 
 static enum status send_to_current(struct client *client, const struct http_call_spec *spec,
@@ -308,22 +308,23 @@ static enum status send_to_current(struct client *client, const struct http_call
     enum status st = send_to(client, client_answerer(client), *spec, path);
     if (!st)
         client->sharded = client_header(client, "Larder-Shard") != NULL;
-    client->lives_until = st ? 0 : loop_now_ms() + LIVES_MS;
+    client->alive_until = st ? 0 : loop_now_ms() + ALIVE_MS;
     if (st)
-        (void)snprintf(client->why[client->current], WHY, "%s", http_fetch_why(client->fetcher));
+        (void)snprintf(client->why[client->current], WHY_SIZE, "%s",
+                       http_fetch_why(client->fetcher));
     return st;
 }
 
 /* One of several masters answers 307 to what only the writer does. Where that one has just died the
  * others say so until they have chosen another, which takes some seconds; and who is sent on again
  * by the one that was named has come between two who do not know yet. `before`: that is so. */
-static enum status follow_redirect(struct client *client, bool before, uint64_t until)
+static enum status follow_redirect(struct client *client, bool redirected, uint64_t until)
 {
     const char *location = client_header(client, "Location");
     char *url = location ? strdup(location) : NULL; /* the next fetch forgets the field */
     if (!url)
         return ST_PEER;
-    bool settled = go_to(client, url) && !before;
+    bool settled = switch_to(client, url) && !redirected;
     free(url);
     if (!settled && loop_now_ms() > until)
         return ST_NOT_LEADER;
@@ -332,38 +333,38 @@ static enum status follow_redirect(struct client *client, bool before, uint64_t 
     return interrupt_seen() ? ST_CLOSED : ST_OK;
 }
 
-static unsigned long shard_of_answer(const struct client *client)
+static unsigned long shard_of_response(const struct client *client)
 {
-    const char *field = client_header(client, "Larder-Shard");
-    return field ? strtoul(field, NULL, 10) : 0;
+    const char *header = client_header(client, "Larder-Shard");
+    return header ? strtoul(header, NULL, 10) : 0;
 }
 
 /* Makes `other` the master that the last answer points to; false where it does not live. One of
  * the shard `home` is its writer, and becomes `current` instead. */
-static bool turn_to_other(struct client *client, unsigned long home)
+static bool switch_shard(struct client *client, unsigned long home)
 {
-    const struct http_call_spec health = {.method = "GET", .timeout_ms = LOOK_MS};
+    const struct http_call_spec health = {.method = "GET", .timeout_ms = PROBE_MS};
     const char *url = client_header(client, "Location");
     size_t scheme = url ? url_scheme_in(url) : 0;
-    char entry[WHY + 1];
+    char entry[WHY_SIZE + 1];
     client->other_why[0] = 0;
     if (!scheme)
         return false;
-    (void)snprintf(client->other, WHY, "%s%.*s", url_scheme(), (int)strcspn(url + scheme, "/?"),
-                   url + scheme);
+    (void)snprintf(client->other, WHY_SIZE, "%s%.*s", url_scheme(),
+                   (int)strcspn(url + scheme, "/?"), url + scheme);
     (void)snprintf(entry, sizeof entry, "%s/", client->other);
-    if (loop_now_ms() >= client->living_until) {
-        buf_clear(&client->living);
-        client->living_until = loop_now_ms() + LIVES_MS;
+    if (loop_now_ms() >= client->alive_others_until) {
+        buf_clear(&client->alive_others);
+        client->alive_others_until = loop_now_ms() + ALIVE_MS;
     }
-    if (strstr(buf_text(&client->living), entry))
+    if (strstr(buf_text(&client->alive_others), entry))
         return true;
     enum status st = send_to(client, client->other, health, "/admin/health");
     if (health_failed(client, st, client->other_why))
         return false;
-    if (shard_of_answer(client) == home)
-        return go_to(client, entry);
-    buf_adds(&client->living, entry);
+    if (shard_of_response(client) == home)
+        return switch_to(client, entry);
+    buf_adds(&client->alive_others, entry);
     return true;
 }
 
@@ -372,8 +373,8 @@ static bool turn_to_other(struct client *client, unsigned long home)
 static enum status follow_shards(struct client *client, const struct http_call_spec *spec,
                                  const char *path)
 {
-    unsigned long home = shard_of_answer(client);
-    for (int hop = 0; hop < HOPS && turn_to_other(client, home); hop++) {
+    unsigned long home = shard_of_response(client);
+    for (int hop = 0; hop < HOPS && switch_shard(client, home); hop++) {
         enum status st = send_to(client, client_answerer(client), *spec, path);
         if (st || client_status(client) != 307)
             return st == ST_UNAVAILABLE ? ST_SHARD_UNAVAILABLE : st;
@@ -390,7 +391,7 @@ static enum status send_following(struct client *client, const struct http_call_
                                   const char *path)
 {
     uint64_t until = loop_now_ms() + ELECTION_MS;
-    size_t dead = 0;
+    size_t failovers = 0;
     bool redirected = false;
     enum status st = ST_OK;
     while (!st) {
@@ -398,7 +399,7 @@ static enum status send_following(struct client *client, const struct http_call_
             return interrupt_seen() ? ST_CLOSED : ST_UNAVAILABLE;
         st = send_to_current(client, spec, path);
         /* There was no connection, so nothing of the body is gone yet. */
-        if (st == ST_UNAVAILABLE && dead++ < client->count) {
+        if (st == ST_UNAVAILABLE && failovers++ < client->count) {
             st = ST_OK;
         } else if (st || client_status(client) != 307 || !is_repeatable(spec)) {
             break;
@@ -421,7 +422,7 @@ static enum status send_following(struct client *client, const struct http_call_
  * and is redirected alike, but does nothing to a key. */
 enum status client_send(struct client *client, const struct http_call_spec *spec, const char *path)
 {
-    const struct http_call_spec probe = {.method = "POST", .timeout_ms = ANSWER_MS};
+    const struct http_call_spec probe = {.method = "POST", .timeout_ms = RESPONSE_MS};
     if (!client->sharded || is_repeatable(spec))
         return send_following(client, spec, path);
     enum status st = send_following(client, &probe, path);
@@ -434,11 +435,11 @@ enum status client_send(struct client *client, const struct http_call_spec *spec
 bool client_again(const struct client *client, enum status st, unsigned *tries)
 {
     int http = st ? status_http(st) : client_status(client);
-    bool passes = http == 307 || http == 409 || http == 502 || http == 503;
-    bool gone = client->silent_since && loop_now_ms() - client->silent_since >= GONE_MS;
+    bool transient = http == 307 || http == 409 || http == 502 || http == 503;
+    bool expired = client->down_since && loop_now_ms() - client->down_since >= GIVE_UP_MS;
     bool misconfigured =
         st == ST_UNAVAILABLE && client->count == 1 && failure_is_misconfiguration(client->why[0]);
-    if (!passes || gone || misconfigured || *tries == RETRIES)
+    if (!transient || expired || misconfigured || *tries == RETRIES)
         return false;
     interrupt_sleep((unsigned)RETRY_PAUSE_MS << (*tries)++);
     return !interrupt_seen();
@@ -473,7 +474,7 @@ bool client_is_leader(const struct json *status)
 }
 
 /* "http://host:port" of the master that writes; "": there is none, or one master only. */
-static enum status ask_for_writer(struct client *client, struct buf *url)
+static enum status fetch_leader_url(struct client *client, struct buf *url)
 {
     enum status st =
         client_request(client, "GET", client->sharded ? "/admin/status?own" : "/admin/status");
@@ -481,10 +482,10 @@ static enum status ask_for_writer(struct client *client, struct buf *url)
     if (!st && (client_status(client) == 401 || client_status(client) == 403))
         st = client_request(client, "POST", "/admin/health");
     struct json *json = st ? NULL : client_json(client);
-    const char *writer = json_text(json_member(json_member(json, "cluster"), "writer"));
+    const char *leader = json_text(json_member(json_member(json, "cluster"), "writer"));
     buf_clear(url);
-    if (writer && *writer)
-        buf_addf(url, "%s%s", url_scheme(), writer);
+    if (leader && *leader)
+        buf_addf(url, "%s%s", url_scheme(), leader);
     json_free(json);
     return st;
 }
@@ -495,8 +496,8 @@ void client_find_leader(struct client *client)
     struct buf url = BUF_INIT;
     uint64_t until = loop_now_ms() + ELECTION_MS;
     bool lost = false;
-    while (!ask_for_writer(client, &url) && (url.len || lost) && buf_ok(&url)) {
-        if (url.len && go_to(client, buf_text(&url)))
+    while (!fetch_leader_url(client, &url) && (url.len || lost) && buf_ok(&url)) {
+        if (url.len && switch_to(client, buf_text(&url)))
             break;
         lost = true;
         if (loop_now_ms() > until || interrupt_seen())
@@ -508,38 +509,38 @@ void client_find_leader(struct client *client)
 
 enum status client_request(struct client *client, const char *method, const char *path)
 {
-    const struct http_call_spec spec = {.method = method, .timeout_ms = ANSWER_MS};
+    const struct http_call_spec spec = {.method = method, .timeout_ms = RESPONSE_MS};
     return client_send(client, &spec, path);
 }
 
-void client_post_with(struct client *client, const char *field)
+void client_post_with(struct client *client, const char *header)
 {
-    client->post_fields[0] = field;
+    client->post_headers[0] = header;
 }
 
 /* Without a text there is no body at all: the master tells the two apart. */
 enum status client_post(struct client *client, const char *path, const char *text)
 {
     const struct http_call_spec spec = {.method = "POST",
-                                        .fields = client->post_fields,
+                                        .fields = client->post_headers,
                                         .has_body = text != NULL,
                                         .body_length = text ? (int64_t)strlen(text) : 0,
                                         .body = text,
-                                        .timeout_ms = ANSWER_MS};
+                                        .timeout_ms = RESPONSE_MS};
     return client_send(client, &spec, path);
 }
 
 enum status client_key_request(struct client *client, const char *method, const struct key *key,
                                const char *query)
 {
-    const struct http_call_spec spec = {.method = method, .timeout_ms = ANSWER_MS};
+    const struct http_call_spec spec = {.method = method, .timeout_ms = RESPONSE_MS};
     return send_for_key(client, &spec, key, query);
 }
 
 uint64_t client_list(const struct client *client)
 {
-    const char *field = client_header(client, "Larder-Shard");
-    return field ? strtoull(field + strcspn(field, " "), NULL, 10) : 0;
+    const char *header = client_header(client, "Larder-Shard");
+    return header ? strtoull(header + strcspn(header, " "), NULL, 10) : 0;
 }
 
 int client_status(const struct client *client)
@@ -667,13 +668,13 @@ void client_why(const struct client *client, enum status st, struct buf *out)
     buf_free(&reason);
 }
 
-void client_explain(const struct client *client, enum status st, const char *doing,
+void client_explain(const struct client *client, enum status st, const char *action,
                     const struct key *key)
 {
     struct buf text = BUF_INIT;
     if (st == ST_CLOSED && interrupt_seen())
         return; /* by who asked for it; the command says what became of its work */
-    buf_adds(&text, doing);
+    buf_adds(&text, action);
     if (key) {
         buf_addc(&text, ' ');
         key_encode(&text, key->bytes, key->len);

@@ -41,7 +41,7 @@ enum status client_key_request(struct client *client, const char *method, const 
 /* POST of a short text; NULL: without a body. */
 enum status client_post(struct client *client, const char *path, const char *text) MUST_CHECK;
 /* From now on this header ("Name: value", the caller's) goes with each client_post(). */
-void client_post_with(struct client *client, const char *field);
+void client_post_with(struct client *client, const char *header);
 /* As client_request; all but the URL is in the spec. A 307, by which one of several masters points
  * to the one that writes or to another shard, is followed. A body that is read in pieces is sent
  * once, to the key's shard: client_find_leader() first. ST_SHARD_UNAVAILABLE: that cannot be
@@ -88,7 +88,7 @@ void client_why(const struct client *client, enum status st, struct buf *out);
 
 /* Says why the last request did not do what it should: "could not put /a: HOST answered 403 …".
  * `key` may be NULL. */
-void client_explain(const struct client *client, enum status st, const char *doing,
+void client_explain(const struct client *client, enum status st, const char *action,
                     const struct key *key);
 
 #endif

@@ -57,7 +57,7 @@ struct output {
 };
 
 /* Always false, so that a caller can return it. errno must still be that of the failure. */
-static bool complain(struct output *output, const char *what)
+static bool output_fail(struct output *output, const char *what)
 {
     output->full = errno == ENOSPC || errno == EDQUOT;
     output_file_error(what, output->shown, strerror(errno));
@@ -69,13 +69,13 @@ static bool complain(struct output *output, const char *what)
  * that it replaces, so that what was private stays so. */
 static bool open_temp(struct output *output)
 {
-    uint32_t chance;
+    uint32_t suffix;
     char *temp;
     size_t name_len = strlen(tree_name(output->file));
     size_t len = strlen(output->file) - (name_len > NAME_MAX / 2 ? name_len : 0);
-    if (getrandom(&chance, sizeof chance, 0) < 0 ||
-        asprintf(&temp, "%.*s.larder-%08" PRIx32, (int)len, output->file, chance) < 0)
-        return complain(output, "could not write");
+    if (getrandom(&suffix, sizeof suffix, 0) < 0 ||
+        asprintf(&temp, "%.*s.larder-%08" PRIx32, (int)len, output->file, suffix) < 0)
+        return output_fail(output, "could not write");
     struct stat old;
     bool replaces =
         fstatat(output->dir, output->file, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode);
@@ -83,7 +83,7 @@ static bool open_temp(struct output *output)
     output->fd = openat(output->dir, temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     if (output->fd < 0) {
         free(temp);
-        return complain(output, "could not write a file beside");
+        return output_fail(output, "could not write a file beside");
     }
     output->temp = temp;
     /* Where owner and group cannot be kept, the umask has its say. */
@@ -94,15 +94,15 @@ static bool open_temp(struct output *output)
 
 /* A link is followed first, since the rename would otherwise replace the link instead of its
  * file. */
-static bool output_open(struct output *output, const struct download *order)
+static bool output_open(struct output *output, const struct download *download)
 {
-    struct stat is;
-    const char *file = order->file;
+    struct stat info;
+    const char *file = download->file;
     *output = (struct output){.fd = -1, .dir = AT_FDCWD, .shown = file};
-    if (order->name) {
-        output->dir = order->dir;
-        output->file = strdup(order->name);
-        return output->file ? open_temp(output) : complain(output, "could not write");
+    if (download->name) {
+        output->dir = download->dir;
+        output->file = strdup(download->name);
+        return output->file ? open_temp(output) : output_fail(output, "could not write");
     }
     if (strcmp(file, "-") == 0) {
         output->fd = STDOUT_FILENO;
@@ -114,10 +114,10 @@ static bool output_open(struct output *output, const struct download *order)
         output->file = strdup(file);
     if (!output->file)
         return false;
-    if (stat(output->file, &is) != 0 || S_ISREG(is.st_mode))
+    if (stat(output->file, &info) != 0 || S_ISREG(info.st_mode))
         return open_temp(output);
     output->fd = open(output->file, O_WRONLY | O_CLOEXEC);
-    return output->fd >= 0 || complain(output, "could not open");
+    return output->fd >= 0 || output_fail(output, "could not open");
 }
 
 /* Removes what was not finished. */
@@ -139,7 +139,7 @@ static bool output_write(struct output *output, const char *data, size_t len)
         if (n < 0 && errno == EINTR && !interrupt_seen())
             continue;
         if (n < 0)
-            return interrupt_seen() ? false : complain(output, "could not write to");
+            return interrupt_seen() ? false : output_fail(output, "could not write to");
         data += n;
         len -= (size_t)n;
         output->written += (uint64_t)n;
@@ -159,7 +159,7 @@ static bool output_show(struct output *output, const char *data, size_t len)
     else
         control_filter_end(&output->filter, &shown);
     bool good = buf_ok(&shown) ? output_write(output, shown.data, shown.len)
-                               : complain(output, "could not write to");
+                               : output_fail(output, "could not write to");
     output->written = before + len; /* Bytes that the filter holds cannot be taken back either. */
     buf_free(&shown);
     return good;
@@ -179,7 +179,7 @@ static bool output_rewind(struct output *output)
     if (!output->temp)
         return false;
     if (ftruncate(output->fd, 0) != 0 || lseek(output->fd, 0, SEEK_SET) < 0)
-        return complain(output, "could not write again to");
+        return output_fail(output, "could not write again to");
     output->written = 0;
     return true;
 }
@@ -193,7 +193,7 @@ static bool output_finish(struct output *output)
     int failed = close(output->fd);
     output->fd = -1;
     if (failed || renameat(output->dir, output->temp, output->dir, output->file) != 0)
-        return complain(output, "could not put in place");
+        return output_fail(output, "could not put in place");
     free(output->temp);
     output->temp = NULL;
     return true;
@@ -203,7 +203,7 @@ static bool output_finish(struct output *output)
 
 /* No bound on the whole: a value may be large and the line slow. One on standing still instead, and
  * on tries that bring nothing. */
-enum { TRIES = 8, PAUSE_MS = 200, CONNECT_MS = 3000, STALL_MS = 20 * 1000, TAG = 100 };
+enum { TRIES = 8, PAUSE_MS = 200, CONNECT_MS = 3000, STALL_MS = 20 * 1000, ETAG_SIZE = 100 };
 
 /* A volume server reads all of an object that has no block checksums before it responds. Each
  * timeout therefore doubles the next one, up to this many times. */
@@ -216,31 +216,31 @@ enum get_outcome {
 };
 
 struct get {
-    const struct download *order;
+    const struct download *download;
     struct key key;
     struct client *client;
     struct http_fetcher *fetcher;
     struct output output;
-    struct buf location;      /* of the copy at hand */
-    char wanted[MD5_HEX + 1]; /* what the master says; "": it does not know */
-    struct buf avoid;         /* places that failed, encoded, with commas between */
-    struct md5 *md5;          /* of what is in the output */
-    uint64_t have;            /* bytes there; the next answer goes on behind them */
-    uint64_t skip;            /* of the answer that comes in, as they are there already */
-    unsigned timeouts;        /* at most STALL_DOUBLINGS */
-    bool begun;               /* a byte of that answer came */
-    bool joined;              /* what is there is of several answers */
-    char tag[TAG];            /* the entity tag of what is there; "": none */
-    bool output_failed;       /* said; no other copy would do better */
-    bool lost;                /* all replicas are bad, so waiting for a volume cannot help */
-    char why[600];            /* the last copy did not do */
+    struct buf location;            /* of the copy at hand */
+    char expected_md5[MD5_HEX + 1]; /* what the master says; "": it does not know */
+    struct buf avoid;               /* places that failed, encoded, with commas between */
+    struct md5 *md5;                /* of what is in the output */
+    uint64_t received;              /* bytes there; the next answer goes on behind them */
+    uint64_t skip;                  /* of the answer that comes in, as they are there already */
+    unsigned timeouts;              /* at most STALL_DOUBLINGS */
+    bool begun;                     /* a byte of that answer came */
+    bool joined;                    /* what is there is of several answers */
+    char etag[ETAG_SIZE];           /* the entity tag of what is there; "": none */
+    bool output_failed;             /* said; no other copy would do better */
+    bool lost;                      /* all replicas are bad, so waiting for a volume cannot help */
+    char why[600];                  /* the last copy did not do */
 };
 
 /* What is there is no part of the value, or not of this one any more. False: it cannot be taken
  * back. */
-static bool forget(struct get *get)
+static bool discard(struct get *get)
 {
-    get->have = 0;
+    get->received = 0;
     get->joined = false;
     md5_free(get->md5);
     get->md5 = md5_new();
@@ -271,7 +271,7 @@ static enum get_outcome get_locate(struct get *get)
     do
         st = buf_ok(&get->avoid) ? client_key_request(get->client, "GET", &get->key, query)
                                  : ST_NO_MEMORY;
-    while (get->order->name && !get->why[0] && (st || !get->order->hurried) &&
+    while (get->download->name && !get->why[0] && (st || !get->download->hurried) &&
            client_again(get->client, st, &tries));
     int http = st ? 0 : client_status(get->client);
     const char *location = http == 302 ? client_header(get->client, "Location") : NULL;
@@ -279,7 +279,7 @@ static enum get_outcome get_locate(struct get *get)
         /* No copy is left to ask for; the reason why the last one did not do tells more. */
         if (http == 503 && get->why[0]) {
             buf_clear(&get->avoid);
-            get->lost = get->have && is_lost(get);
+            get->lost = get->received && is_lost(get);
             if (get->lost)
                 (void)snprintf(get->why, sizeof get->why,
                                "no intact replica is available: all are missing or corrupt");
@@ -289,11 +289,11 @@ static enum get_outcome get_locate(struct get *get)
         return GET_FAILED;
     }
     char before[MD5_HEX + 1];
-    memcpy(before, get->wanted, sizeof before);
+    memcpy(before, get->expected_md5, sizeof before);
     const char *md5 = client_header(get->client, "Content-Md5");
-    if (!md5 || md5_parse(md5, get->wanted))
-        get->wanted[0] = 0;
-    if (get->have && strcmp(before, get->wanted) != 0 && !forget(get))
+    if (!md5 || md5_parse(md5, get->expected_md5))
+        get->expected_md5[0] = 0;
+    if (get->received && strcmp(before, get->expected_md5) != 0 && !discard(get))
         return GET_AGAIN;
     buf_clear(&get->location);
     buf_adds(&get->location, location);
@@ -302,7 +302,7 @@ static enum get_outcome get_locate(struct get *get)
 
 /* Leaves the place of the copy at hand out from now on: in its URL, what stands between the scheme
  * and "/aa/bb/". */
-static void avoid_place(struct get *get)
+static void avoid_replica(struct get *get)
 {
     unsigned char digest[MD5_SIZE];
     char middle[16];
@@ -331,7 +331,7 @@ static bool is_text(const char *data, size_t len)
 }
 
 /* Runs while the answer comes in; false breaks it off. */
-static bool take_piece(void *arg, const char *data, size_t len)
+static bool on_data(void *arg, const char *data, size_t len)
 {
     struct get *get = arg;
     if (interrupt_seen())
@@ -339,7 +339,7 @@ static bool take_piece(void *arg, const char *data, size_t len)
     int http = http_fetch_status(get->fetcher);
     if (http != 200 && http != 206)
         return true; /* the text of an error; not the value */
-    if (get->order->text_only && !is_text(data, len)) {
+    if (get->download->text_only && !is_text(data, len)) {
         output_error("the value is no text, and would garble the terminal: give a FILE behind the "
                      "key, or '-' to see it all the same");
         get->output_failed = true;
@@ -347,29 +347,29 @@ static bool take_piece(void *arg, const char *data, size_t len)
     }
     /* All of it, though a part was asked for: another value, or a server that knows no parts. Where
      * the output cannot begin again it must turn out to be the same. */
-    if (!get->begun && http == 200 && get->have) {
-        if ((output_can_rewind(&get->output) || !get->wanted[0]) && !forget(get))
+    if (!get->begun && http == 200 && get->received) {
+        if ((output_can_rewind(&get->output) || !get->expected_md5[0]) && !discard(get))
             return false;
-        get->skip = get->have;
+        get->skip = get->received;
     }
     get->begun = true;
     size_t skipped = get->skip < len ? (size_t)get->skip : len;
     get->skip -= skipped;
     md5_update(get->md5, data + skipped, len - skipped);
-    get->output_failed = get->order->text_only
+    get->output_failed = get->download->text_only
                              ? !output_show(&get->output, data + skipped, len - skipped)
                              : !output_write(&get->output, data + skipped, len - skipped);
-    get->have += len - skipped;
-    progress_reach(get->order->share, get->have);
+    get->received += len - skipped;
+    progress_reach(get->download->share, get->received);
     return !get->output_failed;
 }
 
 /* The answer that broke off has told the tag. */
-static void keep_tag(struct get *get)
+static void save_etag(struct get *get)
 {
-    const char *tag = http_fetch_header(get->fetcher, "ETag");
-    if (get->begun && tag && strlen(tag) < sizeof get->tag)
-        memcpy(get->tag, tag, strlen(tag) + 1);
+    const char *etag = http_fetch_header(get->fetcher, "ETag");
+    if (get->begun && etag && strlen(etag) < sizeof get->etag)
+        memcpy(get->etag, etag, strlen(etag) + 1);
 }
 
 /* For a volume that only the master reaches, as in a network of containers. Where this fails too,
@@ -386,7 +386,7 @@ static enum get_outcome get_relayed(struct get *get, struct http_call_spec spec)
     buf_free(&url);
     if (get->output_failed || interrupt_seen())
         return GET_FAILED;
-    keep_tag(get);
+    save_etag(get);
     int http = st ? 0 : http_fetch_status(get->fetcher);
     return http == 200 || http == 206 ? GET_DONE : GET_AGAIN;
 }
@@ -395,22 +395,22 @@ static enum get_outcome get_relayed(struct get *get, struct http_call_spec spec)
 static enum get_outcome get_fetch(struct get *get)
 {
     char range[64];
-    char tag[TAG + 16];
-    const char *fields[] = {"Larder-Internal: 1", get->have ? range : NULL,
-                            get->tag[0] ? tag : NULL, NULL};
-    (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-", get->have);
-    (void)snprintf(tag, sizeof tag, "If-Range: %s", get->tag);
+    char etag[ETAG_SIZE + 16];
+    const char *headers[] = {"Larder-Internal: 1", get->received ? range : NULL,
+                             get->etag[0] ? etag : NULL, NULL};
+    (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-", get->received);
+    (void)snprintf(etag, sizeof etag, "If-Range: %s", get->etag);
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&get->location),
-                                        .fields = fields,
+                                        .fields = headers,
                                         .foreign = true, /* a fallback; or the URL has a ticket */
-                                        .write = take_piece,
+                                        .write = on_data,
                                         .arg = get,
                                         .connect_timeout_ms = CONNECT_MS,
                                         .stall_ms = (unsigned)STALL_MS << get->timeouts};
-    if (!buf_ok(&get->location) || (!get->have && !forget(get)))
+    if (!buf_ok(&get->location) || (!get->received && !discard(get)))
         return GET_FAILED;
-    get->joined = get->have > 0;
+    get->joined = get->received > 0;
     get->skip = 0;
     get->begun = false;
     enum status st = http_fetch(get->fetcher, &spec);
@@ -420,9 +420,10 @@ static enum get_outcome get_fetch(struct get *get)
         return GET_FAILED;
     int http = st ? 0 : http_fetch_status(get->fetcher);
     /* 416: nothing is missing but the end of the answer. */
-    if (!st && (http == 200 || http == 206 || (http == 416 && get->have && get->wanted[0])))
+    if (!st &&
+        (http == 200 || http == 206 || (http == 416 && get->received && get->expected_md5[0])))
         return GET_DONE;
-    keep_tag(get);
+    save_etag(get);
     bool from_proxy = !st && proxy_sent_error(get->fetcher);
     if (st)
         (void)snprintf(get->why, sizeof get->why, "%.200s: %.160s%s", buf_text(&get->location),
@@ -450,13 +451,13 @@ static enum get_outcome get_check(struct get *get)
         return GET_FAILED;
     }
     md5_hex(digest, hex);
-    if (!get->wanted[0] || strcmp(hex, get->wanted) == 0)
+    if (!get->expected_md5[0] || strcmp(hex, get->expected_md5) == 0)
         return GET_DONE;
     (void)snprintf(
         get->why, sizeof get->why,
         "%.150s is damaged (its MD5 is %s, and should be %s); run 'larder verify --deep'",
-        buf_text(&get->location), hex, get->wanted);
-    get->have = 0;
+        buf_text(&get->location), hex, get->expected_md5);
+    get->received = 0;
     return GET_AGAIN;
 }
 
@@ -472,7 +473,7 @@ static enum get_outcome get_once(struct get *get)
     if (complete)
         outcome = get_check(get);
     if (outcome == GET_AGAIN && !(complete && get->joined))
-        avoid_place(get);
+        avoid_replica(get);
     return outcome;
 }
 
@@ -481,19 +482,19 @@ static bool get_all(struct get *get)
 {
     enum get_outcome outcome = GET_AGAIN;
     for (int i = 0; i < TRIES && outcome == GET_AGAIN && !get->lost && !interrupt_seen(); i++) {
-        uint64_t before = get->have;
+        uint64_t before = get->received;
         if (i)
-            interrupt_sleep(get->have ? (unsigned)PAUSE_MS << i
-                                      : PAUSE_MS); /* a volume may start again */
+            interrupt_sleep(get->received ? (unsigned)PAUSE_MS << i
+                                          : PAUSE_MS); /* a volume may start again */
         outcome = get_once(get);
-        if (get->have > before)
+        if (get->received > before)
             i = 0;
-        if (outcome == GET_AGAIN && !get->have && !output_can_rewind(&get->output))
+        if (outcome == GET_AGAIN && !get->received && !output_can_rewind(&get->output))
             break;
     }
-    if (get->order->text_only && !output_show(&get->output, NULL, 0))
+    if (get->download->text_only && !output_show(&get->output, NULL, 0))
         outcome = GET_FAILED;
-    if (interrupt_seen() && get->order->name)
+    if (interrupt_seen() && get->download->name)
         return false;
     struct buf key = BUF_INIT;
     key_encode(&key, get->key.bytes, get->key.len);
@@ -512,11 +513,13 @@ static bool get_all(struct get *get)
     return outcome == GET_DONE && !interrupt_seen();
 }
 
-enum download_result download_run(const struct download *order)
+enum download_result download_run(const struct download *download)
 {
-    struct get get = {
-        .order = order, .key = *order->key, .client = order->client, .fetcher = order->fetcher};
-    bool good = output_open(&get.output, order) && get_all(&get);
+    struct get get = {.download = download,
+                      .key = *download->key,
+                      .client = download->client,
+                      .fetcher = download->fetcher};
+    bool good = output_open(&get.output, download) && get_all(&get);
     output_close(&get.output);
     md5_free(get.md5);
     buf_free(&get.location);

@@ -24,6 +24,6 @@ struct download {
 enum download_result { DOWNLOAD_DONE, DOWNLOAD_FAILED, DOWNLOAD_NO_ROOM };
 
 /* Signals must be watched for (interrupt.h). Failures are said. */
-enum download_result download_run(const struct download *order) MUST_CHECK;
+enum download_result download_run(const struct download *download) MUST_CHECK;
 
 #endif

@@ -59,8 +59,8 @@ static enum naming parse_naming(const struct json *json)
 }
 
 /* `add` is record_add_place or one of its like, which take a copy of the text. */
-static enum status parse_places(const struct json *list, struct record *record,
-                                enum status (*add)(struct record *record, const char *place))
+static enum status parse_locations(const struct json *list, struct record *record,
+                                   enum status (*add)(struct record *record, const char *place))
 {
     enum status st = ST_OK;
     for (size_t i = 0; i < json_count(list) && !st; i++) {
@@ -132,13 +132,13 @@ static enum status parse_info(const struct json *json, struct info *info)
     record->has_tombstone = json_int(json_member(json, "tombstone"), -1) >= 0;
     record->tombstone = watch_number(json, "tombstone");
     if (!st)
-        st = parse_places(json_member(json, "volumes"), record, record_add_place);
+        st = parse_locations(json_member(json, "volumes"), record, record_add_place);
     record->bad.missing = parse_bits(json_member(json, "missing"), record);
     record->bad.corrupt = parse_bits(json_member(json, "corrupt"), record);
     if (!st)
-        st = parse_places(json_member(json, "holders"), record, record_add_holder);
+        st = parse_locations(json_member(json, "holders"), record, record_add_holder);
     if (!st)
-        st = parse_places(json_member(json, "maybes"), record, record_add_maybe);
+        st = parse_locations(json_member(json, "maybes"), record, record_add_maybe);
     if (!st)
         st = parse_garbage(json_member(json, "garbage"), record);
     if (!st)
@@ -172,12 +172,12 @@ bool info_peek(struct client *client, const struct key *key, struct info *info, 
     return !*st;
 }
 
-bool info_confirm_empty(struct client *client, const char *doing)
+bool info_confirm_empty(struct client *client, const char *action)
 {
     enum status st = client_request(client, "GET", "/admin/keys?limit=1");
     if (!st && client_status(client) == 200)
         return true;
-    client_explain(client, st, doing, NULL);
+    client_explain(client, st, action, NULL);
     return false;
 }
 
@@ -194,7 +194,7 @@ struct keylist {
     const char *query; /* which keys */
     bool last;         /* there is no next page */
     struct json *page;
-    size_t at; /* in the page */
+    size_t index; /* in the page */
 };
 
 struct keylist *keylist_new(struct client *client, const void *start, size_t len)
@@ -241,7 +241,7 @@ static enum status fetch_page(struct keylist *list)
     }
     json_free(list->page);
     list->page = client_json(list->client);
-    list->at = 0;
+    list->index = 0;
     const char *next = json_text(json_member(list->page, "next"));
     if (!list->page || !next) {
         client_explain(list->client, ST_PEER, "understand the list of keys", NULL);
@@ -257,14 +257,14 @@ static enum status fetch_page(struct keylist *list)
 enum status keylist_next(struct keylist *list, struct info *info)
 {
     const struct json *record;
-    while (!(record = json_item(json_member(list->page, "records"), list->at))) {
+    while (!(record = json_item(json_member(list->page, "records"), list->index))) {
         if (list->page && list->last)
             return ST_NOT_FOUND;
         enum status st = fetch_page(list);
         if (st)
             return st;
     }
-    list->at++;
+    list->index++;
     info_free(info);
     enum status st = parse_info(record, info);
     if (st)

@@ -34,7 +34,7 @@ bool info_peek(struct client *client, const struct key *key, struct info *info,
 
 /* An index without keys may be the wrong one, and its master then refuses to list them. In that
  * case, this prints "could not DOING" with the reason, and returns false. */
-bool info_confirm_empty(struct client *client, const char *doing) MUST_CHECK;
+bool info_confirm_empty(struct client *client, const char *action) MUST_CHECK;
 
 /* True where the key has a version with copies, be it unlinked; false without a record. */
 static inline bool info_is_visible(const struct record *record)

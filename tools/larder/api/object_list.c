@@ -19,11 +19,11 @@ static enum status fetch_page(struct values *list, const char *start)
     while (list->patient && client_again(list->client, st, &tries));
     buf_free(&path);
     values_free(list);
-    bool answered = !st && client_status(list->client) == 200;
-    list->page = answered ? client_json(list->client) : NULL;
+    bool ok = !st && client_status(list->client) == 200;
+    list->page = ok ? client_json(list->client) : NULL;
     if (json_is_list(json_member(list->page, "values")))
         return ST_OK;
-    if (!list->quiet && answered)
+    if (!list->quiet && ok)
         output_error(
             "could not list the keys: this master tells no sizes; it needs a newer larder");
     else if (!list->quiet)
@@ -31,18 +31,18 @@ static enum status fetch_page(struct values *list, const char *start)
     return st ? st : ST_PEER;
 }
 
-static bool read_item(const struct json *item, struct listed *value)
+static bool read_item(const struct json *item, struct listed *object)
 {
     const char *key = json_text(json_member(item, "key"));
     const char *md5 = json_text(json_member(item, "md5"));
-    value->size = (uint64_t)json_int(json_member(item, "size"), 0);
-    value->time_ms = (uint64_t)json_int(json_member(item, "time"), 0);
-    (void)snprintf(value->md5, sizeof value->md5, "%s", md5 ? md5 : "");
-    return key && !key_from_path(&value->key, key, strlen(key));
+    object->size = (uint64_t)json_int(json_member(item, "size"), 0);
+    object->time_ms = (uint64_t)json_int(json_member(item, "time"), 0);
+    (void)snprintf(object->md5, sizeof object->md5, "%s", md5 ? md5 : "");
+    return key && !key_from_path(&object->key, key, strlen(key));
 }
 
 /* A page may be empty and not the last. */
-enum status values_next(struct values *list, struct listed *value)
+enum status values_next(struct values *list, struct listed *object)
 {
     const struct json *item;
     while (!(item = json_item(json_member(list->page, "values"), list->at))) {
@@ -54,8 +54,8 @@ enum status values_next(struct values *list, struct listed *value)
             return st;
     }
     list->at++;
-    if (read_item(item, value) &&
-        strncmp(value->key.bytes, buf_text(list->prefix), list->prefix->len) == 0)
+    if (read_item(item, object) &&
+        strncmp(object->key.bytes, buf_text(list->prefix), list->prefix->len) == 0)
         return ST_OK;
     client_explain(list->client, ST_PEER, "understand a key in the list", NULL);
     return ST_PEER;
@@ -69,14 +69,14 @@ void values_free(struct values *list)
 }
 
 /* A key is the first of all that begin with it. */
-enum values_found values_find(struct client *client, const struct key *key, struct listed *value,
+enum values_found values_find(struct client *client, const struct key *key, struct listed *object,
                               enum status *st)
 {
     *st = client_key_request(client, "GET", key, "?list&sizes&limit=1");
     struct json *page = !*st && client_status(client) == 200 ? client_json(client) : NULL;
-    const struct json *values = json_member(page, "values");
-    enum values_found found = json_is_list(values) ? VALUES_ABSENT : VALUES_UNKNOWN;
-    if (read_item(json_item(values, 0), value) && strcmp(value->key.bytes, key->bytes) == 0)
+    const struct json *objects = json_member(page, "values");
+    enum values_found found = json_is_list(objects) ? VALUES_ABSENT : VALUES_UNKNOWN;
+    if (read_item(json_item(objects, 0), object) && strcmp(object->key.bytes, key->bytes) == 0)
         found = VALUES_FOUND;
     json_free(page);
     return found;

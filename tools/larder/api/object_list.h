@@ -26,13 +26,13 @@ struct listed {
 };
 
 /* In the order of keys; ST_NOT_FOUND after the last. For all else but ST_OK it has said why. */
-enum status values_next(struct values *list, struct listed *value) MUST_CHECK;
+enum status values_next(struct values *list, struct listed *object) MUST_CHECK;
 void values_free(struct values *list);
 
 enum values_found { VALUES_FOUND, VALUES_ABSENT, VALUES_UNKNOWN };
 
 /* One key, by one request, of which *st is the result. Says nothing. */
-enum values_found values_find(struct client *client, const struct key *key, struct listed *value,
+enum values_found values_find(struct client *client, const struct key *key, struct listed *object,
                               enum status *st) MUST_CHECK;
 
 #endif

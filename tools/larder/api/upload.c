@@ -18,7 +18,7 @@
 enum { STALL_MS = 300 * 1000, PIECE = 64 * 1024 };
 
 /* Always false, so that a caller can return it. */
-static bool complain(struct upload *upload, const char *what, const char *why)
+static bool upload_fail(struct upload *upload, const char *what, const char *why)
 {
     output_file_error(what, upload->file, why);
     upload->failed = true;
@@ -27,18 +27,18 @@ static bool complain(struct upload *upload, const char *what, const char *why)
 
 bool upload_open(struct upload *upload, int dir, const char *file, int flags)
 {
-    struct stat is;
+    struct stat info;
     *upload = (struct upload){.file = file ? file : "standard input", .length = -1};
     upload->fd = file ? openat(dir, file, O_RDONLY | O_CLOEXEC | flags) : STDIN_FILENO;
-    if (upload->fd < 0 || fstat(upload->fd, &is) != 0)
-        return complain(upload, "could not open", strerror(errno));
-    if (S_ISDIR(is.st_mode))
-        return complain(upload, "could not read",
-                        "it is a directory; 'larder put -r DIR PREFIX/' stores one");
-    if (file && S_ISREG(is.st_mode)) /* of standard input a part may be read already */
-        upload->length = is.st_size;
+    if (upload->fd < 0 || fstat(upload->fd, &info) != 0)
+        return upload_fail(upload, "could not open", strerror(errno));
+    if (S_ISDIR(info.st_mode))
+        return upload_fail(upload, "could not read",
+                           "it is a directory; 'larder put -r DIR PREFIX/' stores one");
+    if (file && S_ISREG(info.st_mode)) /* of standard input a part may be read already */
+        upload->length = info.st_size;
     upload->modified_ms =
-        (uint64_t)is.st_mtim.tv_sec * 1000 + (uint64_t)is.st_mtim.tv_nsec / 1000000;
+        (uint64_t)info.st_mtim.tv_sec * 1000 + (uint64_t)info.st_mtim.tv_nsec / 1000000;
     return true;
 }
 
@@ -60,8 +60,8 @@ static size_t read_piece(void *arg, char *to, size_t max)
         n = stream ? read(upload->fd, to, max) : pread(upload->fd, to, max, upload->sent);
     while (n < 0 && errno == EINTR);
     if (n < 0 || (n == 0 && upload->sent < upload->length)) {
-        (void)complain(upload, "could not read",
-                       n ? strerror(errno) : "it became shorter meanwhile; nothing was stored");
+        (void)upload_fail(upload, "could not read",
+                          n ? strerror(errno) : "it became shorter meanwhile; nothing was stored");
         return HTTP_READ_ABORT;
     }
     upload->sent += n;
@@ -88,7 +88,7 @@ bool upload_digest(struct upload *upload, struct progress_share *share)
     enum status st = md5 ? md5_finish(md5, digest) : ST_NO_MEMORY;
     md5_free(md5);
     if (st)
-        return complain(upload, "could not compute the MD5 of", status_text(st));
+        return upload_fail(upload, "could not compute the MD5 of", status_text(st));
     md5_hex(digest, upload->md5);
     return true;
 }
@@ -97,33 +97,33 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
                         const char *type, struct progress_share *share)
 {
     char md5[64];
-    const char *fields[4] = {NULL};
+    const char *headers[4] = {NULL};
     size_t count = 0;
     struct buf path = BUF_INIT;
-    struct buf type_field = BUF_INIT;
+    struct buf type_header = BUF_INIT;
     key_encode(&path, key->bytes, key->len);
     (void)snprintf(md5, sizeof md5, "Content-MD5: %s", upload->md5);
     if (upload->md5[0])
-        fields[count++] = md5;
+        headers[count++] = md5;
     if (type && *type) {
-        buf_addf(&type_field, "Content-Type: %s", type);
-        fields[count++] = buf_text(&type_field);
+        buf_addf(&type_header, "Content-Type: %s", type);
+        headers[count++] = buf_text(&type_header);
     }
     if (upload->length == 0)
-        fields[count] = "Larder-Empty: 1";
+        headers[count] = "Larder-Empty: 1";
     upload->sent = 0;
     upload->share = share;
     const struct http_call_spec spec = {.method = "PUT",
-                                        .fields = fields,
+                                        .fields = headers,
                                         .has_body = true,
                                         .body_length = upload->length,
                                         .read = read_piece,
                                         .arg = upload,
                                         .stall_ms = STALL_MS};
     enum status st = ST_NO_MEMORY;
-    if (buf_ok(&path) && buf_ok(&type_field))
+    if (buf_ok(&path) && buf_ok(&type_header))
         st = client_send(client, &spec, buf_text(&path));
-    buf_free(&type_field);
+    buf_free(&type_header);
     buf_free(&path);
     return st;
 }

@@ -28,11 +28,11 @@
 
 enum {
     TRIES_QUICK = 3,    /* is anybody there at all? */
-    TRIES_PATIENT = 6,  /* 8 s in all: in the middle of long work a volume may be started again */
+    TRIES_LONG = 6,     /* 8 s in all: in the middle of long work a volume may be started again */
     TRY_PAUSE_MS = 250, /* before the second try; doubled for each further one */
     CONNECT_MS = 3000,
-    ANSWER_MS = 120 * 1000, /* a directory with millions of files takes its time */
-    PROMPT_MS = 10 * 1000,  /* for what a volume can tell at once */
+    RESPONSE_MS = 120 * 1000, /* a directory with millions of files takes its time */
+    PROMPT_MS = 10 * 1000,    /* for what a volume can tell at once */
     STALL_MS = 60 * 1000
 };
 
@@ -45,7 +45,7 @@ static const char *const unchecked[] = {"Larder-Internal: 1", "Larder-Check: non
 
 /* What may be gone at the next try: 503 and its kind (a proxy between, too), and a lost connection.
  */
-static bool is_passing(enum status st, int http)
+static bool is_transient(enum status st, int http)
 {
     if (st)
         return st == ST_UNAVAILABLE || st == ST_PEER_TIMEOUT || st == ST_PEER;
@@ -62,18 +62,18 @@ static enum status explain(const struct http_call_spec *spec, enum status st, ch
 /* Fetches until there is an answer, or no hope for one. *http is its status. Whoever takes the body
  * as it comes is told before each try, by spec->arg; `anew` may be NULL. */
 static enum status fetch(struct http_fetcher *fetcher, const struct http_call_spec *spec,
-                         void (*anew)(void *arg), int tries, int *http, char *why)
+                         void (*reset)(void *arg), int tries, int *http, char *why)
 {
     enum status st = ST_OK;
     for (int i = 0; i < tries; i++) {
         if (i)
             interrupt_sleep((unsigned long long)TRY_PAUSE_MS << (i - 1));
-        if (anew)
-            anew(spec->arg);
+        if (reset)
+            reset(spec->arg);
         st = http_fetch(fetcher, spec);
         *http = st ? 0 : http_fetch_status(fetcher);
-        bool frozen = st == ST_PEER_TIMEOUT && spec->timeout_ms == PROMPT_MS;
-        if (!is_passing(st, *http) || frozen || interrupt_seen() ||
+        bool unresponsive = st == ST_PEER_TIMEOUT && spec->timeout_ms == PROMPT_MS;
+        if (!is_transient(st, *http) || unresponsive || interrupt_seen() ||
             (st && failure_is_misconfiguration(http_fetch_why(fetcher))))
             break;
     }
@@ -85,10 +85,10 @@ static enum status fetch(struct http_fetcher *fetcher, const struct http_call_sp
 
 /* As fetch, and refuses every status but 200 and 404: only these two tell whether something is
  * there. Whoever took a 500 for 'there is none' would rebuild an index without it. */
-static enum status fetch_sure(struct http_fetcher *fetcher, const struct http_call_spec *spec,
-                              void (*anew)(void *arg), int tries, int *http, char *why)
+static enum status fetch_definite(struct http_fetcher *fetcher, const struct http_call_spec *spec,
+                                  void (*reset)(void *arg), int tries, int *http, char *why)
 {
-    enum status st = fetch(fetcher, spec, anew, tries, http, why);
+    enum status st = fetch(fetcher, spec, reset, tries, http, why);
     if (st || *http == 200 || *http == 404)
         return st;
     (void)snprintf(why, VOLUME_WHY, "%s %s: %s answered %d (%s)", spec->method, spec->url,
@@ -98,17 +98,17 @@ static enum status fetch_sure(struct http_fetcher *fetcher, const struct http_ca
 }
 
 /* The same of a body of any length, which is taken as it comes. */
-static enum status stream(struct http_fetcher *fetcher, const char *url, const char *const *fields,
+static enum status stream(struct http_fetcher *fetcher, const char *url, const char *const *headers,
                           const struct volume_sink *sink, int *http, char *why)
 {
     const struct http_call_spec spec = {.method = "GET",
                                         .url = url,
-                                        .fields = fields,
+                                        .fields = headers,
                                         .write = sink->take,
                                         .arg = sink->arg,
                                         .connect_timeout_ms = CONNECT_MS,
                                         .stall_ms = STALL_MS};
-    return fetch_sure(fetcher, &spec, sink->anew, TRIES_PATIENT, http, why);
+    return fetch_definite(fetcher, &spec, sink->anew, TRIES_LONG, http, why);
 }
 
 /* For short answers, with a bound on the whole; `url` must outlive it. */
@@ -118,14 +118,14 @@ static struct http_call_spec request(const char *method, const struct buf *url)
                                    .url = buf_text(url),
                                    .fields = internal,
                                    .connect_timeout_ms = CONNECT_MS,
-                                   .timeout_ms = ANSWER_MS};
+                                   .timeout_ms = RESPONSE_MS};
 }
 
 /* --- listings --- */
 
 /* A `struct listing` is the JSON as it was parsed, under a name of its own: items are looked at one
  * at a time, and texts stay in it. */
-static const struct json *inner(const struct listing *listing)
+static const struct json *listing_json(const struct listing *listing)
 {
     return (const struct json *)(const void *)listing;
 }
@@ -162,7 +162,7 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
     buf_adds(&url, below ? "?meta&below" : "?meta");
     const struct http_call_spec spec = request("GET", &url);
     int http;
-    enum status st = buf_ok(&url) ? fetch_sure(fetcher, &spec, NULL, TRIES_PATIENT, &http, why)
+    enum status st = buf_ok(&url) ? fetch_definite(fetcher, &spec, NULL, TRIES_LONG, &http, why)
                                   : explain(&spec, ST_NO_MEMORY, why);
     if (!st && http == 404)
         st = explain(&spec, ST_NOT_FOUND, why);
@@ -179,18 +179,18 @@ void listing_free(struct listing *listing)
 
 size_t listing_count(const struct listing *listing)
 {
-    return json_count(inner(listing));
+    return json_count(listing_json(listing));
 }
 
 /* So many decimal digits at `text`, -1 where it is something else. */
-static int digits_of(const char *text, size_t count)
+static int parse_digits(const char *text, size_t count)
 {
     uint64_t number;
     return decimal_parse_bytes(text, count, &number) ? (int)number : -1;
 }
 
 /* Names as in HTTP's dates (RFC 9110, 5.6.7), which nginx puts into its listings. */
-static int month_of(const char *text)
+static int parse_month(const char *text)
 {
     static const char names[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
     for (int i = 0; i < 12; i++)
@@ -201,16 +201,16 @@ static int month_of(const char *text)
 
 /* "Tue, 10 Nov 2026 12:00:00 GMT" in unix milliseconds; 0 where it is something else. By hand:
  * strptime() took a sixth of the time of a whole scan. */
-static uint64_t time_of(const char *text)
+static uint64_t parse_date(const char *text)
 {
     if (!text || strlen(text) != 29)
         return 0;
-    struct tm parts = {.tm_mday = digits_of(text + 5, 2),
-                       .tm_mon = month_of(text + 8),
-                       .tm_year = digits_of(text + 12, 4) - 1900,
-                       .tm_hour = digits_of(text + 17, 2),
-                       .tm_min = digits_of(text + 20, 2),
-                       .tm_sec = digits_of(text + 23, 2)};
+    struct tm parts = {.tm_mday = parse_digits(text + 5, 2),
+                       .tm_mon = parse_month(text + 8),
+                       .tm_year = parse_digits(text + 12, 4) - 1900,
+                       .tm_hour = parse_digits(text + 17, 2),
+                       .tm_min = parse_digits(text + 20, 2),
+                       .tm_sec = parse_digits(text + 23, 2)};
     if (parts.tm_mday < 1 || parts.tm_mon < 0 || parts.tm_year < 0 || parts.tm_hour < 0 ||
         parts.tm_min < 0 || parts.tm_sec < 0)
         return 0;
@@ -219,7 +219,7 @@ static uint64_t time_of(const char *text)
 }
 
 /* Members that a plain server does not send are left at nothing. */
-static void take_meta(const struct json *entry, struct listing_item *item)
+static void parse_attributes(const struct json *entry, struct listing_item *item)
 {
     const char *md5 = json_text(json_member(entry, "md5"));
     if (md5 && md5_parse(md5, item->md5))
@@ -230,13 +230,13 @@ static void take_meta(const struct json *entry, struct listing_item *item)
     item->unreadable = json_bool(json_member(entry, "unreadable"), false);
     item->created = watch_number(entry, "created");
     if (!item->created)
-        item->created = time_of(json_text(json_member(entry, "mtime")));
+        item->created = parse_date(json_text(json_member(entry, "mtime")));
 }
 
 /* A name with a slash in it would lead to another directory than the one that was listed. */
 bool listing_item(const struct listing *listing, size_t i, struct listing_item *item)
 {
-    const struct json *entry = json_item(inner(listing), i);
+    const struct json *entry = json_item(listing_json(listing), i);
     const char *type = json_text(json_member(entry, "type"));
     memset(item, 0, sizeof *item);
     item->name = json_text(json_member(entry, "name"));
@@ -251,22 +251,22 @@ bool listing_item(const struct listing *listing, size_t i, struct listing_item *
     if (strcmp(type, "file") != 0)
         return false;
     item->size = watch_number(entry, "size");
-    take_meta(entry, item);
+    parse_attributes(entry, item);
     return true;
 }
 
 /* --- what a volume says of itself --- */
 
 /* The answer of http://VOLUME/admin/PATH; *json is NULL where it is no success, or no JSON. */
-static enum status ask(struct http_fetcher *fetcher, const char *method, const char *volume,
-                       const char *path, const char *field, int tries, int *http,
-                       struct json **json, char *why)
+static enum status admin_request(struct http_fetcher *fetcher, const char *method,
+                                 const char *volume, const char *path, const char *header,
+                                 int tries, int *http, struct json **json, char *why)
 {
     struct buf url = BUF_INIT;
     buf_addf(&url, "%s%s/admin/%s", url_scheme(), volume, path);
-    const char *const fields[] = {internal[0], field, NULL};
+    const char *const headers[] = {internal[0], header, NULL};
     struct http_call_spec spec = request(method, &url);
-    spec.fields = fields;
+    spec.fields = headers;
     if (tries == TRIES_QUICK)
         spec.timeout_ms = PROMPT_MS;
     *json = NULL;
@@ -291,10 +291,10 @@ enum status volume_health(struct http_fetcher *fetcher, const char *volume, unsi
                           struct json **health, char *why)
 {
     int http;
-    char field[32];
-    (void)snprintf(field, sizeof field, "Larder-Shard: %u", shard);
-    enum status st = ask(fetcher, "GET", volume, "health?owners", shard ? field : NULL, TRIES_QUICK,
-                         &http, health, why);
+    char header[32];
+    (void)snprintf(header, sizeof header, "Larder-Shard: %u", shard);
+    enum status st = admin_request(fetcher, "GET", volume, "health?owners", shard ? header : NULL,
+                                   TRIES_QUICK, &http, health, why);
     const char *server = json_text(json_member(*health, "server"));
     if (!server || strcmp(server, "larder-volume") != 0) {
         json_free(*health);
@@ -308,8 +308,8 @@ enum status volume_scrub(struct http_fetcher *fetcher, const char *volume, bool 
                          struct json **scrub, char *why)
 {
     int http;
-    enum status st =
-        ask(fetcher, post ? "POST" : "GET", volume, "scrub", NULL, TRIES_QUICK, &http, scrub, why);
+    enum status st = admin_request(fetcher, post ? "POST" : "GET", volume, "scrub", NULL,
+                                   TRIES_QUICK, &http, scrub, why);
     if (st || http / 100 == 2)
         return st;
     return http == 404 || http == 405 || http == 501 ? ST_NOT_FOUND : ST_PEER;
@@ -321,7 +321,8 @@ enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
     char path[64];
     int http;
     (void)snprintf(path, sizeof path, "quarantine?place=/%.20s", subvolume);
-    enum status st = ask(fetcher, "GET", volume, path, NULL, TRIES_PATIENT, &http, quarantine, why);
+    enum status st =
+        admin_request(fetcher, "GET", volume, path, NULL, TRIES_LONG, &http, quarantine, why);
     if (st || *quarantine || http == 404)
         return st;
     if (http / 100 == 2)
@@ -345,13 +346,13 @@ enum status volume_stream(struct http_fetcher *fetcher, const char *volume, cons
 /* --- one copy --- */
 
 /* The name is encoded: base64 has `+` and `=`, and a server may read `+` as a space. */
-static enum status copy_url(struct buf *url, const char *place, const struct key *key,
-                            uint64_t generation, enum naming naming)
+static enum status replica_url(struct buf *url, const char *location, const struct key *key,
+                               uint64_t generation, enum naming naming)
 {
     struct buf path = BUF_INIT;
     enum status st = name_path(&path, key, generation, naming);
     if (!st) {
-        buf_addf(url, "%s%s", url_scheme(), place);
+        buf_addf(url, "%s%s", url_scheme(), location);
         key_encode(url, path.data, path.len);
         st = buf_ok(url) ? ST_OK : ST_NO_MEMORY;
     }
@@ -360,54 +361,55 @@ static enum status copy_url(struct buf *url, const char *place, const struct key
 }
 
 /* A 404 leaves *copy zeroed: there is none. */
-static enum status head(struct http_fetcher *fetcher, const char *place, const struct key *key,
+static enum status head(struct http_fetcher *fetcher, const char *location, const struct key *key,
                         uint64_t generation, enum naming naming, unsigned timeout_ms,
-                        struct volume_copy *copy, char *why)
+                        struct volume_copy *replica, char *why)
 {
-    memset(copy, 0, sizeof *copy);
+    memset(replica, 0, sizeof *replica);
     struct buf url = BUF_INIT;
-    enum status st = copy_url(&url, place, key, generation, naming);
+    enum status st = replica_url(&url, location, key, generation, naming);
     struct http_call_spec spec = request("HEAD", &url);
     spec.timeout_ms = timeout_ms;
     int http = 0;
-    st = st ? explain(&spec, st, why) : fetch_sure(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
+    st = st ? explain(&spec, st, why)
+            : fetch_definite(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
     if (!st && http == 200) {
         const char *md5 = http_fetch_header(fetcher, "Content-MD5");
-        copy->there = true;
-        if (!decimal_parse(http_fetch_header(fetcher, "Content-Length"), &copy->size))
-            copy->size = 0;
-        if (!md5 || md5_parse(md5, copy->md5))
-            copy->md5[0] = 0;
+        replica->there = true;
+        if (!decimal_parse(http_fetch_header(fetcher, "Content-Length"), &replica->size))
+            replica->size = 0;
+        if (!md5 || md5_parse(md5, replica->md5))
+            replica->md5[0] = 0;
     }
     buf_free(&url);
     return st;
 }
 
-enum status volume_head(struct http_fetcher *fetcher, const char *place, const struct key *key,
-                        uint64_t generation, enum naming naming, struct volume_copy *copy,
+enum status volume_head(struct http_fetcher *fetcher, const char *location, const struct key *key,
+                        uint64_t generation, enum naming naming, struct volume_copy *replica,
                         char *why)
 {
-    return head(fetcher, place, key, generation, naming, ANSWER_MS, copy, why);
+    return head(fetcher, location, key, generation, naming, RESPONSE_MS, replica, why);
 }
 
-enum status volume_head_promptly(struct http_fetcher *fetcher, const char *place,
+enum status volume_head_promptly(struct http_fetcher *fetcher, const char *location,
                                  const struct key *key, uint64_t generation, enum naming naming,
-                                 struct volume_copy *copy, char *why)
+                                 struct volume_copy *replica, char *why)
 {
-    return head(fetcher, place, key, generation, naming, PROMPT_MS, copy, why);
+    return head(fetcher, location, key, generation, naming, PROMPT_MS, replica, why);
 }
 
 /* A value on its way through the digest. */
 struct reading {
     struct md5 *md5;
     uint64_t size;
-    void (*took)(void *arg, size_t bytes);
+    void (*on_read)(void *arg, size_t bytes);
     void *arg;
 };
 
 /* A digest cannot go on with a second answer where the first broke off. What `took` was told of a
  * broken attempt stays told: those bytes were read. */
-static void read_anew(void *arg)
+static void restart_reading(void *arg)
 {
     struct reading *reading = arg;
     md5_free(reading->md5);
@@ -423,24 +425,24 @@ static bool read_piece(void *arg, const char *data, size_t len)
         return false;
     md5_update(reading->md5, data, len);
     reading->size += len;
-    if (reading->took)
-        reading->took(reading->arg, len);
+    if (reading->on_read)
+        reading->on_read(reading->arg, len);
     return !interrupt_seen();
 }
 
 /* A 404 leaves *copy zeroed: there is none. What was not read, for a signal, is not missing. */
-enum status volume_read(struct http_fetcher *fetcher, const char *place, const struct key *key,
-                        uint64_t generation, enum naming naming, struct volume_copy *copy,
-                        void (*took)(void *arg, size_t bytes), void *arg, char *why)
+enum status volume_read(struct http_fetcher *fetcher, const char *location, const struct key *key,
+                        uint64_t generation, enum naming naming, struct volume_copy *replica,
+                        void (*on_read)(void *arg, size_t bytes), void *arg, char *why)
 {
     struct buf url = BUF_INIT;
-    struct reading reading = {NULL, 0, took, arg};
-    const struct volume_sink sink = {read_anew, read_piece, &reading};
+    struct reading reading = {NULL, 0, on_read, arg};
+    const struct volume_sink sink = {restart_reading, read_piece, &reading};
     int http = 0;
-    memset(copy, 0, sizeof *copy);
-    enum status st = copy_url(&url, place, key, generation, naming);
+    memset(replica, 0, sizeof *replica);
+    enum status st = replica_url(&url, location, key, generation, naming);
     if (st)
-        (void)snprintf(why, VOLUME_WHY, "GET a copy at %s: %s", place, status_text(st));
+        (void)snprintf(why, VOLUME_WHY, "GET a copy at %s: %s", location, status_text(st));
     else if (interrupt_seen())
         st = ST_CLOSED;
     else
@@ -449,8 +451,8 @@ enum status volume_read(struct http_fetcher *fetcher, const char *place, const s
     if (!st && http == 200)
         st = reading.md5 ? md5_finish(reading.md5, digest) : ST_NO_MEMORY;
     if (!st && http == 200) {
-        *copy = (struct volume_copy){.there = true, .size = reading.size};
-        md5_hex(digest, copy->md5);
+        *replica = (struct volume_copy){.there = true, .size = reading.size};
+        md5_hex(digest, replica->md5);
     }
     md5_free(reading.md5);
     buf_free(&url);

@@ -91,18 +91,18 @@ struct volume_copy {
 };
 
 /* HEAD of a copy at the place. A copy that is not there is no failure. */
-enum status volume_head(struct http_fetcher *fetcher, const char *place, const struct key *key,
-                        uint64_t generation, enum naming naming, struct volume_copy *copy,
+enum status volume_head(struct http_fetcher *fetcher, const char *location, const struct key *key,
+                        uint64_t generation, enum naming naming, struct volume_copy *replica,
                         char *why) MUST_CHECK;
 /* The same, but gives up on a volume that does not respond within a few seconds. */
-enum status volume_head_promptly(struct http_fetcher *fetcher, const char *place,
+enum status volume_head_promptly(struct http_fetcher *fetcher, const char *location,
                                  const struct key *key, uint64_t generation, enum naming naming,
-                                 struct volume_copy *copy, char *why) MUST_CHECK;
+                                 struct volume_copy *replica, char *why) MUST_CHECK;
 
 /* Reads the whole copy. copy->md5 is then of what was read. `took` (may be NULL) is told of every
  * piece as it arrives, and may sleep to keep a rate. ST_CLOSED where a signal has come before. */
-enum status volume_read(struct http_fetcher *fetcher, const char *place, const struct key *key,
-                        uint64_t generation, enum naming naming, struct volume_copy *copy,
-                        void (*took)(void *arg, size_t bytes), void *arg, char *why) MUST_CHECK;
+enum status volume_read(struct http_fetcher *fetcher, const char *location, const struct key *key,
+                        uint64_t generation, enum naming naming, struct volume_copy *replica,
+                        void (*on_read)(void *arg, size_t bytes), void *arg, char *why) MUST_CHECK;
 
 #endif

@@ -25,11 +25,12 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    PAUSE_MS = 300,       /* between two looks */
-    AWAY_MS = 60 * 1000,  /* for so long a master may be away: it is started again */
-    AWAY_PAUSE_MS = 1000, /* between two tries then */
-    FEW_MS = 10 * 1000, /* without progress before it is asked whether there are too few volumes */
-    ROUNDS_MIN = 3      /* of the master without progress; one may wait for retries */
+    PAUSE_MS = 300,          /* between two looks */
+    OFFLINE_MS = 60 * 1000,  /* for so long a master may be away: it is started again */
+    OFFLINE_PAUSE_MS = 1000, /* between two tries then */
+    VOLUME_CHECK_MS =
+        10 * 1000, /* without progress before it is asked whether there are too few volumes */
+    ROUNDS_MIN = 3 /* of the master without progress; one may wait for retries */
 };
 
 /* --- looking --- */
@@ -75,11 +76,11 @@ enum status watch_fetch(struct client *client, const char *path, struct json **j
             return ST_OK;
         /* An answer that it has no such page is its last word. */
         bool final = !st && client_status(client) / 100 == 4;
-        if (final || loop_now_ms() - began > AWAY_MS) {
+        if (final || loop_now_ms() - began > OFFLINE_MS) {
             client_explain(client, st, "ask for the state", NULL);
             return st ? st : ST_PEER;
         }
-        interrupt_sleep(AWAY_PAUSE_MS);
+        interrupt_sleep(OFFLINE_PAUSE_MS);
     }
     return ST_CLOSED;
 }
@@ -97,26 +98,26 @@ static uint64_t count_in_state(const struct json *json, const char *name, const 
 }
 
 /* A round of the store is over when each shard has ended one. */
-static void look_at_shards(const struct json *status, const struct watch_state *before,
-                           struct watch_state *state)
+static void update_shard_state(const struct json *status, const struct watch_state *before,
+                               struct watch_state *state)
 {
     const struct json *shards = json_member(status, "shards");
     size_t count = json_count(shards) < SHARDS_MAX ? json_count(shards) : SHARDS_MAX;
-    bool over = true;
+    bool round_ended = true;
     state->moving = json_member(status, "move") != NULL;
     state->disturbed = before->disturbed || state->moving;
     state->list = before->list;
     for (size_t i = 0; i < count; i++) {
         uint64_t rounds = watch_number(json_item(shards, i), "rounds");
-        over &= rounds > before->shard_rounds[i];
+        round_ended &= rounds > before->shard_rounds[i];
         state->disturbed |= rounds < before->shard_rounds[i] ||
                             watch_number(json_item(shards, i), "list") != state->list;
         state->shard_rounds[i] = rounds;
     }
     for (size_t i = 0; i < count; i++)
-        if (!over && before->rounds && before->shard_rounds[i] < state->shard_rounds[i])
+        if (!round_ended && before->rounds && before->shard_rounds[i] < state->shard_rounds[i])
             state->shard_rounds[i] = before->shard_rounds[i];
-    state->rounds = before->rounds + (over || !before->rounds);
+    state->rounds = before->rounds + (round_ended || !before->rounds);
     if (state->moving && !before->moving)
         output_error("keys are moving between shards, which may hold this up; see 'larder status'");
 }
@@ -130,14 +131,14 @@ static enum status wait_for_shards(struct client *client, struct json **status)
          first = false) {
         const char *why = watch_problem(*status);
         bool late =
-            loop_now_ms() - began > AWAY_MS || count_in_state(*status, "shards", "restored");
+            loop_now_ms() - began > OFFLINE_MS || count_in_state(*status, "shards", "restored");
         if (first || late)
             output_error("%s: %s", late ? "cannot go on" : "waiting",
                          why ? why : status_text(ST_SHARD_UNAVAILABLE));
         if (late)
             return ST_SHARD_UNAVAILABLE;
         json_free(*status);
-        interrupt_sleep(AWAY_PAUSE_MS);
+        interrupt_sleep(OFFLINE_PAUSE_MS);
         st = watch_fetch(client, "/admin/status", status);
     }
     return st;
@@ -145,7 +146,7 @@ static enum status wait_for_shards(struct client *client, struct json **status)
 
 /* Of several masters only the one that writes works: the queues and rounds of the others stand
  * still, and who waited for those would wait in vain. */
-static enum status look(struct client *client, struct watch_state *state)
+static enum status poll_status(struct client *client, struct watch_state *state)
 {
     struct json *json = NULL;
     if (!client) {
@@ -154,12 +155,12 @@ static enum status look(struct client *client, struct watch_state *state)
     }
     uint64_t began = loop_now_ms();
     enum status st = watch_fetch(client, "/admin/status", &json);
-    while (!st && !client_is_leader(json) && loop_now_ms() - began < AWAY_MS) {
+    while (!st && !client_is_leader(json) && loop_now_ms() - began < OFFLINE_MS) {
         json_free(json);
         client_find_leader(client);
         st = watch_fetch(client, "/admin/status", &json);
         if (!st && !client_is_leader(json)) /* nobody does now: another one is about to */
-            interrupt_sleep(AWAY_PAUSE_MS);
+            interrupt_sleep(OFFLINE_PAUSE_MS);
     }
     if (!st)
         st = wait_for_shards(client, &json);
@@ -190,7 +191,7 @@ static enum status look(struct client *client, struct watch_state *state)
         .audit_orphans = watch_number(audit, "orphans"),
     };
     if (json_member(json, "shards"))
-        look_at_shards(json, &before, state);
+        update_shard_state(json, &before, state);
     json_free(json);
     return st;
 }
@@ -218,18 +219,18 @@ static uint64_t stalled_ms(struct pace *pace, uint64_t number, uint64_t rounds)
 /* True where `stall_ms` is too long, or there are fewer volumes than copies; has said then that
  * `what` cannot go on, and why. */
 static bool is_stuck(struct client *client, const struct watch_state *state, uint64_t stall_ms,
-                     uint64_t patience_ms, const char *what)
+                     uint64_t stall_limit_ms, const char *what)
 {
     struct json *volumes;
     struct buf time = BUF_INIT;
-    bool stuck = stall_ms > patience_ms;
-    if (!stuck && stall_ms < FEW_MS)
+    bool stuck = stall_ms > stall_limit_ms;
+    if (!stuck && stall_ms < VOLUME_CHECK_MS)
         return false;
     enum status st = watch_fetch(client, "/admin/volumes", &volumes);
     uint64_t writable = count_in_state(volumes, "volumes", "up"); /* No other state is writable. */
     json_free(volumes);
-    bool few = !st && writable < state->replicas;
-    if (few) {
+    bool too_few = !st && writable < state->replicas;
+    if (too_few) {
         output_error("%s: only %" PRIu64 " volumes take new values now, and %" PRIu64
                      " copies are wanted. Add a volume; the master then goes on by itself",
                      what, writable, state->replicas);
@@ -240,7 +241,7 @@ static bool is_stuck(struct client *client, const struct watch_state *state, uin
                      what, buf_text(&time));
     }
     buf_free(&time);
-    return few || stuck;
+    return too_few || stuck;
 }
 
 /* --- waiting --- */
@@ -253,7 +254,7 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
     struct pace pace = {.least = UINT64_MAX, .since_ms = loop_now_ms()};
     struct progress *progress = job->label ? progress_new(job->label, job->unit, 0) : NULL;
     *state = (struct watch_state){.list = client ? client_list(client) : 0};
-    enum status st = progress || !job->label ? look(client, state) : ST_NO_MEMORY;
+    enum status st = progress || !job->label ? poll_status(client, state) : ST_NO_MEMORY;
     enum watch_end end = WATCH_DONE;
     int64_t left = 0;
     while (!st && (left = job->left(job->arg, state, progress)) > 0) {
@@ -270,7 +271,7 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
             break;
         }
         interrupt_sleep(PAUSE_MS);
-        st = look(client, state);
+        st = poll_status(client, state);
     }
     progress_free(progress);
     if (st == ST_NO_MEMORY)
@@ -282,7 +283,7 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
 
 /* What the master's rounds have come to since a wait began. */
 struct rounds {
-    uint64_t whole;         /* the number of the first that sees all that there is to do */
+    uint64_t target;        /* the number of the first that sees all that there is to do */
     uint64_t settled, peak; /* keys before; the longest queue */
     uint64_t until_ms;
 };
@@ -290,20 +291,20 @@ struct rounds {
 /* The round that is under way began before, so it is the one after the next that counts: also where
  * the master was started again, and counts anew. Keys that move between shards take their work
  * along. */
-static bool is_through(struct rounds *rounds, const struct watch_state *state)
+static bool has_full_round(struct rounds *rounds, const struct watch_state *state)
 {
-    if (!rounds->whole || state->moving || state->rounds + 2 < rounds->whole) {
-        rounds->whole = state->rounds + 2;
+    if (!rounds->target || state->moving || state->rounds + 2 < rounds->target) {
+        rounds->target = state->rounds + 2;
         rounds->settled = state->settled;
     }
-    return state->rounds >= rounds->whole;
+    return state->rounds >= rounds->target;
 }
 
 /* The queue is known as of the last round; within one, what was settled shows that it goes on. */
 static int64_t left_in_queue(void *arg, const struct watch_state *state, struct progress *progress)
 {
     struct rounds *rounds = arg;
-    bool through = is_through(rounds, state);
+    bool complete = has_full_round(rounds, state);
     if (state->queue > rounds->peak)
         rounds->peak = state->queue;
     uint64_t done = rounds->peak - state->queue;
@@ -311,12 +312,12 @@ static int64_t left_in_queue(void *arg, const struct watch_state *state, struct 
     if (settled > done)
         done = settled < rounds->peak ? settled : rounds->peak;
     progress_set(progress, done, rounds->peak);
-    if (through && state->queue <= state->unrepairable)
+    if (complete && state->queue <= state->unrepairable)
         return 0;
-    return through ? (int64_t)state->queue : INT64_MAX; /* not known yet; whatever comes is less */
+    return complete ? (int64_t)state->queue : INT64_MAX; /* not known yet; whatever comes is less */
 }
 
-enum watch_end watch_repairs(struct client *client, uint64_t patience_ms)
+enum watch_end watch_repairs(struct client *client, uint64_t stall_limit_ms)
 {
     struct rounds rounds = {0};
     struct watch_state state;
@@ -325,7 +326,7 @@ enum watch_end watch_repairs(struct client *client, uint64_t patience_ms)
                                   .left = left_in_queue,
                                   .arg = &rounds,
                                   .what = "keys still need repair",
-                                  .patience_ms = patience_ms};
+                                  .patience_ms = stall_limit_ms};
     enum watch_end end = watch_wait(client, &job, &state);
     if (end != WATCH_DONE || !state.queue)
         return end;
@@ -334,36 +335,38 @@ enum watch_end watch_repairs(struct client *client, uint64_t patience_ms)
     else
         output_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
                      state.queue);
-    (void)!watch_count(client, FEW_MS); /* so that the master's explanation includes them */
+    (void)!watch_count(client,
+                       VOLUME_CHECK_MS); /* so that the master's explanation includes them */
     return WATCH_STUCK;
 }
 
-static int64_t left_to_count(void *arg, const struct watch_state *state,
-                             struct progress *none UNUSED)
+static int64_t still_counting(void *arg, const struct watch_state *state,
+                              struct progress *progress UNUSED)
 {
     const uint64_t *until_ms = arg;
     return state->counting && !state->moving && loop_now_ms() < *until_ms;
 }
 
-bool watch_count(struct client *client, uint64_t most_ms)
+bool watch_count(struct client *client, uint64_t timeout_ms)
 {
-    uint64_t until_ms = loop_now_ms() + most_ms;
+    uint64_t until_ms = loop_now_ms() + timeout_ms;
     struct watch_state state;
-    const struct watch_job job = {.left = left_to_count, .arg = &until_ms};
+    const struct watch_job job = {.left = still_counting, .arg = &until_ms};
     return watch_wait(client, &job, &state) == WATCH_DONE && !state.counting;
 }
 
-static int64_t left_at_all(void *arg, const struct watch_state *state, struct progress *none UNUSED)
+static int64_t any_work_left(void *arg, const struct watch_state *state,
+                             struct progress *progress UNUSED)
 {
     struct rounds *rounds = arg;
-    return (!is_through(rounds, state) || state->work) && loop_now_ms() < rounds->until_ms;
+    return (!has_full_round(rounds, state) || state->work) && loop_now_ms() < rounds->until_ms;
 }
 
 /* Without progress of its own: it is a short wait at the end of others. */
-enum watch_end watch_settle(struct client *client, uint64_t most_ms)
+enum watch_end watch_settle(struct client *client, uint64_t timeout_ms)
 {
-    struct rounds rounds = {.until_ms = loop_now_ms() + most_ms};
+    struct rounds rounds = {.until_ms = loop_now_ms() + timeout_ms};
     struct watch_state state;
-    const struct watch_job job = {.left = left_at_all, .arg = &rounds};
+    const struct watch_job job = {.left = any_work_left, .arg = &rounds};
     return watch_wait(client, &job, &state);
 }

@@ -78,13 +78,13 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
 /* Until no key needs repair any more, with progress. WATCH_STUCK (said): their number has not
  * shrunk for `patience_ms`, or there are fewer volumes than copies, or only keys without an intact
  * replica are left. */
-enum watch_end watch_repairs(struct client *client, uint64_t patience_ms) MUST_CHECK;
+enum watch_end watch_repairs(struct client *client, uint64_t stall_limit_ms) MUST_CHECK;
 
 /* Waits until the master has counted the replicas of all keys, for at most `most_ms`. Returns false
  * if it is still counting. */
-bool watch_count(struct client *client, uint64_t most_ms) MUST_CHECK;
+bool watch_count(struct client *client, uint64_t timeout_ms) MUST_CHECK;
 
 /* Until the master has nothing to do at all, so old copies are gone; for `most_ms` at most. */
-enum watch_end watch_settle(struct client *client, uint64_t most_ms) MUST_CHECK;
+enum watch_end watch_settle(struct client *client, uint64_t timeout_ms) MUST_CHECK;
 
 #endif

@@ -81,7 +81,7 @@ struct worker {
     uint64_t ticked_ns; /* when deadlines were looked at last */
     int timer;          /* open loop: when the next operation is due; else never set */
     uint64_t timer_ns;  /* what it was set to */
-    struct benchtally tally;
+    struct benchtally stats;
     struct benchthread thread;
 };
 
@@ -99,7 +99,7 @@ static uint64_t due_ns(const struct worker *worker, uint64_t k)
 }
 
 /* True once nothing will begin any more. */
-static bool no_more(const struct worker *worker)
+static bool is_finished(const struct worker *worker)
 {
     const struct run *run = worker->run;
     return atomic_load_explicit(&run->stop, memory_order_relaxed) ||
@@ -119,7 +119,7 @@ static void begin_due(struct worker *worker)
     struct run *run = worker->run;
     const struct benchplan *plan = run->plan;
     struct benchthread *thread = &worker->thread;
-    while (thread->idle && !no_more(worker)) {
+    while (thread->idle && !is_finished(worker)) {
         uint64_t ns = plan->rate ? due_ns(worker, worker->due_count) : thread->now_ns;
         if (ns > thread->now_ns) {
             struct itimerspec at = {.it_value = {(time_t)(ns / SECOND_NS), (long)(ns % SECOND_NS)}};
@@ -148,9 +148,9 @@ static void count_missed(struct worker *worker)
     if (!plan->rate || (plan->count && atomic_load(&run->begun) >= plan->count))
         return;
     double seconds = (double)(end - run->start_ns) / 1e9;
-    uint64_t all = (uint64_t)(seconds * (double)plan->rate) / plan->threads;
-    if (all > worker->due_count)
-        worker->tally.missed = all - worker->due_count;
+    uint64_t total = (uint64_t)(seconds * (double)plan->rate) / plan->threads;
+    if (total > worker->due_count)
+        worker->stats.missed = total - worker->due_count;
 }
 
 /* --- a thread --- */
@@ -166,7 +166,7 @@ static uint64_t cpu_ns(void)
 
 /* What has happened, and what can begin for it; then deadlines and pauses, which need no better
  * precision than TICK_MS. The timer is told from connections by its NULL. */
-static void turn(struct worker *worker)
+static void poll_events(struct worker *worker)
 {
     struct benchthread *thread = &worker->thread;
     struct epoll_event events[EVENTS];
@@ -190,7 +190,7 @@ static void turn(struct worker *worker)
 /* Ends when every client is free and nothing will begin; a stop does not wait for them. The clients
  * begin one after the other in the first moment, not spread over time: a closed loop spreads them
  * by itself, and an open one is paced by its due times. */
-static void *work(void *arg)
+static void *worker_main(void *arg)
 {
     struct worker *worker = arg;
     struct run *run = worker->run;
@@ -199,10 +199,10 @@ static void *work(void *arg)
     thread->now_ns = bench_now();
     begin_due(worker);
     while (!atomic_load_explicit(&run->stop, memory_order_relaxed) &&
-           !(no_more(worker) && thread->idle_count == thread->client_count))
-        turn(worker);
+           !(is_finished(worker) && thread->idle_count == thread->client_count))
+        poll_events(worker);
     count_missed(worker);
-    worker->tally.cpu_ns = cpu_ns() - cpu;
+    worker->stats.cpu_ns = cpu_ns() - cpu;
     atomic_fetch_sub(&run->working, 1);
     return NULL;
 }
@@ -229,7 +229,7 @@ static struct worker *worker_new(struct run *run, unsigned number, unsigned clie
     worker->random = run->plan->seed + number;
     worker->timer = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     worker->thread.plan = run->plan;
-    worker->thread.tally = &worker->tally;
+    worker->thread.tally = &worker->stats;
     worker->thread.servers[0] = run->server;
     worker->thread.server_count = 1;
     if (benchthread_begin(&worker->thread, clients) && worker->timer >= 0 &&
@@ -255,7 +255,7 @@ static bool run_workers(struct run *run, struct worker **workers, unsigned count
     run->start_ns = bench_now();
     run->end_ns = plan->duration_ms ? run->start_ns + plan->duration_ms * MS_NS : UINT64_MAX;
     atomic_store(&run->working, count);
-    while (started < count && thread_start(&workers[started]->id, work, workers[started]))
+    while (started < count && thread_start(&workers[started]->id, worker_main, workers[started]))
         started++;
     for (int i = 1; started == count && atomic_load(&run->working) && !interrupt_seen(); i++) {
         interrupt_sleep(10);
@@ -280,22 +280,22 @@ static bool run_workers(struct run *run, struct worker **workers, unsigned count
  * way is lost. Returns the exit status. */
 static int report(const struct run *run, struct worker **workers, bool json)
 {
-    static struct benchtally all; /* large for a stack */
+    static struct benchtally total; /* large for a stack */
     struct buf out = BUF_INIT;
     bool interrupted = atomic_load(&run->stop);
     for (unsigned i = 0; i < run->plan->threads; i++)
-        benchtally_merge(&all, &workers[i]->tally);
-    uint64_t last = interrupted ? bench_now() : all.last_ns;
+        benchtally_merge(&total, &workers[i]->stats);
+    uint64_t last = interrupted ? bench_now() : total.last_ns;
     uint64_t elapsed = last > run->start_ns ? last - run->start_ns : 0;
-    benchreport(run->plan, &all, elapsed, interrupted, json, &out);
+    benchreport(run->plan, &total, elapsed, interrupted, json, &out);
     output_bytes(buf_text(&out), out.len);
-    bool good = buf_ok(&out) && !all.errors && all.operations;
+    bool good = buf_ok(&out) && !total.errors && total.operations;
     buf_free(&out);
     return output_flush() && good ? EXIT_OK : EXIT_FAILED;
 }
 
 /* One connection beforehand: a server that is not there is one message, and no table of errors. */
-static bool server_is_there(struct run *run)
+static bool check_server(struct run *run)
 {
     const char *host = run->plan->host;
     unsigned ms = run->plan->timeout_ms;
@@ -322,7 +322,7 @@ static int run_bench(const struct benchplan *plan, bool json)
     struct worker *workers[THREADS_MAX] = {NULL};
     unsigned threads = plan->threads;
     int result = EXIT_FAILED;
-    bool good = server_is_there(&run);
+    bool good = check_server(&run);
     /* A client has a connection to each server that it is redirected to. */
     client_raise_fd_limit();
     for (unsigned i = 0; good && i < threads; i++) {
@@ -346,7 +346,7 @@ static int run_bench(const struct benchplan *plan, bool json)
 /* --- what is asked --- */
 
 /* The command line, as far as it is not the plan itself. */
-struct asked {
+struct settings {
     struct benchplan plan;
     char *master, *prefix, *size, *keys, *count, *rate, *seed; /* as written */
     bool json, direct;
@@ -354,7 +354,7 @@ struct asked {
 
 /* A number with k or M behind it (thousands), since keys are counted in millions: the option
  * table's own sizes are powers of two. */
-static bool take_number(const char *name, const char *text, uint64_t *number)
+static bool parse_number(const char *name, const char *text, uint64_t *number)
 {
     if (!text)
         return true;
@@ -375,9 +375,9 @@ static bool take_number(const char *name, const char *text, uint64_t *number)
 /* Everything that is wrong is found here, before the first request: a store that is loaded with
  * something else than was meant may be somebody's. The URL is the argument, the option or the
  * environment's, as for the other commands. False: said. */
-static bool make_plan(struct asked *asked, const char *url)
+static bool make_plan(struct settings *settings, const char *url)
 {
-    struct benchplan *plan = &asked->plan;
+    struct benchplan *plan = &settings->plan;
     const char *why;
     if (proxy_is_used()) {
         output_error(
@@ -386,7 +386,7 @@ static bool make_plan(struct asked *asked, const char *url)
         return false;
     }
     if (!url)
-        url = asked->master ? asked->master : getenv("LARDER_MASTER");
+        url = settings->master ? settings->master : getenv("LARDER_MASTER");
     if (!url || !*url)
         url = "127.0.0.1:3000";
     arguments_scheme(url);
@@ -395,23 +395,23 @@ static bool make_plan(struct asked *asked, const char *url)
                      why);
         return false;
     }
-    if ((why = benchsize_parse(&plan->size, asked->size ? asked->size : "1K"))) {
-        output_error("bench: --size %s: %s", asked->size, why);
+    if ((why = benchsize_parse(&plan->size, settings->size ? settings->size : "1K"))) {
+        output_error("bench: --size %s: %s", settings->size, why);
         return false;
     }
-    plan->prefix = asked->prefix ? asked->prefix : "/bench/";
+    plan->prefix = settings->prefix ? settings->prefix : "/bench/";
     /* The server would refuse such keys one by one; here it is one message. */
     if (plan->prefix[0] != '/' || strlen(plan->prefix) > BENCHPLAN_PREFIX_MAX) {
         output_error("bench: --prefix must begin with '/' and have %d bytes at most",
                      BENCHPLAN_PREFIX_MAX);
         return false;
     }
-    if (!take_number("keys", asked->keys, &plan->keys) ||
-        !take_number("count", asked->count, &plan->count) ||
-        !take_number("rate", asked->rate, &plan->rate) ||
-        !take_number("seed", asked->seed, &plan->seed))
+    if (!parse_number("keys", settings->keys, &plan->keys) ||
+        !parse_number("count", settings->count, &plan->count) ||
+        !parse_number("rate", settings->rate, &plan->rate) ||
+        !parse_number("seed", settings->seed, &plan->seed))
         return false;
-    plan->any_size = !asked->size && plan->op != BENCH_CYCLE;
+    plan->any_size = !settings->size && plan->op != BENCH_CYCLE;
     bool writes = plan->op == BENCH_PUT || plan->op == BENCH_CYCLE;
     if (plan->random && !plan->keys && writes) {
         output_error("bench: --order=random needs --keys N: out of how many");
@@ -420,8 +420,8 @@ static bool make_plan(struct asked *asked, const char *url)
     if (!plan->keys && !writes)
         plan->keys = KEYS_DEFAULT;
     /* A row of writes or deletes ends with its keys. */
-    bool row = !plan->random && (plan->op == BENCH_PUT || plan->op == BENCH_DELETE);
-    if (row && plan->keys && (!plan->count || plan->count > plan->keys))
+    bool sequential = !plan->random && (plan->op == BENCH_PUT || plan->op == BENCH_DELETE);
+    if (sequential && plan->keys && (!plan->count || plan->count > plan->keys))
         plan->count = plan->keys;
     if (!plan->count && !plan->duration_ms)
         plan->duration_ms = SECONDS_DEFAULT * 1000;
@@ -461,15 +461,15 @@ static bool fetch_shards(struct benchplan *plan)
 
 static int bench_with(void *arg, char *const *args, int count)
 {
-    struct asked *asked = arg;
-    struct benchplan *plan = &asked->plan;
+    struct settings *settings = arg;
+    struct benchplan *plan = &settings->plan;
     int result = EXIT_TROUBLE;
-    if (!make_plan(asked, count ? args[0] : NULL))
+    if (!make_plan(settings, count ? args[0] : NULL))
         return EXIT_TROUBLE;
-    if (asked->direct && !fetch_shards(plan))
+    if (settings->direct && !fetch_shards(plan))
         return EXIT_FAILED;
     if (benchplan_fill(plan))
-        result = run_bench(plan, asked->json);
+        result = run_bench(plan, settings->json);
     else
         output_error("bench: out of memory");
     free(plan->shards);
@@ -501,41 +501,41 @@ int bench_run(int argc, char **argv)
 {
 #define OP_CHOICE(name, text, method) "|" text
     static const char ops[] = BENCH_OPS(OP_CHOICE);
-    struct asked asked = {.plan = {.op = BENCH_GET,
-                                   .clients = 16,
-                                   .threads = 1,
-                                   .page = 1000,
-                                   .seed = 1,
-                                   .timeout_ms = 30000}};
+    struct settings settings = {.plan = {.op = BENCH_GET,
+                                         .clients = 16,
+                                         .threads = 1,
+                                         .page = 1000,
+                                         .seed = 1,
+                                         .timeout_ms = 30000}};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &asked.master, 0, 0, NULL, "URL", "the master"},
-        {"op", 'o', OPTION_CHOICE, &asked.plan.op, 0, 0, ops + 1, "OP", "what is done (get)"},
-        {"clients", 'c', OPTION_UNSIGNED, &asked.plan.clients, 1, CLIENTS_MAX, NULL, "N",
+        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "the master"},
+        {"op", 'o', OPTION_CHOICE, &settings.plan.op, 0, 0, ops + 1, "OP", "what is done (get)"},
+        {"clients", 'c', OPTION_UNSIGNED, &settings.plan.clients, 1, CLIENTS_MAX, NULL, "N",
          "at a time (16)"},
-        {"duration", 'd', OPTION_DURATION, &asked.plan.duration_ms, 1, UINT32_MAX, NULL, "TIME",
+        {"duration", 'd', OPTION_DURATION, &settings.plan.duration_ms, 1, UINT32_MAX, NULL, "TIME",
          "length of the run (10s, unless --count or the last key ends it)"},
-        {"count", 'n', OPTION_TEXT, &asked.count, 0, 0, NULL, "N", "so many operations"},
-        {"size", 's', OPTION_TEXT, &asked.size, 0, 0, NULL, "SIZE",
+        {"count", 'n', OPTION_TEXT, &settings.count, 0, 0, NULL, "N", "so many operations"},
+        {"size", 's', OPTION_TEXT, &settings.size, 0, 0, NULL, "SIZE",
          "of values (writing: 1K; reading: any)"},
-        {"keys", 'k', OPTION_TEXT, &asked.keys, 0, 0, NULL, "N",
+        {"keys", 'k', OPTION_TEXT, &settings.keys, 0, 0, NULL, "N",
          "numbers 0 to N-1 (1000; writing: no bound)"},
-        {"order", 0, OPTION_CHOICE, &asked.plan.random, 0, 0, "seq|random", "ORDER",
+        {"order", 0, OPTION_CHOICE, &settings.plan.random, 0, 0, "seq|random", "ORDER",
          "of keys: seq or random (seq)"},
-        {"prefix", 'p', OPTION_TEXT, &asked.prefix, 0, 0, NULL, "PREFIX", "of keys (/bench/)"},
-        {"rate", 'r', OPTION_TEXT, &asked.rate, 0, 0, NULL, "N", "open loop: so many a second"},
-        {"threads", 't', OPTION_UNSIGNED, &asked.plan.threads, 1, THREADS_MAX, NULL, "N", "(1)"},
-        {"page", 0, OPTION_UNSIGNED, &asked.plan.page, 1, 1000000, NULL, "N",
+        {"prefix", 'p', OPTION_TEXT, &settings.prefix, 0, 0, NULL, "PREFIX", "of keys (/bench/)"},
+        {"rate", 'r', OPTION_TEXT, &settings.rate, 0, 0, NULL, "N", "open loop: so many a second"},
+        {"threads", 't', OPTION_UNSIGNED, &settings.plan.threads, 1, THREADS_MAX, NULL, "N", "(1)"},
+        {"page", 0, OPTION_UNSIGNED, &settings.plan.page, 1, 1000000, NULL, "N",
          "keys of a list (1000)"},
-        {"check", 0, OPTION_CHOICE, &asked.plan.check, 0, 0, "sample|all|none", "WHAT",
+        {"check", 0, OPTION_CHOICE, &settings.plan.check, 0, 0, "sample|all|none", "WHAT",
          "sample: all bytes, MD5s and lists of one answer in 64"},
-        {"seed", 0, OPTION_TEXT, &asked.seed, 0, 0, NULL, "N", "of values and random keys (1)"},
-        {"timeout", 0, OPTION_DURATION, &asked.plan.timeout_ms, 1, UINT32_MAX, NULL, "TIME",
+        {"seed", 0, OPTION_TEXT, &settings.seed, 0, 0, NULL, "N", "of values and random keys (1)"},
+        {"timeout", 0, OPTION_DURATION, &settings.plan.timeout_ms, 1, UINT32_MAX, NULL, "TIME",
          "of an operation (30s)"},
-        {"direct", 0, OPTION_FLAG, &asked.direct, 0, 0, NULL, NULL,
+        {"direct", 0, OPTION_FLAG, &settings.direct, 0, 0, NULL, NULL,
          "ask each key's shard, without a redirect"},
-        {"json", 'j', OPTION_FLAG, &asked.json, 0, 0, NULL, NULL, "one JSON document"},
+        {"json", 'j', OPTION_FLAG, &settings.json, 0, 0, NULL, NULL, "one JSON document"},
     };
     const struct option_program program = {"larder bench", "[URL] [OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 0, 1, bench_with, &asked);
+    return arguments_run(&program, argc, argv, 0, 1, bench_with, &settings);
 }

@@ -53,7 +53,7 @@ enum {
 };
 
 /* A connection to the server whose number is the wire's place in its client. */
-struct wire {
+struct conn {
     struct benchclient *client;
     struct http_tls *tls; /* NULL: plain, or closed */
     int fd;               /* -1: closed */
@@ -69,9 +69,9 @@ enum state {
 struct benchclient {
     struct benchthread *thread;
     struct benchclient *next; /* while idle */
-    struct wire wires[BENCHCLIENT_SERVERS];
+    struct conn conns[BENCHCLIENT_SERVERS];
     enum state state;
-    struct wire *wire; /* NULL unless busy */
+    struct conn *conn; /* NULL unless busy */
     uint64_t number;   /* of the operation */
     int step;          /* of a cycle; 0 else */
     int hops;          /* redirects followed in this step */
@@ -80,23 +80,23 @@ struct benchclient {
     /* The request: its head, then for a PUT the value. */
     enum bench_op op; /* of this step */
     struct buf key;   /* raw */
-    struct benchvalue value;
+    struct benchvalue object;
     struct buf head;
-    uint64_t sent, whole; /* bytes of both together */
+    uint64_t sent, total; /* bytes of both together */
     /* The answer, and what was found out about its body. */
-    struct response_parser answer;
-    bool deep;         /* MD5s and lists are compared, too */
+    struct response_parser response;
+    bool sampled;      /* MD5s and lists are compared, too */
     uint64_t wrong_at; /* the piece of the body that was first seen to be wrong, or: */
     struct buf list;   /* a list, as far as it has come */
 };
 
 #define NOT_WRONG UINT64_MAX
 
-static void take_body(void *arg, uint64_t offset, const char *data, size_t len);
+static void check_body(void *arg, uint64_t offset, const char *data, size_t len);
 static void step_begin(struct benchclient *client);
 static void request_begin(struct benchclient *client, int server, const char *path);
 static void request_send(struct benchclient *client);
-static void answered(struct benchclient *client);
+static void response_complete(struct benchclient *client);
 static void redirected(struct benchclient *client);
 static void step_ended(struct benchclient *client);
 static void connection_lost(struct benchclient *client);
@@ -114,7 +114,7 @@ static void become_idle(struct benchclient *client)
 {
     struct benchthread *thread = client->thread;
     client->state = IDLE;
-    client->wire = NULL;
+    client->conn = NULL;
     client->next = thread->idle;
     thread->idle = client;
     thread->idle_count++;
@@ -134,17 +134,17 @@ static void fail(struct benchclient *client, enum bench_fault fault, const char 
     struct benchthread *thread = client->thread;
     char why[BENCHTALLY_EXAMPLE];
     char text[BENCHTALLY_EXAMPLE];
-    va_list values;
-    va_start(values, format);
-    (void)vsnprintf(why, sizeof why, format, values);
-    va_end(values);
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(why, sizeof why, format, args);
+    va_end(args);
     (void)snprintf(text, sizeof text, "%.60s at %.60s: %.120s", buf_text(&client->key),
-                   thread->servers[client->wire - client->wires].name, why);
-    benchtally_fail(thread->tally, fault, client->answer.status, text);
+                   thread->servers[client->conn - client->conns].name, why);
+    benchtally_fail(thread->tally, fault, client->response.status, text);
     thread->now_ns = bench_now();
     if (fault == BENCH_CONNECT || fault == BENCH_LOCAL) {
         client->state = PAUSING;
-        client->wire = NULL;
+        client->conn = NULL;
         client->until_ns = thread->now_ns + PAUSE_NS;
     } else {
         finish(client);
@@ -227,57 +227,57 @@ static int server_of(struct benchthread *thread, const char *name, size_t len, c
 /* --- connections --- */
 
 /* What has become of the connection by now comes as the first edge. Closing ends it. */
-static int watch(struct wire *wire, int how)
+static int conn_watch(struct conn *conn, int how)
 {
     struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
-                                .data = {.ptr = wire}};
-    return epoll_ctl(wire->client->thread->epoll, how, wire->fd, &event);
+                                .data = {.ptr = conn}};
+    return epoll_ctl(conn->client->thread->epoll, how, conn->fd, &event);
 }
 
 /* `used` stays until the next open: connection_lost() asks for it after this. */
-static void wire_close(struct wire *wire)
+static void conn_close(struct conn *conn)
 {
-    http_tls_free(wire->tls, false);
-    wire->tls = NULL;
-    if (wire->fd >= 0)
-        (void)close(wire->fd);
-    wire->fd = -1;
+    http_tls_free(conn->tls, false);
+    conn->tls = NULL;
+    if (conn->fd >= 0)
+        (void)close(conn->fd);
+    conn->fd = -1;
 }
 
 /* Begins to connect; whether it works is told by the first send. Nagle's wait for more would be
  * seen as the server's latency. False: see errno. */
-static bool wire_open(struct wire *wire)
+static bool conn_open(struct conn *conn)
 {
     const int on = 1;
-    const struct benchserver *server = &wire->client->thread->servers[wire - wire->client->wires];
-    wire->used = false;
-    wire->fd = socket(server->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (wire->fd < 0)
+    const struct benchserver *server = &conn->client->thread->servers[conn - conn->client->conns];
+    conn->used = false;
+    conn->fd = socket(server->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (conn->fd < 0)
         return false;
-    (void)setsockopt(wire->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    if (url_scheme_is_tls() && !(wire->tls = http_tls_connect(wire->fd, server->host))) {
+    (void)setsockopt(conn->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    if (url_scheme_is_tls() && !(conn->tls = http_tls_connect(conn->fd, server->host))) {
         errno = ENOMEM;
         return false;
     }
-    int failed = connect(wire->fd, (const struct sockaddr *)&server->address, server->address_len);
-    return (!failed || errno == EINPROGRESS) && watch(wire, EPOLL_CTL_ADD) == 0;
+    int failed = connect(conn->fd, (const struct sockaddr *)&server->address, server->address_len);
+    return (!failed || errno == EINPROGRESS) && conn_watch(conn, EPOLL_CTL_ADD) == 0;
 }
 
 /* What this machine lacks is told apart from what the server refuses: both are errno. */
 static void no_connection(struct benchclient *client, int err)
 {
     bool local = err == EMFILE || err == ENFILE || err == ENOMEM || err == EADDRNOTAVAIL;
-    wire_close(client->wire);
+    conn_close(client->conn);
     fail(client, local ? BENCH_LOCAL : BENCH_CONNECT, "%s", strerror(err));
 }
 
 /* True once the handshake is done; each edge brings it further. */
-static bool shake_hands(struct wire *wire)
+static bool handshake(struct conn *conn)
 {
-    enum http_handshake state = http_tls_handshake(wire->tls);
+    enum http_handshake state = http_tls_handshake(conn->tls);
     if (state == HTTP_HANDSHAKE_FAILED) {
-        fail(wire->client, BENCH_CONNECT, "%s", http_tls_why(wire->tls));
-        wire_close(wire);
+        fail(conn->client, BENCH_CONNECT, "%s", http_tls_why(conn->tls));
+        conn_close(conn);
     }
     return state == HTTP_HANDSHAKE_DONE;
 }
@@ -292,9 +292,9 @@ bool benchthread_begin(struct benchthread *thread, unsigned clients)
     for (unsigned i = 0; i < thread->client_count; i++) {
         struct benchclient *client = &thread->clients[i];
         client->thread = thread;
-        client->answer = (struct response_parser){.on_body = take_body, .arg = client};
+        client->response = (struct response_parser){.on_body = check_body, .arg = client};
         for (int k = 0; k < BENCHCLIENT_SERVERS; k++)
-            client->wires[k] = (struct wire){.client = client, .fd = -1};
+            client->conns[k] = (struct conn){.client = client, .fd = -1};
         become_idle(client);
     }
     return thread->epoll >= 0 && thread->clients;
@@ -305,11 +305,11 @@ void benchthread_clear(struct benchthread *thread)
     for (unsigned i = 0; i < thread->client_count; i++) {
         struct benchclient *client = &thread->clients[i];
         for (int k = 0; k < BENCHCLIENT_SERVERS; k++)
-            wire_close(&client->wires[k]);
+            conn_close(&client->conns[k]);
         buf_free(&client->key);
         buf_free(&client->head);
         buf_free(&client->list);
-        response_parser_free(&client->answer);
+        response_parser_free(&client->response);
     }
     free(thread->clients);
     if (thread->epoll >= 0)
@@ -332,7 +332,7 @@ void benchclient_start(struct benchthread *thread, uint64_t number, uint64_t ind
     client->until_ns = thread->now_ns + plan->timeout_ms * 1000000ULL;
     buf_clear(&client->key);
     benchplan_key(plan, index, &client->key);
-    benchvalue_of(plan, buf_text(&client->key), client->key.len, &client->value);
+    benchvalue_of(plan, buf_text(&client->key), client->key.len, &client->object);
     step_begin(client);
 }
 
@@ -384,7 +384,7 @@ static void request_begin(struct benchclient *client, int server, const char *pa
         BENCH_OPS(OP_METHOD)};
     const struct benchthread *thread = client->thread;
     struct buf *head = &client->head;
-    client->wire = &client->wires[server];
+    client->conn = &client->conns[server];
     buf_clear(head);
     buf_adds(head, methods[client->op]);
     if (path)
@@ -394,15 +394,15 @@ static void request_begin(struct benchclient *client, int server, const char *pa
     buf_adds(head, " HTTP/1.1\r\nHost: ");
     buf_adds(head, thread->servers[server].name);
     if (client->op == BENCH_PUT)
-        buf_addf(head, "\r\nContent-Length: %" PRIu64, client->value.size);
+        buf_addf(head, "\r\nContent-Length: %" PRIu64, client->object.size);
     buf_adds(head, "\r\n\r\n");
     if (!path || server == 0) /* a redirect has its ticket, or leads to another store */
         http_signing_apply(head);
     client->sent = 0;
-    client->whole = head->len + (client->op == BENCH_PUT ? client->value.size : 0);
-    response_parser_begin(&client->answer, client->op == BENCH_HEAD);
-    client->deep = thread->plan->check == BENCH_CHECK_ALL ||
-                   (thread->plan->check == BENCH_CHECK_SAMPLE && client->number % SAMPLE == 0);
+    client->total = head->len + (client->op == BENCH_PUT ? client->object.size : 0);
+    response_parser_begin(&client->response, client->op == BENCH_HEAD);
+    client->sampled = thread->plan->check == BENCH_CHECK_ALL ||
+                      (thread->plan->check == BENCH_CHECK_SAMPLE && client->number % SAMPLE == 0);
     client->wrong_at = NOT_WRONG;
     buf_clear(&client->list);
     if (buf_ok(&client->key) && buf_ok(head))
@@ -422,9 +422,9 @@ static size_t gather(const struct benchclient *client, struct iovec *pieces)
         pieces[count++] = (struct iovec){client->head.data + at, head - (size_t)at};
         at = head;
     }
-    for (; at < client->whole && count < PIECES; at += pieces[count++].iov_len)
-        pieces[count] =
-            benchvalue_piece(client->thread->plan, &client->value, at - head, client->whole - head);
+    for (; at < client->total && count < PIECES; at += pieces[count++].iov_len)
+        pieces[count] = benchvalue_piece(client->thread->plan, &client->object, at - head,
+                                         client->total - head);
     return count;
 }
 
@@ -434,25 +434,25 @@ static size_t gather(const struct benchclient *client, struct iovec *pieces)
  */
 static void request_send(struct benchclient *client)
 {
-    struct wire *wire = client->wire;
-    if (wire->fd < 0 && !wire_open(wire)) {
+    struct conn *conn = client->conn;
+    if (conn->fd < 0 && !conn_open(conn)) {
         no_connection(client, errno);
         return;
     }
-    if (wire->tls && !shake_hands(wire))
+    if (conn->tls && !handshake(conn))
         return;
-    while (client->sent < client->whole) {
+    while (client->sent < client->total) {
         struct iovec pieces[PIECES];
         struct msghdr message = {.msg_iov = pieces, .msg_iovlen = gather(client, pieces)};
-        ssize_t sent = wire->tls ? http_tls_send(wire->tls, pieces, message.msg_iovlen)
-                                 : sendmsg(wire->fd, &message, MSG_NOSIGNAL);
+        ssize_t sent = conn->tls ? http_tls_send(conn->tls, pieces, message.msg_iovlen)
+                                 : sendmsg(conn->fd, &message, MSG_NOSIGNAL);
         if (sent >= 0) {
             client->sent += (uint64_t)sent;
         } else if (errno != EINTR) {
-            if (errno != EAGAIN && !wire->used && client->sent == 0)
+            if (errno != EAGAIN && !conn->used && client->sent == 0)
                 no_connection(client, errno);
             else if (errno != EAGAIN)
-                (void)watch(wire, EPOLL_CTL_MOD);
+                (void)conn_watch(conn, EPOLL_CTL_MOD);
             return;
         }
     }
@@ -487,27 +487,27 @@ static bool good_status(enum bench_op op, int status)
 }
 
 /* The answer is the value, to be compared; a HEAD tells its length alone. */
-static bool is_value(const struct benchclient *client)
+static bool is_object(const struct benchclient *client)
 {
     enum bench_op op = client->op;
-    return client->answer.status == 200 && client->thread->plan->check != BENCH_CHECK_NONE &&
+    return client->response.status == 200 && client->thread->plan->check != BENCH_CHECK_NONE &&
            (op == BENCH_GET || op == BENCH_GET_FOLLOW || op == BENCH_HEAD);
 }
 
 /* The answer is a page of keys, and to be parsed. */
 static bool is_list(const struct benchclient *client)
 {
-    return client->answer.status == 200 && client->op == BENCH_LIST && client->deep;
+    return client->response.status == 200 && client->op == BENCH_LIST && client->sampled;
 }
 
 /* A value is compared as it arrives, since it is not kept; behind its first wrong piece all else is
  * mostly wrong as well, and what is longer than it should be is told by its length. A page is kept
  * whole, since JSON can only be read so; a server that does not stop is a fault. */
-static void take_body(void *arg, uint64_t offset, const char *data, size_t len)
+static void check_body(void *arg, uint64_t offset, const char *data, size_t len)
 {
     struct benchclient *client = arg;
     const struct benchplan *plan = client->thread->plan;
-    uint64_t size = plan->any_size ? UINT64_MAX : client->value.size;
+    uint64_t size = plan->any_size ? UINT64_MAX : client->object.size;
     if (client->wrong_at != NOT_WRONG)
         return;
     if (is_list(client)) {
@@ -515,9 +515,9 @@ static void take_body(void *arg, uint64_t offset, const char *data, size_t len)
             client->wrong_at = offset;
         else
             buf_add(&client->list, data, len);
-    } else if (is_value(client) && offset < size) {
+    } else if (is_object(client) && offset < size) {
         size_t more = len < size - offset ? len : (size_t)(size - offset);
-        if (!benchvalue_matches(plan, &client->value, offset, data, more))
+        if (!benchvalue_matches(plan, &client->object, offset, data, more))
             client->wrong_at = offset;
     }
 }
@@ -527,36 +527,36 @@ static void take_body(void *arg, uint64_t offset, const char *data, size_t len)
  * (tcp(7)). An error of the socket ends the connection. */
 static bool receive(struct benchclient *client)
 {
-    struct response_parser *answer = &client->answer;
+    struct response_parser *response = &client->response;
     char *scratch = client->thread->scratch;
-    uint64_t left = response_parser_left(answer);
-    struct http_tls *tls = client->wire->tls;
-    bool drop = !tls && left > 0 && !is_value(client) && !is_list(client);
-    size_t room = drop && left < BENCHCLIENT_SCRATCH ? (size_t)left : BENCHCLIENT_SCRATCH;
+    uint64_t left = response_parser_left(response);
+    struct http_tls *tls = client->conn->tls;
+    bool drop = !tls && left > 0 && !is_object(client) && !is_list(client);
+    size_t max = drop && left < BENCHCLIENT_SCRATCH ? (size_t)left : BENCHCLIENT_SCRATCH;
     ssize_t got = tls ? http_tls_receive(tls, scratch)
-                      : recv(client->wire->fd, scratch, room, drop ? MSG_TRUNC : 0);
+                      : recv(client->conn->fd, scratch, max, drop ? MSG_TRUNC : 0);
     if (got < 0 && errno == EINTR)
         return true;
     if (got < 0 && errno == EAGAIN)
         return false;
     if (got <= 0)
-        response_parser_end(answer);
+        response_parser_end(response);
     else if (drop)
-        response_parser_skip(answer, (size_t)got);
-    else if (response_parser_feed(answer, scratch, (size_t)got) < (size_t)got)
-        response_parser_spoil(answer); /* more than was asked for: there is no second request */
+        response_parser_skip(response, (size_t)got);
+    else if (response_parser_feed(response, scratch, (size_t)got) < (size_t)got)
+        response_parser_spoil(response); /* more than was asked for: there is no second request */
     return true;
 }
 
 /* Reads until the answer is whole or the socket empty: its next readiness is told only once. */
-static void answer_arrives(struct benchclient *client)
+static void read_response(struct benchclient *client)
 {
-    const struct response_parser *answer = &client->answer;
-    while (answer->state == RESPONSE_HEAD || answer->state == RESPONSE_BODY)
+    const struct response_parser *response = &client->response;
+    while (response->state == RESPONSE_HEAD || response->state == RESPONSE_BODY)
         if (!receive(client))
             return;
-    if (answer->state == RESPONSE_DONE)
-        answered(client);
+    if (response->state == RESPONSE_DONE)
+        response_complete(client);
     else
         connection_lost(client);
 }
@@ -566,16 +566,16 @@ static void answer_arrives(struct benchclient *client)
  * before, so there is no third try. */
 static void connection_lost(struct benchclient *client)
 {
-    struct response_parser *answer = &client->answer;
-    wire_close(client->wire);
-    if (!answer->cut) {
+    struct response_parser *response = &client->response;
+    conn_close(client->conn);
+    if (!response->cut) {
         fail(client, BENCH_MALFORMED, "what came is no HTTP, or has a head of more than 16 KiB");
-    } else if (!client->wire->used || answer->begun) {
+    } else if (!client->conn->used || response->begun) {
         fail(client, BENCH_BROKEN, "the connection ended before the answer did");
     } else {
         client->thread->tally->reconnects++;
         client->sent = 0;
-        response_parser_begin(answer, answer->to_head);
+        response_parser_begin(response, response->to_head);
         request_send(client);
     }
 }
@@ -586,22 +586,23 @@ static void connection_lost(struct benchclient *client)
 static enum status check_md5(const struct benchclient *client, const char *md5)
 {
     const struct benchplan *plan = client->thread->plan;
-    const struct response_parser *answer = &client->answer;
+    const struct response_parser *response = &client->response;
     char sent[MD5_HEX + 1];
-    char own[MD5_HEX + 1];
-    uint64_t size = client->value.size;
+    char expected[MD5_HEX + 1];
+    uint64_t size = client->object.size;
     if (plan->any_size)
-        size = answer->status != 200 ? 0 : answer->to_head ? answer->length : answer->got;
-    if (!md5 || !client->deep || !size || (size > SAMPLE_MD5_MAX && plan->check != BENCH_CHECK_ALL))
+        size = response->status != 200 ? 0 : response->to_head ? response->length : response->got;
+    if (!md5 || !client->sampled || !size ||
+        (size > SAMPLE_MD5_MAX && plan->check != BENCH_CHECK_ALL))
         return ST_OK;
-    if (!benchvalue_md5(plan, &client->value, size, own))
+    if (!benchvalue_md5(plan, &client->object, size, expected))
         return ST_INTERNAL;
-    return md5_parse(md5, sent) == 0 && strcmp(sent, own) == 0 ? ST_OK : ST_DIGEST;
+    return md5_parse(md5, sent) == 0 && strcmp(sent, expected) == 0 ? ST_OK : ST_DIGEST;
 }
 
 /* Its keys are sorted, each begins with the prefix, and there are no more than were asked for. NULL
  * goes through all of json's functions as 'nothing there'. */
-static bool list_fits(const struct benchclient *client)
+static bool list_is_valid(const struct benchclient *client)
 {
     const struct benchplan *plan = client->thread->plan;
     struct json *page = client->wrong_at != NOT_WRONG || !buf_ok(&client->list)
@@ -624,34 +625,36 @@ static bool list_fits(const struct benchclient *client)
 /* A whole answer. From here on the connection is free for the next request, or closed. The first
  * that is wrong is told: a value of the wrong length has wrong bytes as well, but that would send
  * the reader the wrong way. */
-static void answered(struct benchclient *client)
+static void response_complete(struct benchclient *client)
 {
-    const struct response_parser *answer = &client->answer;
-    const char *md5 = client->deep ? response_parser_header(answer, "Content-MD5") : NULL;
-    uint64_t length = answer->to_head ? answer->length : answer->got;
-    bool any_length = client->thread->plan->any_size || (answer->to_head && !length);
+    const struct response_parser *response = &client->response;
+    const char *md5 = client->sampled ? response_parser_header(response, "Content-MD5") : NULL;
+    uint64_t length = response->to_head ? response->length : response->got;
+    bool any_length = client->thread->plan->any_size || (response->to_head && !length);
     enum status st;
-    client->wire->used = true;
+    client->conn->used = true;
     /* What has not left of a request that was answered early would be taken for the next one. */
-    if (!answer->reusable || client->sent < client->whole)
-        wire_close(client->wire);
-    if (answer->status == 307 || (client->op == BENCH_GET_FOLLOW && is_redirect(answer->status)))
+    if (!response->reusable || client->sent < client->total)
+        conn_close(client->conn);
+    if (response->status == 307 ||
+        (client->op == BENCH_GET_FOLLOW && is_redirect(response->status)))
         redirected(client);
-    else if (!good_status(client->op, answer->status))
-        fail(client, BENCH_STATUS, "answered %d%s", answer->status,
-             response_parser_header(answer, HTTP_TLS_HEADER) ? ": it speaks TLS only; use https://"
-             : answer->status == 401 ? ": set LARDER_ACCESS_KEY and LARDER_SECRET_KEY"
-             : answer->status == 403
+    else if (!good_status(client->op, response->status))
+        fail(client, BENCH_STATUS, "answered %d%s", response->status,
+             response_parser_header(response, HTTP_TLS_HEADER)
+                 ? ": it speaks TLS only; use https://"
+             : response->status == 401 ? ": set LARDER_ACCESS_KEY and LARDER_SECRET_KEY"
+             : response->status == 403
                  ? ": the key exists, or the access key is wrong or lacks the right"
                  : "");
     else if (client->op == BENCH_MISSING)
         step_ended(client); /* there is no value to compare with */
-    else if (is_value(client) && !any_length && length != client->value.size)
+    else if (is_object(client) && !any_length && length != client->object.size)
         fail(client, BENCH_LENGTH,
              "%" PRIu64 " bytes came, and %" PRIu64 " should (were they written with the same "
              "--size, --seed and --prefix?)",
-             length, client->value.size);
-    else if (is_value(client) && client->wrong_at != NOT_WRONG)
+             length, client->object.size);
+    else if (is_object(client) && client->wrong_at != NOT_WRONG)
         fail(client, BENCH_BYTES,
              "wrong bytes at offset %" PRIu64 " or soon after it (was it written with the same "
              "--seed and --prefix?)",
@@ -663,7 +666,7 @@ static void answered(struct benchclient *client)
              "Content-MD5: %.40s is not that of the value (was it written with the same --size, "
              "--seed and --prefix?)",
              md5);
-    else if (is_list(client) && !list_fits(client))
+    else if (is_list(client) && !list_is_valid(client))
         fail(client, BENCH_DISORDER, "the list is no JSON, or its keys are in disorder");
     else
         step_ended(client);
@@ -672,7 +675,7 @@ static void answered(struct benchclient *client)
 /* "http://host:port/path": the only form that servers of this API send. */
 static void redirected(struct benchclient *client)
 {
-    const char *location = response_parser_header(&client->answer, "Location");
+    const char *location = response_parser_header(&client->response, "Location");
     const char *why = "not to HOST:PORT/PATH of the same scheme, or more than 50 times";
     const char *path = NULL;
     int server = -1;
@@ -693,21 +696,21 @@ static void redirected(struct benchclient *client)
  * error, though the histograms of the good steps have them. */
 static void step_ended(struct benchclient *client)
 {
-    struct benchtally *tally = client->thread->tally;
+    struct benchtally *stats = client->thread->tally;
     uint64_t now = client->thread->now_ns = bench_now();
     if (client->op == BENCH_PUT)
-        tally->bytes += client->value.size;
-    else if (client->answer.status == 200)
-        tally->bytes += client->answer.got;
+        stats->bytes += client->object.size;
+    else if (client->response.status == 200)
+        stats->bytes += client->response.got;
     if (client->thread->plan->op == BENCH_CYCLE) {
-        benchhist_add(&tally->steps[client->step], now - client->step_ns);
+        benchhist_add(&stats->steps[client->step], now - client->step_ns);
         if (++client->step < BENCHTALLY_STEPS) {
             step_begin(client);
             return;
         }
     }
-    tally->operations++;
-    benchhist_add(&tally->whole, now - client->intended_ns);
+    stats->operations++;
+    benchhist_add(&stats->whole, now - client->intended_ns);
     finish(client);
 }
 
@@ -717,20 +720,20 @@ static void step_ended(struct benchclient *client)
  * between, since the sending may have ended the operation. */
 void benchclient_event(void *data, uint32_t events)
 {
-    struct wire *wire = data;
-    struct benchclient *client = wire->client;
+    struct conn *conn = data;
+    struct benchclient *client = conn->client;
     bool readable = events & ~(uint32_t)EPOLLOUT; /* or at its end */
-    if (wire != client->wire) {
+    if (conn != client->conn) {
         /* Nobody waits for anything on it: the server has closed it, or talks out of turn. */
         if (readable)
-            wire_close(wire);
+            conn_close(conn);
         return;
     }
-    if (client->sent < client->whole)
+    if (client->sent < client->total)
         request_send(client);
     /* What is readable before anything was sent belongs to the handshake. */
-    if (readable && client->wire == wire && (!wire->tls || wire->used || client->sent))
-        answer_arrives(client);
+    if (readable && client->conn == conn && (!conn->tls || conn->used || client->sent))
+        read_response(client);
 }
 
 void benchthread_tick(struct benchthread *thread)
@@ -742,7 +745,7 @@ void benchthread_tick(struct benchthread *thread)
         if (client->state == PAUSING) {
             finish(client);
         } else {
-            wire_close(client->wire);
+            conn_close(client->conn);
             fail(client, BENCH_TIMEOUT, "no whole answer in time");
         }
     }

@@ -54,25 +54,25 @@ void benchplan_key(const struct benchplan *plan, uint64_t index, struct buf *out
 
 /* Up to a '-', ':' or ',', or the end; moves *text there. 0: none, or more than 1 TiB: that is a
  * slip, and sums of sizes stay far from 2^64. */
-static uint64_t take_bytes(const char **text)
+static uint64_t parse_bytes(const char **text)
 {
     unsigned long long bytes;
     size_t len = strcspn(*text, "-:,");
-    const char *wrong = quantity_parse(QUANTITY_SIZE, *text, len, &bytes);
+    const char *error = quantity_parse(QUANTITY_SIZE, *text, len, &bytes);
     *text += len;
-    return wrong || bytes > 1ULL << 40 ? 0 : bytes;
+    return error || bytes > 1ULL << 40 ? 0 : bytes;
 }
 
 /* One part, up to a comma or the end. The bound of weights keeps their sum below 2^32, of which
  * benchsize_of() takes a remainder. */
-static const char *take_part(struct benchsize_part *part, const char **text)
+static const char *parse_part(struct benchsize_part *part, const char **text)
 {
     const char *why = "a size is a number from 1 to 1T with k, M, G or nothing behind it";
-    part->min = part->max = take_bytes(text);
+    part->min = part->max = parse_bytes(text);
     part->weight = 1;
     if (**text == '-') {
         (*text)++;
-        part->max = take_bytes(text);
+        part->max = parse_bytes(text);
     }
     if (!part->min || !part->max)
         return why;
@@ -92,7 +92,7 @@ const char *benchsize_parse(struct benchsize *size, const char *text)
     memset(size, 0, sizeof *size);
     for (; size->count < BENCHSIZE_PARTS; text++) {
         struct benchsize_part *part = &size->parts[size->count++];
-        const char *why = take_part(part, &text);
+        const char *why = parse_part(part, &text);
         size->weights += part->weight;
         if (why || !*text)
             return why;
@@ -134,8 +134,8 @@ bool benchplan_fill(struct benchplan *plan)
     plan->sequence = malloc(PERIOD);
     for (size_t i = 0; plan->sequence && i < PERIOD; i += sizeof state) {
         uint64_t word = bench_random(&state);
-        size_t room = PERIOD - i;
-        memcpy(plan->sequence + i, &word, room < sizeof word ? room : sizeof word);
+        size_t available = PERIOD - i;
+        memcpy(plan->sequence + i, &word, available < sizeof word ? available : sizeof word);
     }
     return plan->sequence;
 }
@@ -143,39 +143,39 @@ bool benchplan_fill(struct benchplan *plan)
 /* The size comes from the value's own random bits and not from a row of random numbers: so whoever
  * reads a key later, in any order, knows how long its value is. */
 void benchvalue_of(const struct benchplan *plan, const void *key, size_t len,
-                   struct benchvalue *value)
+                   struct benchvalue *object)
 {
     /* FNV-1a (Fowler, Noll, Vo), whose high bits are poor, so it is stirred once more. */
     const unsigned char *bytes = key;
     uint64_t hash = 0xcbf29ce484222325ULL ^ plan->seed;
     for (size_t i = 0; i < len; i++)
         hash = (hash ^ bytes[i]) * 0x100000001b3ULL;
-    value->hash = bench_random(&hash);
-    value->size = benchsize_of(&plan->size, value->hash);
+    object->hash = bench_random(&hash);
+    object->size = benchsize_of(&plan->size, object->hash);
     for (size_t i = 0; i < BENCHVALUE_FRONT; i++)
-        value->front[i] = (unsigned char)(value->hash >> (56 - 8 * i));
+        object->front[i] = (unsigned char)(object->hash >> (56 - 8 * i));
 }
 
-struct iovec benchvalue_piece(const struct benchplan *plan, const struct benchvalue *value,
+struct iovec benchvalue_piece(const struct benchplan *plan, const struct benchvalue *object,
                               uint64_t offset, uint64_t end)
 {
-    const unsigned char *at = value->front + offset;
-    uint64_t room = BENCHVALUE_FRONT - offset;
+    const unsigned char *at = object->front + offset;
+    uint64_t available = BENCHVALUE_FRONT - offset;
     if (offset >= BENCHVALUE_FRONT) {
-        size_t place = (size_t)((value->hash + offset) % PERIOD);
-        at = plan->sequence + place;
-        room = PERIOD - place;
+        size_t start = (size_t)((object->hash + offset) % PERIOD);
+        at = plan->sequence + start;
+        available = PERIOD - start;
     }
     uint64_t left = end - offset;
-    return (struct iovec){(void *)(uintptr_t)at, (size_t)(room < left ? room : left)};
+    return (struct iovec){(void *)(uintptr_t)at, (size_t)(available < left ? available : left)};
 }
 
-bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *value,
+bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *object,
                         uint64_t offset, const void *data, size_t len)
 {
     const unsigned char *at = data;
     for (uint64_t end = offset + len; offset < end;) {
-        struct iovec piece = benchvalue_piece(plan, value, offset, end);
+        struct iovec piece = benchvalue_piece(plan, object, offset, end);
         if (memcmp(at, piece.iov_base, piece.iov_len) != 0)
             return false;
         at += piece.iov_len;
@@ -184,7 +184,7 @@ bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *v
     return true;
 }
 
-bool benchvalue_md5(const struct benchplan *plan, const struct benchvalue *value, uint64_t size,
+bool benchvalue_md5(const struct benchplan *plan, const struct benchvalue *object, uint64_t size,
                     char hex[MD5_HEX + 1])
 {
     unsigned char digest[MD5_SIZE];
@@ -192,7 +192,7 @@ bool benchvalue_md5(const struct benchplan *plan, const struct benchvalue *value
     if (!md5)
         return false;
     for (uint64_t offset = 0; offset < size;) {
-        struct iovec piece = benchvalue_piece(plan, value, offset, size);
+        struct iovec piece = benchvalue_piece(plan, object, offset, size);
         offset += piece.iov_len;
         md5_update(md5, piece.iov_base, piece.iov_len);
     }

@@ -119,19 +119,19 @@ struct benchvalue {
 
 /* The value of a key (`len` raw bytes); the same key, seed and sizes, the same value. */
 void benchvalue_of(const struct benchplan *plan, const void *key, size_t len,
-                   struct benchvalue *value);
+                   struct benchvalue *object);
 
 /* The bytes from `offset` on, `end` at most, that stand together in memory; they belong to plan and
  * value, and nobody may write there. offset < end. */
-struct iovec benchvalue_piece(const struct benchplan *plan, const struct benchvalue *value,
+struct iovec benchvalue_piece(const struct benchplan *plan, const struct benchvalue *object,
                               uint64_t offset, uint64_t end) MUST_CHECK;
 
 /* True where `data` is what stands at `offset` of the value. */
-bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *value,
+bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *object,
                         uint64_t offset, const void *data, size_t len) MUST_CHECK;
 
 /* Computes the MD5 of the first `size` bytes, in lower-case hex. Returns false on failure. */
-bool benchvalue_md5(const struct benchplan *plan, const struct benchvalue *value, uint64_t size,
+bool benchvalue_md5(const struct benchplan *plan, const struct benchvalue *object, uint64_t size,
                     char hex[MD5_HEX + 1]) MUST_CHECK;
 
 #endif

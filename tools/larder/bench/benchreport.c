@@ -34,11 +34,11 @@ static const char *const steps[BENCHTALLY_STEPS] = {"write", "read", "delete"};
 void benchhist_add(struct benchhist *hist, uint64_t ns)
 {
     const uint64_t longest = ((uint64_t)1 << (BENCHHIST_OCTAVES + BENCHHIST_BITS)) - 1;
-    uint64_t told = ns < longest ? ns : longest;
+    uint64_t clamped = ns < longest ? ns : longest;
     unsigned octave = 0;
-    if (told >> BENCHHIST_BITS)
-        octave = 63U - (unsigned)__builtin_clzll(told) - BENCHHIST_BITS;
-    hist->buckets[((size_t)octave << BENCHHIST_BITS) + (size_t)(told >> octave)]++;
+    if (clamped >> BENCHHIST_BITS)
+        octave = 63U - (unsigned)__builtin_clzll(clamped) - BENCHHIST_BITS;
+    hist->buckets[((size_t)octave << BENCHHIST_BITS) + (size_t)(clamped >> octave)]++;
     hist->count++;
     hist->sum_ns += ns;
     if (ns > hist->max_ns)
@@ -46,7 +46,7 @@ void benchhist_add(struct benchhist *hist, uint64_t ns)
 }
 
 /* The largest value that falls into it. */
-static uint64_t upper_end(size_t bucket)
+static uint64_t bucket_max(size_t bucket)
 {
     if (bucket >> (BENCHHIST_BITS + 1) == 0)
         return bucket;
@@ -67,7 +67,7 @@ uint64_t benchhist_quantile(const struct benchhist *hist, double part)
     for (size_t i = 0; i + 1 < BENCHHIST_BUCKETS; i++) {
         seen += hist->buckets[i];
         if (seen >= rank)
-            return upper_end(i) < hist->max_ns ? upper_end(i) : hist->max_ns;
+            return bucket_max(i) < hist->max_ns ? bucket_max(i) : hist->max_ns;
     }
     return hist->max_ns;
 }
@@ -89,15 +89,15 @@ static void merge_hist(struct benchhist *to, const struct benchhist *from)
 
 /* --- tallies --- */
 
-void benchtally_fail(struct benchtally *tally, enum bench_fault fault, int status,
+void benchtally_fail(struct benchtally *stats, enum bench_fault fault, int status,
                      const char *example)
 {
-    tally->errors++;
-    tally->faults[fault]++;
+    stats->errors++;
+    stats->faults[fault]++;
     if (fault == BENCH_STATUS)
-        tally->statuses[status]++;
-    if (!tally->examples[fault][0])
-        (void)snprintf(tally->examples[fault], BENCHTALLY_EXAMPLE, "%s", example);
+        stats->statuses[status]++;
+    if (!stats->examples[fault][0])
+        (void)snprintf(stats->examples[fault], BENCHTALLY_EXAMPLE, "%s", example);
 }
 
 void benchtally_merge(struct benchtally *to, const struct benchtally *from)
@@ -131,7 +131,7 @@ static double per_second(double amount, uint64_t elapsed_ns)
 }
 
 /* A quantile in units of so many nanoseconds. */
-static double told(const struct benchhist *hist, double part, double unit)
+static double quantile_in(const struct benchhist *hist, double part, double unit)
 {
     return (double)benchhist_quantile(hist, part) / unit;
 }
@@ -139,58 +139,58 @@ static double told(const struct benchhist *hist, double part, double unit)
 static void text_latency(struct buf *out, const char *title, const struct benchhist *hist)
 {
     buf_addf(out, "%-12s p50 %.3f  p90 %.3f  p99 %.3f  p99.9 %.3f  max %.3f  mean %.3f ms\n", title,
-             told(hist, 0.5, 1e6), told(hist, 0.9, 1e6), told(hist, 0.99, 1e6),
-             told(hist, 0.999, 1e6), (double)hist->max_ns / 1e6,
+             quantile_in(hist, 0.5, 1e6), quantile_in(hist, 0.9, 1e6), quantile_in(hist, 0.99, 1e6),
+             quantile_in(hist, 0.999, 1e6), (double)hist->max_ns / 1e6,
              (double)benchhist_mean(hist) / 1e6);
 }
 
 /* With an example of each kind: a number alone tells nobody what to look at. */
-static void text_faults(struct buf *out, const struct benchtally *tally)
+static void text_faults(struct buf *out, const struct benchtally *stats)
 {
     buf_adds(out, "errors       ");
-    progress_number(out, tally->errors);
+    progress_number(out, stats->errors);
     buf_addc(out, '\n');
     for (int i = 0; i < BENCH_FAULT_COUNT; i++) {
-        if (!tally->faults[i])
+        if (!stats->faults[i])
             continue;
         buf_addf(out, "  %-10s ", faults[i]);
-        progress_number(out, tally->faults[i]);
-        buf_addf(out, "  first: %s\n", tally->examples[i]);
+        progress_number(out, stats->faults[i]);
+        buf_addf(out, "  first: %s\n", stats->examples[i]);
     }
     for (int i = 0; i < BENCHTALLY_STATUSES; i++)
-        if (tally->statuses[i])
-            buf_addf(out, "  answered %d: %" PRIu64 " times\n", i, tally->statuses[i]);
+        if (stats->statuses[i])
+            buf_addf(out, "  answered %d: %" PRIu64 " times\n", i, stats->statuses[i]);
 }
 
 /* The order is that in which one reads: what was done, how fast, how late, what went wrong, and
  * whether to believe it. */
-static void report_text(const struct benchplan *plan, const struct benchtally *tally,
+static void report_text(const struct benchplan *plan, const struct benchtally *stats,
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {
-    double cores = per_second((double)tally->cpu_ns / 1e9, elapsed_ns);
+    double cores = per_second((double)stats->cpu_ns / 1e9, elapsed_ns);
     buf_addf(out, "%s at %s%s%.*s%s, %u clients, ", ops[plan->op], url_scheme(), plan->host,
              plan->base_len, plan->base, plan->prefix, plan->clients);
     if (plan->rate)
         buf_addf(out, "open loop at %" PRIu64 "/s, ", plan->rate);
     buf_addf(out, "%.2f s%s\n", (double)elapsed_ns / 1e9, interrupted ? ", interrupted" : "");
     buf_adds(out, "operations   ");
-    progress_number(out, tally->operations);
-    buf_addf(out, ", %.1f/s", per_second((double)tally->operations, elapsed_ns));
-    if (tally->bytes)
-        buf_addf(out, ", %.2f MB/s of values", per_second((double)tally->bytes / 1e6, elapsed_ns));
+    progress_number(out, stats->operations);
+    buf_addf(out, ", %.1f/s", per_second((double)stats->operations, elapsed_ns));
+    if (stats->bytes)
+        buf_addf(out, ", %.2f MB/s of values", per_second((double)stats->bytes / 1e6, elapsed_ns));
     buf_addc(out, '\n');
-    text_latency(out, "latency", &tally->whole);
+    text_latency(out, "latency", &stats->whole);
     for (int i = 0; plan->op == BENCH_CYCLE && i < BENCHTALLY_STEPS; i++)
-        text_latency(out, steps[i], &tally->steps[i]);
-    text_faults(out, tally);
-    if (tally->missed)
+        text_latency(out, steps[i], &stats->steps[i]);
+    text_faults(out, stats);
+    if (stats->missed)
         buf_addf(out,
                  "missed       %" PRIu64 " operations were due and never begun: no client was "
                  "free\n",
-                 tally->missed);
-    if (tally->reconnects)
+                 stats->missed);
+    if (stats->reconnects)
         buf_addf(out, "reconnects   %" PRIu64 ", where the server had closed an idle connection\n",
-                 tally->reconnects);
+                 stats->reconnects);
     buf_addf(out, "generator    %.2f cores of its %u threads%s\n", cores, plan->threads,
              cores > 0.9 * plan->threads ? ": it is the bound itself; try --threads" : "");
 }
@@ -208,30 +208,30 @@ static void json_latency(struct buf *out, const char *name, const struct benchhi
     buf_addf(out,
              "\"%s\":{\"count\":%" PRIu64 ",\"mean\":%.3f,\"p50\":%.3f,\"p90\":%.3f,\"p99\":%.3f,"
              "\"p999\":%.3f,\"max\":%.3f},",
-             name, hist->count, (double)benchhist_mean(hist) / 1e3, told(hist, 0.5, 1e3),
-             told(hist, 0.9, 1e3), told(hist, 0.99, 1e3), told(hist, 0.999, 1e3),
-             (double)hist->max_ns / 1e3);
+             name, hist->count, (double)benchhist_mean(hist) / 1e3, quantile_in(hist, 0.5, 1e3),
+             quantile_in(hist, 0.9, 1e3), quantile_in(hist, 0.99, 1e3),
+             quantile_in(hist, 0.999, 1e3), (double)hist->max_ns / 1e3);
 }
 
 /* Only what has happened, so an empty object means that all was well. */
-static void json_faults(struct buf *out, const struct benchtally *tally)
+static void json_faults(struct buf *out, const struct benchtally *stats)
 {
     buf_adds(out, "\"faults\":{");
     for (int i = 0; i < BENCH_FAULT_COUNT; i++)
-        if (tally->faults[i])
-            buf_addf(out, "\"%s\":%" PRIu64 ",", faults[i], tally->faults[i]);
+        if (stats->faults[i])
+            buf_addf(out, "\"%s\":%" PRIu64 ",", faults[i], stats->faults[i]);
     json_end(out);
     buf_adds(out, "\"statuses\":{");
     for (int i = 0; i < BENCHTALLY_STATUSES; i++)
-        if (tally->statuses[i])
-            buf_addf(out, "\"%d\":%" PRIu64 ",", i, tally->statuses[i]);
+        if (stats->statuses[i])
+            buf_addf(out, "\"%d\":%" PRIu64 ",", i, stats->statuses[i]);
     json_end(out);
     buf_adds(out, "\"examples\":{");
     for (int i = 0; i < BENCH_FAULT_COUNT; i++) {
-        if (!tally->faults[i])
+        if (!stats->faults[i])
             continue;
         buf_addf(out, "\"%s\":", faults[i]);
-        json_add_string(out, tally->examples[i], strlen(tally->examples[i]));
+        json_add_string(out, stats->examples[i], strlen(stats->examples[i]));
         buf_addc(out, ',');
     }
     json_end(out);
@@ -244,7 +244,7 @@ static void json_faults(struct buf *out, const struct benchtally *tally)
  *  "steps_us":{"write":{as above},"read":…,"delete":…} (cycle only; good steps of operations that
  *  failed later are in them),
  *  "faults":{KIND:N,…}, "statuses":{"503":N,…}, "examples":{KIND:text,…}} */
-static void report_json(const struct benchplan *plan, const struct benchtally *tally,
+static void report_json(const struct benchplan *plan, const struct benchtally *stats,
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {
     struct buf url = BUF_INIT;
@@ -258,29 +258,29 @@ static void report_json(const struct benchplan *plan, const struct benchtally *t
     else
         buf_adds(out, "null");
     buf_addf(out, ",\"interrupted\":%s,\"seconds\":%.6f,\"operations\":%" PRIu64,
-             interrupted ? "true" : "false", (double)elapsed_ns / 1e9, tally->operations);
+             interrupted ? "true" : "false", (double)elapsed_ns / 1e9, stats->operations);
     buf_addf(out, ",\"errors\":%" PRIu64 ",\"missed\":%" PRIu64 ",\"reconnects\":%" PRIu64,
-             tally->errors, tally->missed, tally->reconnects);
+             stats->errors, stats->missed, stats->reconnects);
     buf_addf(out, ",\"per_second\":%.3f,\"bytes\":%" PRIu64 ",\"mb_per_second\":%.3f",
-             per_second((double)tally->operations, elapsed_ns), tally->bytes,
-             per_second((double)tally->bytes / 1e6, elapsed_ns));
+             per_second((double)stats->operations, elapsed_ns), stats->bytes,
+             per_second((double)stats->bytes / 1e6, elapsed_ns));
     buf_addf(out, ",\"generator_cores\":%.3f,",
-             per_second((double)tally->cpu_ns / 1e9, elapsed_ns));
-    json_latency(out, "latency_us", &tally->whole);
+             per_second((double)stats->cpu_ns / 1e9, elapsed_ns));
+    json_latency(out, "latency_us", &stats->whole);
     if (plan->op == BENCH_CYCLE) {
         buf_adds(out, "\"steps_us\":{");
         for (int i = 0; i < BENCHTALLY_STEPS; i++)
-            json_latency(out, steps[i], &tally->steps[i]);
+            json_latency(out, steps[i], &stats->steps[i]);
         json_end(out);
     }
-    json_faults(out, tally);
+    json_faults(out, stats);
     json_end(out);
     buf_truncate(out, out->len - 1);
     buf_addc(out, '\n');
 }
 
-void benchreport(const struct benchplan *plan, const struct benchtally *tally, uint64_t elapsed_ns,
+void benchreport(const struct benchplan *plan, const struct benchtally *stats, uint64_t elapsed_ns,
                  bool interrupted, bool json, struct buf *out)
 {
-    (json ? report_json : report_text)(plan, tally, elapsed_ns, interrupted, out);
+    (json ? report_json : report_text)(plan, stats, elapsed_ns, interrupted, out);
 }

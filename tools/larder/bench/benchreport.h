@@ -82,14 +82,14 @@ struct benchtally {
 
 /* Counts a failed operation. `status` (three digits at most) counts for BENCH_STATUS; `example` is
  * kept where it is the first of its kind. */
-void benchtally_fail(struct benchtally *tally, enum bench_fault fault, int status,
+void benchtally_fail(struct benchtally *stats, enum bench_fault fault, int status,
                      const char *example);
 
 /* Adds all that `from` has. */
 void benchtally_merge(struct benchtally *to, const struct benchtally *from);
 
 /* Appends what is told of a run that took so long: for people, or as a line of JSON. */
-void benchreport(const struct benchplan *plan, const struct benchtally *tally, uint64_t elapsed_ns,
+void benchreport(const struct benchplan *plan, const struct benchtally *stats, uint64_t elapsed_ns,
                  bool interrupted, bool json, struct buf *out);
 
 #endif

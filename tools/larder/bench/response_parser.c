@@ -10,49 +10,49 @@
 
 #include "common/base/text.h"
 
-void response_parser_begin(struct response_parser *answer, bool to_head)
+void response_parser_begin(struct response_parser *parser, bool to_head)
 {
-    *answer = (struct response_parser){
-        .on_body = answer->on_body, .arg = answer->arg, .to_head = to_head, .head = answer->head};
-    buf_clear(&answer->head);
+    *parser = (struct response_parser){
+        .on_body = parser->on_body, .arg = parser->arg, .to_head = to_head, .head = parser->head};
+    buf_clear(&parser->head);
 }
 
-void response_parser_free(struct response_parser *answer)
+void response_parser_free(struct response_parser *parser)
 {
-    buf_free(&answer->head);
+    buf_free(&parser->head);
 }
 
-void response_parser_spoil(struct response_parser *answer)
+void response_parser_spoil(struct response_parser *parser)
 {
-    if (answer->state == RESPONSE_HEAD)
-        answer->status = 0;
-    answer->state = RESPONSE_BAD;
-    answer->reusable = false;
+    if (parser->state == RESPONSE_HEAD)
+        parser->status = 0;
+    parser->state = RESPONSE_BAD;
+    parser->reusable = false;
 }
 
 /* --- The head --- */
 
 /* "HTTP/1.1 204 No Content"; the reason is optional. Servers of HTTP/1.0 close after the answer. */
-static bool take_status_line(struct response_parser *answer, const char *line)
+static bool parse_status_line(struct response_parser *parser, const char *line)
 {
     uint64_t status;
     if (strncmp(line, "HTTP/1.", 7) != 0 || (line[7] != '0' && line[7] != '1') || line[8] != ' ' ||
         !decimal_parse_bytes(line + 9, 3, &status))
         return false;
-    answer->reusable = line[7] == '1';
-    answer->status = (int)status;
+    parser->reusable = line[7] == '1';
+    parser->status = (int)status;
     return status >= 100 && status <= 599 && (line[12] == '\0' || line[12] == ' ');
 }
 
 /* Two lengths must be the same, or nobody knows where the next answer begins. */
-static bool take_length(struct response_parser *answer, const char *value)
+static bool parse_length(struct response_parser *parser, const char *value)
 {
     uint64_t length;
     if (!decimal_parse(value, &length) || length > INT64_MAX)
         return false;
-    bool same = !answer->has_length || answer->length == length;
-    answer->has_length = true;
-    answer->length = length;
+    bool same = !parser->has_length || parser->length == length;
+    parser->has_length = true;
+    parser->length = length;
     return same;
 }
 
@@ -64,23 +64,23 @@ static bool is_named(const char *name, size_t len, const char *wanted)
 }
 
 /* What the fields mean for the framing. */
-static bool take_field(struct response_parser *answer, const char *name, size_t len,
-                       const char *value)
+static bool apply_header(struct response_parser *parser, const char *name, size_t len,
+                         const char *value)
 {
     if (is_named(name, len, "Content-Length"))
-        return take_length(answer, value);
+        return parse_length(parser, value);
     if (is_named(name, len, "Transfer-Encoding")) {
-        answer->chunked = true;
+        parser->chunked = true;
         return strcasecmp(value, "chunked") == 0;
     }
     if (is_named(name, len, "Connection") && strcasecmp(value, "close") == 0)
-        answer->reusable = false;
+        parser->reusable = false;
     return true;
 }
 
 /* Cuts the line of `len` bytes (a NUL behind it) into name and value, and appends both to the front
  * of the head, `*used` bytes of which are taken: what is cut is never longer than what it was. */
-static bool cut_field(struct response_parser *answer, char *line, size_t len, size_t *used)
+static bool parse_header(struct response_parser *parser, char *line, size_t len, size_t *used)
 {
     char *colon = memchr(line, ':', len);
     if (!colon || colon == line || colon[-1] == ' ' || colon[-1] == '\t')
@@ -93,9 +93,9 @@ static bool cut_field(struct response_parser *answer, char *line, size_t len, si
         end--;
     *colon = *end = '\0';
     size_t name_size = (size_t)(colon - line) + 1;
-    if (!take_field(answer, line, name_size - 1, value))
+    if (!apply_header(parser, line, name_size - 1, value))
         return false;
-    char *to = answer->head.data + *used;
+    char *to = parser->head.data + *used;
     size_t value_size = (size_t)(end - value) + 1;
     memmove(to, line, name_size);
     memmove(to + name_size, value, value_size);
@@ -104,12 +104,12 @@ static bool cut_field(struct response_parser *answer, char *line, size_t len, si
 }
 
 /* The head is whole, with its empty line: so there is an LF behind every line. */
-static bool take_head(struct response_parser *answer)
+static bool parse_head(struct response_parser *parser)
 {
-    char *at = answer->head.data;
-    char *end = at + answer->head.len - 2;
+    char *at = parser->head.data;
+    char *end = at + parser->head.len - 2;
     size_t used = 0;
-    if (memchr(at, '\0', answer->head.len))
+    if (memchr(at, '\0', parser->head.len))
         return false;
     for (bool first = true; at < end; first = false) {
         char *next = (char *)memchr(at, '\n', (size_t)(end - at)) + 1;
@@ -117,103 +117,103 @@ static bool take_head(struct response_parser *answer)
         if (!stop || stop + 2 != next) /* a bare CR or LF */
             return false;
         *stop = '\0';
-        if (first ? !take_status_line(answer, at)
-                  : !cut_field(answer, at, (size_t)(stop - at), &used))
+        if (first ? !parse_status_line(parser, at)
+                  : !parse_header(parser, at, (size_t)(stop - at), &used))
             return false;
         at = next;
     }
-    buf_truncate(&answer->head, used);
-    return answer->status != 0;
+    buf_truncate(&parser->head, used);
+    return parser->status != 0;
 }
 
 /* What follows the head (RFC 9112, 6.3). */
-static void begin_body(struct response_parser *answer)
+static void begin_body(struct response_parser *parser)
 {
-    int status = answer->status;
+    int status = parser->status;
     if (status < 200) { /* an interim one */
-        response_parser_begin(answer, answer->to_head);
-        answer->begun = true;
+        response_parser_begin(parser, parser->to_head);
+        parser->begun = true;
         return;
     }
-    answer->state = RESPONSE_BODY;
-    if (answer->to_head || status == 204 || status == 304) {
-        answer->state = RESPONSE_DONE;
-    } else if (answer->chunked) {
-        http_chunk_init(&answer->chunk);
-        if (answer->has_length)
-            answer->reusable = false; /* smuggling, or a broken proxy */
-    } else if (!answer->has_length) {
-        answer->reusable = false;
-    } else if (answer->length == 0) {
-        answer->state = RESPONSE_DONE;
+    parser->state = RESPONSE_BODY;
+    if (parser->to_head || status == 204 || status == 304) {
+        parser->state = RESPONSE_DONE;
+    } else if (parser->chunked) {
+        http_chunk_init(&parser->chunk);
+        if (parser->has_length)
+            parser->reusable = false; /* smuggling, or a broken proxy */
+    } else if (!parser->has_length) {
+        parser->reusable = false;
+    } else if (parser->length == 0) {
+        parser->state = RESPONSE_DONE;
     }
 }
 
 /* Adds to the head up to its end; how many bytes it took. Almost all heads come in one piece: then
  * the end is found before anything is copied, or the body behind it would be, too. */
-static size_t feed_head(struct response_parser *answer, const char *data, size_t len)
+static size_t feed_head(struct response_parser *parser, const char *data, size_t len)
 {
-    size_t before = answer->head.len;
-    size_t room = RESPONSE_HEAD_MAX - before;
-    size_t more = len < room ? len : room;
+    size_t before = parser->head.len;
+    size_t space = RESPONSE_HEAD_MAX - before;
+    size_t more = len < space ? len : space;
     const char *end = before ? NULL : memmem(data, more, "\r\n\r\n", 4);
     if (end)
         more = (size_t)(end + 4 - data);
-    buf_add(&answer->head, data, more);
-    if (!buf_ok(&answer->head)) {
-        response_parser_spoil(answer);
+    buf_add(&parser->head, data, more);
+    if (!buf_ok(&parser->head)) {
+        response_parser_spoil(parser);
         return more;
     }
     if (before) {
         size_t from = before < 3 ? 0 : before - 3; /* the end may have come in pieces */
-        end = memmem(answer->head.data + from, answer->head.len - from, "\r\n\r\n", 4);
+        end = memmem(parser->head.data + from, parser->head.len - from, "\r\n\r\n", 4);
         if (end)
-            buf_truncate(&answer->head, (size_t)(end + 4 - answer->head.data));
+            buf_truncate(&parser->head, (size_t)(end + 4 - parser->head.data));
     }
-    size_t took = answer->head.len - before;
-    if (!end && answer->head.len < RESPONSE_HEAD_MAX)
-        return took;
-    if (end && take_head(answer))
-        begin_body(answer);
+    size_t consumed = parser->head.len - before;
+    if (!end && parser->head.len < RESPONSE_HEAD_MAX)
+        return consumed;
+    if (end && parse_head(parser))
+        begin_body(parser);
     else
-        response_parser_spoil(answer);
-    return took;
+        response_parser_spoil(parser);
+    return consumed;
 }
 
 /* --- The body --- */
 
 /* The next bytes of the body: to the sink, or kept as far as there is room. */
-static void take(struct response_parser *answer, const char *data, size_t len)
+static void deliver(struct response_parser *parser, const char *data, size_t len)
 {
-    answer->on_body(answer->arg, answer->got, data, len);
-    answer->got += len;
+    parser->on_body(parser->arg, parser->got, data, len);
+    parser->got += len;
 }
 
-static size_t feed_unchunked(struct response_parser *answer, const char *data, size_t len)
+static size_t feed_unchunked(struct response_parser *parser, const char *data, size_t len)
 {
-    if (answer->has_length && len >= answer->length - answer->got) {
-        len = (size_t)(answer->length - answer->got);
-        answer->state = RESPONSE_DONE;
+    if (parser->has_length && len >= parser->length - parser->got) {
+        len = (size_t)(parser->length - parser->got);
+        parser->state = RESPONSE_DONE;
     }
-    take(answer, data, len);
+    deliver(parser, data, len);
     return len;
 }
 
-static size_t feed_chunks(struct response_parser *answer, const char *data, size_t len)
+static size_t feed_chunks(struct response_parser *parser, const char *data, size_t len)
 {
     size_t used, piece_len = 0;
     const char *piece = NULL;
-    switch (http_chunk_next(&answer->chunk, data, len, &used, &piece, &piece_len)) {
+    switch (http_chunk_next(&parser->chunk, data, len, &used, &piece, &piece_len)) {
     case HTTP_CHUNK_DATA:
-        take(answer, piece, piece_len);
-        http_chunk_took(&answer->chunk, piece_len);
+        deliver(parser, piece, piece_len);
+        http_chunk_took(&parser->chunk, piece_len);
         used += piece_len;
         break;
     case HTTP_CHUNK_END:
-        answer->state = RESPONSE_DONE;
+        parser->state = RESPONSE_DONE;
         break;
     case HTTP_CHUNK_BAD:
-        response_parser_spoil(answer);
+        response_parser_spoil(parser);
         break;
     case HTTP_CHUNK_MORE:
         break;
@@ -221,49 +221,49 @@ static size_t feed_chunks(struct response_parser *answer, const char *data, size
     return used;
 }
 
-size_t response_parser_feed(struct response_parser *answer, const char *data, size_t len)
+size_t response_parser_feed(struct response_parser *parser, const char *data, size_t len)
 {
     size_t used = 0;
-    answer->begun = answer->begun || len > 0;
-    while (used < len && answer->state == RESPONSE_HEAD)
-        used += feed_head(answer, data + used, len - used);
-    while (used < len && answer->state == RESPONSE_BODY)
-        used += answer->chunked ? feed_chunks(answer, data + used, len - used)
-                                : feed_unchunked(answer, data + used, len - used);
+    parser->begun = parser->begun || len > 0;
+    while (used < len && parser->state == RESPONSE_HEAD)
+        used += feed_head(parser, data + used, len - used);
+    while (used < len && parser->state == RESPONSE_BODY)
+        used += parser->chunked ? feed_chunks(parser, data + used, len - used)
+                                : feed_unchunked(parser, data + used, len - used);
     return used;
 }
 
 /* Not for chunks: between them stand bytes that have to be looked at. */
-uint64_t response_parser_left(const struct response_parser *answer)
+uint64_t response_parser_left(const struct response_parser *parser)
 {
-    bool known = answer->state == RESPONSE_BODY && answer->has_length && !answer->chunked;
-    return known ? answer->length - answer->got : 0;
+    bool known = parser->state == RESPONSE_BODY && parser->has_length && !parser->chunked;
+    return known ? parser->length - parser->got : 0;
 }
 
-void response_parser_skip(struct response_parser *answer, size_t len)
+void response_parser_skip(struct response_parser *parser, size_t len)
 {
-    answer->got += len;
-    if (answer->got == answer->length)
-        answer->state = RESPONSE_DONE;
+    parser->got += len;
+    if (parser->got == parser->length)
+        parser->state = RESPONSE_DONE;
 }
 
-void response_parser_end(struct response_parser *answer)
+void response_parser_end(struct response_parser *parser)
 {
-    bool ends_it = answer->state == RESPONSE_BODY && !answer->chunked && !answer->has_length;
-    if (ends_it)
-        answer->state = RESPONSE_DONE;
-    answer->cut = answer->state == RESPONSE_HEAD || answer->state == RESPONSE_BODY;
-    if (answer->cut)
-        response_parser_spoil(answer);
-    answer->reusable = false;
+    bool ends_body = parser->state == RESPONSE_BODY && !parser->chunked && !parser->has_length;
+    if (ends_body)
+        parser->state = RESPONSE_DONE;
+    parser->cut = parser->state == RESPONSE_HEAD || parser->state == RESPONSE_BODY;
+    if (parser->cut)
+        response_parser_spoil(parser);
+    parser->reusable = false;
 }
 
 /* --- Fields --- */
 
-const char *response_parser_header(const struct response_parser *answer, const char *name)
+const char *response_parser_header(const struct response_parser *parser, const char *name)
 {
-    for (size_t at = 0; answer->status && at < answer->head.len;) {
-        const char *header = answer->head.data + at;
+    for (size_t at = 0; parser->status && at < parser->head.len;) {
+        const char *header = parser->head.data + at;
         const char *value = header + strlen(header) + 1;
         if (strcasecmp(header, name) == 0)
             return value;

@@ -49,28 +49,28 @@ struct response_parser {
 
 /* Prepares for the next answer; keeps the sink, and the memory of the one before. The struct was
  * zeroed before its first use. */
-void response_parser_begin(struct response_parser *answer, bool to_head);
+void response_parser_begin(struct response_parser *parser, bool to_head);
 
 /* Takes what has arrived and returns how many bytes belong to the answer: fewer than `len` only
  * where it is DONE or BAD. */
-size_t response_parser_feed(struct response_parser *answer, const char *data, size_t len);
+size_t response_parser_feed(struct response_parser *parser, const char *data, size_t len);
 
 /* Bytes of the body that are to come and have no framing between them; 0: not known. */
-uint64_t response_parser_left(const struct response_parser *answer) MUST_CHECK;
+uint64_t response_parser_left(const struct response_parser *parser) MUST_CHECK;
 
 /* `len` bytes of the body were thrown away unread: at most response_parser_left() of them. */
-void response_parser_skip(struct response_parser *answer, size_t len);
+void response_parser_skip(struct response_parser *parser, size_t len);
 
 /* What its owner saw, as bytes behind its end, makes it BAD. */
-void response_parser_spoil(struct response_parser *answer);
+void response_parser_spoil(struct response_parser *parser);
 
 /* The connection has ended: DONE where that is how the body ends, BAD where something is missing.
  */
-void response_parser_end(struct response_parser *answer);
+void response_parser_end(struct response_parser *parser);
 
 /* The value of the first field of that name, in any case of letters; NULL without one. */
-const char *response_parser_header(const struct response_parser *answer, const char *name);
+const char *response_parser_header(const struct response_parser *parser, const char *name);
 
-void response_parser_free(struct response_parser *answer);
+void response_parser_free(struct response_parser *parser);
 
 #endif

@@ -5,7 +5,7 @@
 #include <strings.h>
 
 static const struct {
-    const char *ending, *type;
+    const char *extension, *type;
 } types[] = {
     {"css", "text/css"},
     {"csv", "text/csv"},
@@ -77,7 +77,7 @@ const char *media_type(const char *name)
 {
     const char *dot = strrchr(name, '.');
     for (size_t i = 0; dot && i < sizeof types / sizeof *types; i++)
-        if (strcasecmp(dot + 1, types[i].ending) == 0)
+        if (strcasecmp(dot + 1, types[i].extension) == 0)
             return types[i].type;
     return NULL;
 }
