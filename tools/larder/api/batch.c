@@ -212,7 +212,7 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
     if (interrupt_seen())
         return BATCH_FAILED;
     job->batch->met_existing_key = true;
-    return fail("store", key, known ? "it exists, with another value" : "it exists");
+    return fail("store", key, known ? "it exists with different content" : "it exists");
 }
 
 void batch_print(const struct batch_job *job)
@@ -232,7 +232,7 @@ static bool process_items(struct batch *batch)
     const struct batch_plan *plan = batch->plan;
     enum status st = client_request(batch->client, "GET", "/admin/health");
     if (st) {
-        client_explain(batch->client, st, "begin", NULL);
+        client_explain(batch->client, st, "start", NULL);
         return false;
     }
     if (output_is_terminal() && (batch->progress = progress_new("counting", plan->unit, 0))) {
@@ -272,7 +272,7 @@ static void print_summary(const struct batch *batch, uint64_t failed, uint64_t m
         progress_bytes(&line, batch->bytes);
         buf_addc(&line, ')');
     }
-    add_count(&line, ", # there already", batch->results[BATCH_SAME]);
+    add_count(&line, ", # already present", batch->results[BATCH_SAME]);
     add_count(&line, ", # skipped", batch->results[BATCH_SKIPPED]);
     add_count(&line, ", # failed", failed);
     buf_adds(&line, ", in ");
@@ -297,10 +297,10 @@ int batch_run(const struct batch_plan *plan)
     if (ok ? output_is_terminal() : failed || batch.results[BATCH_DONE])
         print_summary(&batch, failed, loop_now_ms() - began);
     if (batch.met_existing_key)
-        output_error("this master replaces no values: start it with --overwrite, or delete those "
-                     "keys with 'larder rm'; then give the command again");
+        output_error("this master does not overwrite objects. Restart it with --overwrite, or "
+                     "delete those keys with 'larder rm', and then run the command again");
     if (!should_continue(&batch))
-        output_error("%s; give the command again to go on",
-                     interrupt_seen() ? "interrupted" : "gave up, since one after the other fails");
+        output_error("%s; run the command again to resume",
+                     interrupt_seen() ? "interrupted" : "gave up after repeated failures");
     return ok ? EXIT_OK : EXIT_FAILED;
 }

@@ -23,9 +23,10 @@ struct batch_options {
 };
 
 /* clang-format off */
-#define BATCH_OPTIONS(options)                                                                          \
-    {"master", 'm', OPTION_TEXT, &(options).master, 0, 0, NULL, "URL", "the master"},                   \
-    {"jobs", 0, OPTION_UNSIGNED, &(options).jobs, 1, 256, NULL, "N", "of many, N at a time (32)"},      \
+#define BATCH_OPTIONS(options)                                                                     \
+    {"master", 'm', OPTION_TEXT, &(options).master, 0, 0, NULL, "URL", "address of the master"},   \
+    {"jobs", 0, OPTION_UNSIGNED, &(options).jobs, 1, 256, NULL, "N",                               \
+     "objects to process at a time (default: 32)"},                                                \
     {"raw", 0, OPTION_FLAG, &(options).raw, 0, 0, NULL, NULL, "keys are not percent-encoded"}
 /* clang-format on */
 

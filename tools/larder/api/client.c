@@ -179,11 +179,11 @@ static enum found identify_server(struct client *client, char why[WHY_SIZE])
     const char *master = json_text(json_member(json, "master"));
     enum found found = FOUND_OTHER_SERVER;
     if (server && strcmp(server, "larder-volume") == 0)
-        (void)snprintf(why, WHY_SIZE, "that is a volume; its master is %s%s",
-                       master && *master ? url_scheme() : "another",
+        (void)snprintf(why, WHY_SIZE, "that is a volume server; its master is %s%s",
+                       master && *master ? url_scheme() : "unknown",
                        master && *master ? master : "");
     else if (client_status(client) == 404)
-        (void)snprintf(why, WHY_SIZE, "that is no larder master: it has no /admin/health");
+        (void)snprintf(why, WHY_SIZE, "that is not a larder master (it has no /admin/health)");
     else
         found = FOUND_MASTER;
     json_free(json);
@@ -198,7 +198,7 @@ static bool health_failed(const struct client *client, enum status st, char why[
         (void)snprintf(why, WHY_SIZE, "%s%s", http_fetch_why(client->fetcher),
                        proxy_is_used() && (st == ST_PEER || st == ST_PEER_TIMEOUT)
                            ? " (" HTTP_PROXY_FAULT "it sent no valid response)"
-                       : st == ST_PEER ? "; does something else listen there?"
+                       : st == ST_PEER ? "; is another program listening on that port?"
                                        : "");
     else if (proxy_sent_error(client->fetcher))
         (void)snprintf(why, WHY_SIZE,
@@ -272,7 +272,7 @@ struct client *client_new(const char *masters)
     }
     if (find_master(client) == FOUND_OTHER_SERVER) {
         for (size_t i = 0; i < client->count; i++)
-            output_error("%s: %s; give the master with -m URL, or in LARDER_MASTER",
+            output_error("%s: %s. Specify the master with -m URL or LARDER_MASTER",
                          client->masters[i], client->why[i]);
         client_free(client);
         return NULL;
@@ -598,7 +598,7 @@ static const char *advice_for(const char *why)
 {
     static const int lookup_errors[] = {EAI_NONAME, EAI_AGAIN, EAI_FAIL, EAI_NODATA};
     if (strstr(why, strerror(ECONNREFUSED)))
-        return ". Start it, or give its address with -m URL, or in LARDER_MASTER";
+        return ". Start it, or specify its address with -m URL or LARDER_MASTER";
     for (size_t i = 0; i < sizeof lookup_errors / sizeof *lookup_errors; i++)
         if (strstr(why, gai_strerror(lookup_errors[i])))
             return ". The host name could not be resolved: check its spelling in -m URL or "
@@ -623,7 +623,7 @@ static void explain_no_master(const struct client *client, struct buf *out)
     }
     buf_adds(out, proxy_failed ? ": the request failed at the proxy for"
                   : running    ? ": cannot use the master at"
-                               : ": no master answers at");
+                               : ": no master responds at");
     for (size_t i = 0; i < client->count; i++)
         buf_addf(out, "%s %s: %s", i ? "," : "", client->masters[i], client->why[i]);
     if (!proxy_failed && !running)
@@ -640,30 +640,30 @@ void client_why(const struct client *client, enum status st, struct buf *out)
     if (st == ST_UNAVAILABLE) {
         explain_no_master(client, out);
     } else if (st == ST_PEER_TIMEOUT) {
-        buf_addf(out, ": %s did not answer in time", master);
+        buf_addf(out, ": %s did not respond in time", master);
     } else if (st == ST_PEER) {
-        buf_addf(out, ": the connection to %s broke off; try again", master);
+        buf_addf(out, ": the connection to %s was lost; try again", master);
     } else if (st == ST_SHARD_UNAVAILABLE &&
                (proxy_is_at_fault(client->other_why) || failure_is_rejection(client->other_why))) {
-        buf_addf(out, ": the store points to its master at %s: %s%s", master, client->other_why,
-                 proxy_advice(client->other_why));
+        buf_addf(out, ": the request was redirected to the master at %s: %s%s", master,
+                 client->other_why, proxy_advice(client->other_why));
     } else if (st == ST_SHARD_UNAVAILABLE) {
         buf_addf(out,
-                 ": the store points to its master at %s, which does not serve this machine; see "
-                 "'larder status', and that master's --advertise%s",
+                 ": the request was redirected to the master at %s, which is unreachable from here "
+                 "or keeps redirecting; check 'larder status' and that master's --advertise%s",
                  master, proxy_advice(client->other_why));
     } else if (st) {
         buf_addf(out, ": %s", status_text(st));
     } else {
         int http = client_status(client);
-        buf_addf(out, ": %s answered %d (%s)", master, http, status_reason(http));
+        buf_addf(out, ": %s responded with %d (%s)", master, http, status_reason(http));
         if (client_reason(client, &reason))
             buf_addf(out, ": %s", buf_text(&reason));
         if (http == 307 ||
             http == 409) /* what the reader can do; the master says what went wrong */
             buf_adds(out, "; try again in a moment");
         else if (http == 503 && !strstr(buf_text(&reason), "shard"))
-            buf_adds(out, "; 'larder status' shows the volumes");
+            buf_adds(out, "; check the volumes with 'larder status'");
     }
     buf_free(&reason);
 }

@@ -83,7 +83,7 @@ static bool open_temp(struct output *output)
     output->fd = openat(output->dir, temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     if (output->fd < 0) {
         free(temp);
-        return output_fail(output, "could not write a file beside");
+        return output_fail(output, "could not create a temporary file for");
     }
     output->temp = temp;
     /* Where owner and group cannot be kept, the umask has its say. */
@@ -179,7 +179,7 @@ static bool output_rewind(struct output *output)
     if (!output->temp)
         return false;
     if (ftruncate(output->fd, 0) != 0 || lseek(output->fd, 0, SEEK_SET) < 0)
-        return output_fail(output, "could not write again to");
+        return output_fail(output, "could not truncate");
     output->written = 0;
     return true;
 }
@@ -193,7 +193,7 @@ static bool output_finish(struct output *output)
     int failed = close(output->fd);
     output->fd = -1;
     if (failed || renameat(output->dir, output->temp, output->dir, output->file) != 0)
-        return output_fail(output, "could not put in place");
+        return output_fail(output, "could not save");
     free(output->temp);
     output->temp = NULL;
     return true;
@@ -340,8 +340,8 @@ static bool on_data(void *arg, const char *data, size_t len)
     if (http != 200 && http != 206)
         return true; /* the text of an error; not the value */
     if (get->download->text_only && !is_text(data, len)) {
-        output_error("the value is no text, and would garble the terminal: give a FILE behind the "
-                     "key, or '-' to see it all the same");
+        output_error("the object is not text and would garble the terminal. Add a FILE after the "
+                     "key, or '-' to print it anyway");
         get->output_failed = true;
         return false;
     }
@@ -434,7 +434,7 @@ static enum get_outcome get_fetch(struct get *get)
                        "or corrupt",
                        buf_text(&get->location));
     else
-        (void)snprintf(get->why, sizeof get->why, "%.200s%s answered %d (%s)",
+        (void)snprintf(get->why, sizeof get->why, "%.200s%s responded with %d (%s)",
                        buf_text(&get->location), from_proxy ? " or the proxy" : "", http,
                        status_reason(http));
     return st == ST_UNAVAILABLE || from_proxy ? get_relayed(get, spec) : GET_AGAIN;
@@ -447,7 +447,7 @@ static enum get_outcome get_check(struct get *get)
     unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
     if (md5_finish(get->md5, digest)) {
-        output_error("could not compute the MD5 of what was read");
+        output_error("could not compute the MD5 of the download");
         return GET_FAILED;
     }
     md5_hex(digest, hex);
@@ -455,7 +455,7 @@ static enum get_outcome get_check(struct get *get)
         return GET_DONE;
     (void)snprintf(
         get->why, sizeof get->why,
-        "%.150s is damaged (its MD5 is %s, and should be %s); run 'larder verify --deep'",
+        "%.150s is corrupt (its MD5 is %s, but should be %s); run 'larder verify --deep'",
         buf_text(&get->location), hex, get->expected_md5);
     get->received = 0;
     return GET_AGAIN;
@@ -499,15 +499,15 @@ static bool get_all(struct get *get)
     struct buf key = BUF_INIT;
     key_encode(&key, get->key.bytes, get->key.len);
     if (interrupt_seen())
-        output_error("interrupted; %s was not got", buf_text(&key));
+        output_error("interrupted; %s was not downloaded", buf_text(&key));
     else if (outcome == GET_DONE)
         outcome = output_finish(&get->output) ? GET_DONE : GET_FAILED;
     else if (outcome == GET_AGAIN && !output_can_rewind(&get->output))
         output_error(
-            "could not get %s: %s. What went to standard output is not the value; begin again",
+            "could not get %s: %s. The output is incomplete or corrupt; discard it and try again",
             buf_text(&key), get->why);
     else if (outcome == GET_AGAIN)
-        output_error("could not get %s: %s; 'larder stat %s' shows its copies", buf_text(&key),
+        output_error("could not get %s: %s; 'larder stat %s' shows its replicas", buf_text(&key),
                      get->why, buf_text(&key));
     buf_free(&key);
     return outcome == GET_DONE && !interrupt_seen();

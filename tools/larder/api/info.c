@@ -156,7 +156,7 @@ enum status info_fetch(struct client *client, const struct key *key, struct info
         return ST_OK;
     if (!st && client_status(client) == 404)
         return ST_NOT_FOUND;
-    client_explain(client, st, st == ST_CORRUPT ? "understand the record of" : "read the record of",
+    client_explain(client, st, st == ST_CORRUPT ? "parse the record of" : "read the record of",
                    key);
     return st ? st : ST_PEER;
 }
@@ -244,7 +244,7 @@ static enum status fetch_page(struct keylist *list)
     list->index = 0;
     const char *next = json_text(json_member(list->page, "next"));
     if (!list->page || !next) {
-        client_explain(list->client, ST_PEER, "understand the list of keys", NULL);
+        client_explain(list->client, ST_PEER, "parse the list of keys", NULL);
         return ST_PEER;
     }
     list->last = !*next;
@@ -268,7 +268,7 @@ enum status keylist_next(struct keylist *list, struct info *info)
     info_free(info);
     enum status st = parse_info(record, info);
     if (st)
-        client_explain(list->client, st, "understand a record in the list of keys", NULL);
+        client_explain(list->client, st, "parse a record in the list of keys", NULL);
     return st;
 }
 

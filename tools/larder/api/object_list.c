@@ -24,8 +24,7 @@ static enum status fetch_page(struct values *list, const char *start)
     if (json_is_list(json_member(list->page, "values")))
         return ST_OK;
     if (!list->quiet && ok)
-        output_error(
-            "could not list the keys: this master tells no sizes; it needs a newer larder");
+        output_error("could not list the keys: this master is too old to report sizes; upgrade it");
     else if (!list->quiet)
         client_explain(list->client, st, "list the keys", NULL);
     return st ? st : ST_PEER;
@@ -57,7 +56,7 @@ enum status values_next(struct values *list, struct listed *object)
     if (read_item(item, object) &&
         strncmp(object->key.bytes, buf_text(list->prefix), list->prefix->len) == 0)
         return ST_OK;
-    client_explain(list->client, ST_PEER, "understand a key in the list", NULL);
+    client_explain(list->client, ST_PEER, "parse a key in the list", NULL);
     return ST_PEER;
 }
 

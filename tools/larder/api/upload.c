@@ -34,7 +34,7 @@ bool upload_open(struct upload *upload, int dir, const char *file, int flags)
         return upload_fail(upload, "could not open", strerror(errno));
     if (S_ISDIR(info.st_mode))
         return upload_fail(upload, "could not read",
-                           "it is a directory; 'larder put -r DIR PREFIX/' stores one");
+                           "it is a directory; use 'larder put -r DIR PREFIX/'");
     if (file && S_ISREG(info.st_mode)) /* of standard input a part may be read already */
         upload->length = info.st_size;
     upload->modified_ms =
@@ -61,7 +61,8 @@ static size_t read_piece(void *arg, char *to, size_t max)
     while (n < 0 && errno == EINTR);
     if (n < 0 || (n == 0 && upload->sent < upload->length)) {
         (void)upload_fail(upload, "could not read",
-                          n ? strerror(errno) : "it became shorter meanwhile; nothing was stored");
+                          n ? strerror(errno)
+                            : "it was truncated while being read; nothing was stored");
         return HTTP_READ_ABORT;
     }
     upload->sent += n;

@@ -91,7 +91,7 @@ static enum status fetch_definite(struct http_fetcher *fetcher, const struct htt
     enum status st = fetch(fetcher, spec, reset, tries, http, why);
     if (st || *http == 200 || *http == 404)
         return st;
-    (void)snprintf(why, VOLUME_WHY, "%s %s: %s answered %d (%s)", spec->method, spec->url,
+    (void)snprintf(why, VOLUME_WHY, "%s %s: %s responded with %d (%s)", spec->method, spec->url,
                    proxy_sent_error(fetcher) ? "the proxy or the server" : "it", *http,
                    status_reason(*http));
     return *http == 503 ? ST_UNAVAILABLE : ST_PEER;
@@ -136,14 +136,15 @@ static enum status parse_listing(struct http_fetcher *fetcher, const char *url,
 {
     size_t len;
     const char *text = http_fetch_body(fetcher, &len);
-    char error[200] = "no array"; /* The reason if the text is valid JSON, as from a proxy. */
+    char error[200] = "not an array"; /* The reason if the text is valid JSON, as from a proxy. */
     struct json *json = json_parse_names(text, len, error);
     if (!json_is_list(json)) {
         json_free(json);
-        (void)snprintf(why, VOLUME_WHY,
-                       "GET %s: not a listing in JSON (%s); nginx needs 'autoindex on' and "
-                       "'autoindex_format json'",
-                       url, error);
+        (void)snprintf(
+            why, VOLUME_WHY,
+            "GET %s: the response is not a JSON listing (%s); nginx needs 'autoindex on' and "
+            "'autoindex_format json'",
+            url, error);
         return ST_PEER;
     }
     *listing = (struct listing *)(void *)json;
@@ -278,8 +279,8 @@ static enum status admin_request(struct http_fetcher *fetcher, const char *metho
         const char *text = http_fetch_body(fetcher, &len);
         *json = json_parse(text, len, NULL);
     } else if (!st) {
-        (void)snprintf(why, VOLUME_WHY, "%s %s: it answered %d (%s)", method, buf_text(&url), *http,
-                       status_reason(*http));
+        (void)snprintf(why, VOLUME_WHY, "%s %s: it responded with %d (%s)", method, buf_text(&url),
+                       *http, status_reason(*http));
     }
     buf_free(&url);
     return st;
@@ -326,8 +327,8 @@ enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
     if (st || *quarantine || http == 404)
         return st;
     if (http / 100 == 2)
-        (void)snprintf(why, VOLUME_WHY, "GET %s%s/admin/%s: not a list", url_scheme(), volume,
-                       path);
+        (void)snprintf(why, VOLUME_WHY, "GET %s%s/admin/%s: the response is not a list",
+                       url_scheme(), volume, path);
     return http == 503 ? ST_UNAVAILABLE : ST_PEER;
 }
 
@@ -442,7 +443,7 @@ enum status volume_read(struct http_fetcher *fetcher, const char *location, cons
     memset(replica, 0, sizeof *replica);
     enum status st = replica_url(&url, location, key, generation, naming);
     if (st)
-        (void)snprintf(why, VOLUME_WHY, "GET a copy at %s: %s", location, status_text(st));
+        (void)snprintf(why, VOLUME_WHY, "GET of the replica at %s: %s", location, status_text(st));
     else if (interrupt_seen())
         st = ST_CLOSED;
     else

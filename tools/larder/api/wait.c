@@ -55,8 +55,8 @@ void watch_tell_move(struct buf *out, const struct json *move)
 {
     uint64_t joins = watch_number(move, "joins"), awaited = watch_number(move, "awaited");
     progress_counts(out,
-                    joins ? "shard # joins: # of about # keys looked at, # moved"
-                          : "shard # leaves: # of about # keys moved",
+                    joins ? "shard # is joining: # of about # keys checked, # moved"
+                          : "shard # is leaving: # of about # keys moved",
                     (uint64_t[]){joins + watch_number(move, "leaves"), watch_number(move, "passed"),
                                  watch_number(move, "total"), watch_number(move, "moved")});
     if (awaited)
@@ -77,7 +77,7 @@ enum status watch_fetch(struct client *client, const char *path, struct json **j
         /* An answer that it has no such page is its last word. */
         bool final = !st && client_status(client) / 100 == 4;
         if (final || loop_now_ms() - began > OFFLINE_MS) {
-            client_explain(client, st, "ask for the state", NULL);
+            client_explain(client, st, "get the status", NULL);
             return st ? st : ST_PEER;
         }
         interrupt_sleep(OFFLINE_PAUSE_MS);
@@ -119,7 +119,8 @@ static void update_shard_state(const struct json *status, const struct watch_sta
             state->shard_rounds[i] = before->shard_rounds[i];
     state->rounds = before->rounds + (round_ended || !before->rounds);
     if (state->moving && !before->moving)
-        output_error("keys are moving between shards, which may hold this up; see 'larder status'");
+        output_error(
+            "keys are moving between shards, which may cause a delay; see 'larder status'");
 }
 
 /* What is counted without a shard says nothing of an end. Replaces *status. */
@@ -133,7 +134,7 @@ static enum status wait_for_shards(struct client *client, struct json **status)
         bool late =
             loop_now_ms() - began > OFFLINE_MS || count_in_state(*status, "shards", "restored");
         if (first || late)
-            output_error("%s: %s", late ? "cannot go on" : "waiting",
+            output_error("%s: %s", late ? "cannot continue" : "waiting",
                          why ? why : status_text(ST_SHARD_UNAVAILABLE));
         if (late)
             return ST_SHARD_UNAVAILABLE;
@@ -231,13 +232,14 @@ static bool is_stuck(struct client *client, const struct watch_state *state, uin
     json_free(volumes);
     bool too_few = !st && writable < state->replicas;
     if (too_few) {
-        output_error("%s: only %" PRIu64 " volumes take new values now, and %" PRIu64
-                     " copies are wanted. Add a volume; the master then goes on by itself",
-                     what, writable, state->replicas);
+        output_error(
+            "%s: only %" PRIu64 " volumes are writable, but %" PRIu64
+            " replicas are required. Add a volume; the master then continues automatically",
+            what, writable, state->replicas);
     } else if (stuck) {
         progress_duration(&time, stall_ms);
-        output_error("%s: nothing has changed for %s. 'larder status' shows the volumes, the "
-                     "master's log the reason; the master goes on trying",
+        output_error("%s: no progress for %s. The master keeps trying; check 'larder status' and "
+                     "the master's log",
                      what, buf_text(&time));
     }
     buf_free(&time);
@@ -263,8 +265,8 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
         uint64_t stall = stalled_ms(&pace, (uint64_t)left, state->rounds);
         (void)snprintf(what, sizeof what, "%" PRId64 " %s", left, job->what ? job->what : "");
         if (state->restored)
-            output_error("the master compares, repairs and moves nothing while its index counts as "
-                         "restored: 'larder status' says what to do");
+            output_error("the master does not check, repair or move objects, because its index is "
+                         "restored or outdated; run 'larder status' for instructions");
         if (state->restored ||
             (job->what && is_stuck(client, state, stall, job->patience_ms, what))) {
             end = WATCH_STUCK;

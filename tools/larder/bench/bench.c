@@ -307,7 +307,7 @@ static bool check_server(struct run *run)
                      "whether the server uses TLS",
                      host, why);
     else if (why)
-        output_error("bench: no connection to %s%s: %s. Is it running, and is the address right?",
+        output_error("bench: no connection to %s%s: %s. Is it running, and is the address correct?",
                      url_scheme(), host, why);
     return !why;
 }
@@ -330,7 +330,7 @@ static int run_bench(const struct benchplan *plan, bool json)
         workers[i] = worker_new(&run, i, share);
         good = workers[i];
         if (!good)
-            output_error("bench: could not prepare %u clients: no memory or descriptors",
+            output_error("bench: could not prepare %u clients: out of memory or file descriptors",
                          plan->clients);
     }
     if (good) {
@@ -367,7 +367,8 @@ static bool parse_number(const char *name, const char *text, uint64_t *number)
         unit = 1000000;
     good = good && end[unit > 1] == 0 && value < UINT64_MAX / unit;
     if (!good)
-        output_error("bench: --%s: '%s' is no number; write 1000, 10k or 1M", name, text);
+        output_error("bench: --%s: '%s' is not a valid number; use a form such as 1000, 10k or 1M",
+                     name, text);
     *number = value * unit;
     return good;
 }
@@ -402,7 +403,7 @@ static bool make_plan(struct settings *settings, const char *url)
     plan->prefix = settings->prefix ? settings->prefix : "/bench/";
     /* The server would refuse such keys one by one; here it is one message. */
     if (plan->prefix[0] != '/' || strlen(plan->prefix) > BENCHPLAN_PREFIX_MAX) {
-        output_error("bench: --prefix must begin with '/' and have %d bytes at most",
+        output_error("bench: --prefix must begin with '/' and be at most %d bytes long",
                      BENCHPLAN_PREFIX_MAX);
         return false;
     }
@@ -414,7 +415,7 @@ static bool make_plan(struct settings *settings, const char *url)
     plan->any_size = !settings->size && plan->op != BENCH_CYCLE;
     bool writes = plan->op == BENCH_PUT || plan->op == BENCH_CYCLE;
     if (plan->random && !plan->keys && writes) {
-        output_error("bench: --order=random needs --keys N: out of how many");
+        output_error("bench: --order=random needs --keys N, the number of keys to choose from");
         return false;
     }
     if (!plan->keys && !writes)
@@ -448,12 +449,11 @@ static bool fetch_shards(struct benchplan *plan)
     struct json *json = json_parse(body, len, NULL);
     plan->shards = shard_map_read(json_member(json, "map"));
     if (st)
-        output_error("bench: --direct: asking %s: %s", url, http_fetch_why(fetcher));
+        output_error("bench: --direct: could not fetch %s: %s", url, http_fetch_why(fetcher));
     else if (!plan->shards)
-        output_error(
-            "bench: --direct: %s answered %d, without a list of shards; it takes a master, "
-            "and the right to see its status",
-            url, http_fetch_status(fetcher));
+        output_error("bench: --direct: %s responded with %d and no shard map. The server must be a "
+                     "master, and you need permission to read its status",
+                     url, http_fetch_status(fetcher));
     json_free(json);
     http_fetcher_free(fetcher);
     return plan->shards != NULL;
@@ -478,24 +478,22 @@ static int bench_with(void *arg, char *const *args, int count)
 }
 
 static const char summary[] =
-    "Loads the server at URL (default: the master) with requests by many clients at once, each\n"
-    "over connections of its own, and tells how many a second it answered and how long they took.\n"
-    "  put         writes keys               get-follow  reads values through the redirect\n"
-    "  get         asks where values are     head        the same without a body\n"
-    "  missing     asks for keys that are not there      delete      deletes keys\n"
-    "  list        pages of the list, from any key on    cycle       writes, reads, deletes a key\n"
-    "Keys are PREFIX and a number of ten digits. Values are made from key and --seed: reading "
-    "with\n"
-    "the --prefix and --seed of their writing compares every byte, with its --size lengths, too.\n"
-    "'get' and the like work on plain web servers and volumes, too, where URL may have a path;\n"
-    "'put' on WebDAV.\n"
-    "SIZE: 1K; 1K-1M (log-uniform); 1K:70,64K-1M:25,8M:5 (with weights).\n"
-    "Without --rate each client begins when it is done (closed loop). With it operations are due "
-    "at\n"
-    "fixed times, and their latency counts from then on, also where no client was free (open "
-    "loop).\n"
-    "Latencies come from a log-linear histogram and are at most 0.8 % too high; max is exact.\n"
-    "Exit status: 0; 1 there were errors, or there is no server; 2 wrong usage.";
+    "Sends requests from many concurrent clients to the server at URL (default: the master),\n"
+    "and reports throughput and latency. The operations are:\n"
+    "  put         write objects             get-follow  follow the redirect and read the object\n"
+    "  get         request the redirect      head        like get, but with HEAD\n"
+    "  missing     request missing keys      delete      delete objects\n"
+    "  list        list a page of keys       cycle       write, read and delete an object\n"
+    "Reads also work with volume servers and ordinary web servers, and put works with WebDAV\n"
+    "servers. For these, URL may include a path.\n\n"
+    "Each key is PREFIX followed by ten digits. Contents are derived from the key and --seed, so\n"
+    "reads can verify every byte, and with --size also the length. --check sample verifies MD5s\n"
+    "and lists for only one response in 64. SIZE is a size (1K), a log-uniform range (1K-1M) or\n"
+    "a weighted mix (1K:70,64K-1M:25,8M:5).\n\n"
+    "Without --rate, each client starts an operation when its last one ends (closed loop). With\n"
+    "--rate, operations are due at fixed times, and latency includes any wait for a free client\n"
+    "(open loop). Reported percentiles are at most 0.8% too high; the maximum is exact.\n"
+    "Exit status: 0 success, 1 operations failed or the server is unreachable, 2 usage error.";
 
 int bench_run(int argc, char **argv)
 {
@@ -508,32 +506,37 @@ int bench_run(int argc, char **argv)
                                          .seed = 1,
                                          .timeout_ms = 30000}};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "the master"},
-        {"op", 'o', OPTION_CHOICE, &settings.plan.op, 0, 0, ops + 1, "OP", "what is done (get)"},
+        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "address of the master"},
+        {"op", 'o', OPTION_CHOICE, &settings.plan.op, 0, 0, ops + 1, "OP",
+         "operation to perform (default: get)"},
         {"clients", 'c', OPTION_UNSIGNED, &settings.plan.clients, 1, CLIENTS_MAX, NULL, "N",
-         "at a time (16)"},
+         "concurrent clients (default: 16)"},
         {"duration", 'd', OPTION_DURATION, &settings.plan.duration_ms, 1, UINT32_MAX, NULL, "TIME",
-         "length of the run (10s, unless --count or the last key ends it)"},
-        {"count", 'n', OPTION_TEXT, &settings.count, 0, 0, NULL, "N", "so many operations"},
+         "length of the run (default: 10s, unless --count or --keys ends it)"},
+        {"count", 'n', OPTION_TEXT, &settings.count, 0, 0, NULL, "N", "number of operations"},
         {"size", 's', OPTION_TEXT, &settings.size, 0, 0, NULL, "SIZE",
-         "of values (writing: 1K; reading: any)"},
+         "object size (default: 1K for writes, any for reads)"},
         {"keys", 'k', OPTION_TEXT, &settings.keys, 0, 0, NULL, "N",
-         "numbers 0 to N-1 (1000; writing: no bound)"},
+         "use keys 0 to N-1 (default: 1000; no limit for writes)"},
         {"order", 0, OPTION_CHOICE, &settings.plan.random, 0, 0, "seq|random", "ORDER",
-         "of keys: seq or random (seq)"},
-        {"prefix", 'p', OPTION_TEXT, &settings.prefix, 0, 0, NULL, "PREFIX", "of keys (/bench/)"},
-        {"rate", 'r', OPTION_TEXT, &settings.rate, 0, 0, NULL, "N", "open loop: so many a second"},
-        {"threads", 't', OPTION_UNSIGNED, &settings.plan.threads, 1, THREADS_MAX, NULL, "N", "(1)"},
+         "key order: seq or random (default: seq)"},
+        {"prefix", 'p', OPTION_TEXT, &settings.prefix, 0, 0, NULL, "PREFIX",
+         "key prefix (default: /bench/)"},
+        {"rate", 'r', OPTION_TEXT, &settings.rate, 0, 0, NULL, "N",
+         "operations per second (default: as many as possible)"},
+        {"threads", 't', OPTION_UNSIGNED, &settings.plan.threads, 1, THREADS_MAX, NULL, "N",
+         "load generator threads (default: 1)"},
         {"page", 0, OPTION_UNSIGNED, &settings.plan.page, 1, 1000000, NULL, "N",
-         "keys of a list (1000)"},
+         "keys per page for list (default: 1000)"},
         {"check", 0, OPTION_CHOICE, &settings.plan.check, 0, 0, "sample|all|none", "WHAT",
-         "sample: all bytes, MD5s and lists of one answer in 64"},
-        {"seed", 0, OPTION_TEXT, &settings.seed, 0, 0, NULL, "N", "of values and random keys (1)"},
+         "what to verify: all, none or sample (default: sample)"},
+        {"seed", 0, OPTION_TEXT, &settings.seed, 0, 0, NULL, "N",
+         "seed for contents and random keys (default: 1)"},
         {"timeout", 0, OPTION_DURATION, &settings.plan.timeout_ms, 1, UINT32_MAX, NULL, "TIME",
-         "of an operation (30s)"},
+         "timeout for one operation (default: 30s)"},
         {"direct", 0, OPTION_FLAG, &settings.direct, 0, 0, NULL, NULL,
-         "ask each key's shard, without a redirect"},
-        {"json", 'j', OPTION_FLAG, &settings.json, 0, 0, NULL, NULL, "one JSON document"},
+         "send each request directly to the key's shard"},
+        {"json", 'j', OPTION_FLAG, &settings.json, 0, 0, NULL, NULL, "print the report as JSON"},
     };
     const struct option_program program = {"larder bench", "[URL] [OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};

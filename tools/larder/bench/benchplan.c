@@ -67,7 +67,7 @@ static uint64_t parse_bytes(const char **text)
  * benchsize_of() takes a remainder. */
 static const char *parse_part(struct benchsize_part *part, const char **text)
 {
-    const char *why = "a size is a number from 1 to 1T with k, M, G or nothing behind it";
+    const char *why = "a size must be from 1 to 1T, with an optional unit such as K, M or G";
     part->min = part->max = parse_bytes(text);
     part->weight = 1;
     if (**text == '-') {
@@ -77,9 +77,9 @@ static const char *parse_part(struct benchsize_part *part, const char **text)
     if (!part->min || !part->max)
         return why;
     if (part->max < part->min)
-        return "the first size of a range is the smaller one";
+        return "a range must start with the smaller size";
     if (**text == ':') {
-        why = "a weight is a number from 1 to 1000000";
+        why = "a weight must be a number from 1 to 1000000";
         (*text)++;
         if (!decimal_next(text, &part->weight) || !part->weight || part->weight > WEIGHT_MAX)
             return why;
@@ -97,7 +97,7 @@ const char *benchsize_parse(struct benchsize *size, const char *text)
         if (why || !*text)
             return why;
     }
-    return "there may be 16 parts at most";
+    return "at most 16 sizes or ranges can be listed";
 }
 
 /* The low half chooses the part, the high half the size within it: min * (max / min)^u, u from 0 to
