@@ -1,3 +1,8 @@
+/*
+ * Runs bulk operations; see batch.h. The calling thread lists the items and queues them for worker
+ * threads, each of which has its own connections. On a terminal, the items are listed twice,
+ * because the progress indicator needs their total first.
+ */
 #include "tools/larder/api/batch.h"
 
 #include <stdatomic.h>
@@ -12,16 +17,17 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/workers.h"
 
-enum { ERRORS_IN_A_ROW_MAX = 10 }; /* in a row */
+/* The operation stops after this many consecutive BATCH_TROUBLE results. */
+enum { ERRORS_IN_A_ROW_MAX = 10 };
 
 struct batch {
     const struct batch_plan *plan;
-    struct client *client;     /* of the thread that lists */
-    struct workers *workers;   /* NULL while items are only counted */
-    struct progress *progress; /* NULL: there is no terminal */
+    struct client *client;     /* The client of the listing thread. */
+    struct workers *workers;   /* NULL during the pass that only counts the items. */
+    struct progress *progress; /* NULL unless standard error is a terminal. */
     uint64_t total_items, total_bytes;
     _Atomic uint64_t results[BATCH_TROUBLE + 1];
-    _Atomic uint64_t bytes; /* of BATCH_DONE */
+    _Atomic uint64_t bytes; /* The total size of the items with the result BATCH_DONE. */
     atomic_uint errors_in_a_row;
     atomic_bool aborted, met_existing_key;
 };
@@ -36,7 +42,7 @@ static bool should_continue(const struct batch *batch)
     return !batch->aborted && !interrupt_seen();
 }
 
-/* --- listing --- */
+/* --- Listing the items --- */
 
 bool batch_add(struct batch *batch, const struct listed *object, const char *path)
 {
@@ -69,7 +75,8 @@ bool batch_leave_out(struct batch *batch, enum batch_result result, const char *
     return should_continue(batch);
 }
 
-/* False: said. */
+/* Passes every item to batch_add(). Prints an error and returns false if the listing fails, or if
+ * no key has the prefix. */
 static bool list_items(struct batch *batch)
 {
     const struct batch_plan *plan = batch->plan;
@@ -93,7 +100,7 @@ static bool list_items(struct batch *batch)
     return !empty && (!st || st == ST_NOT_FOUND);
 }
 
-/* --- one item --- */
+/* --- Processing one item --- */
 
 static void *job_new(void *arg)
 {
@@ -111,8 +118,9 @@ static void job_free(void *state)
     free(job);
 }
 
-/* With its first item: a few items need few connections, and a master that is frozen is waited for
- * by all threads at once. */
+/* Creates the thread's client when the thread gets its first item. A small operation then opens few
+ * connections, and the threads wait for an unresponsive master in parallel. Aborts the operation
+ * and returns false on failure. */
 static bool job_connect(struct batch_job *job)
 {
     if (!job->client) {
@@ -224,9 +232,10 @@ void batch_print(const struct batch_job *job)
     buf_free(&name);
 }
 
-/* --- all of them --- */
+/* --- Running the operation --- */
 
-/* False: said. */
+/* Lists and processes all items. Prints an error and returns false if the work could not start or
+ * the listing failed. Failures of single items are only counted. */
 static bool process_items(struct batch *batch)
 {
     const struct batch_plan *plan = batch->plan;
@@ -261,7 +270,7 @@ static void add_count(struct buf *line, const char *text, uint64_t count)
         progress_counts(line, text, &count);
 }
 
-/* "1,200 stored (3.4G), 17 there already, 1 failed, in 0:41" */
+/* Prints a summary such as "1,200 stored (3.4G), 17 already present, 1 failed, in 0:41". */
 static void print_summary(const struct batch *batch, uint64_t failed, uint64_t ms)
 {
     struct buf line = BUF_INIT;

@@ -1,7 +1,11 @@
 /*
- * One thing done to many files or keys. A command says how to list them, and what to do with one;
- * here are the threads, the progress, Ctrl-C, giving up, and the last word. Items are worked on
- * while they are listed, so memory does not grow with their number.
+ * Runs a batch. In the CLI, that is a bulk operation on many files or objects, such as a recursive
+ * upload. It is unrelated to the batches of HTTP requests that a master sends to a volume server.
+ *
+ * A command describes how to list the items and how to process one. This module provides the
+ * threads, the progress indicator and the summary, and it stops on a signal or after repeated
+ * failures. Items are processed while they are being listed, so memory use does not grow with their
+ * number.
  */
 #ifndef LARDER_TOOLS_BATCH_H
 #define LARDER_TOOLS_BATCH_H
@@ -15,10 +19,10 @@ struct http_fetcher;
 
 enum { BATCH_JOBS = 32 };
 
-/* What all such commands take. */
+/* The options that all commands with bulk operations share. */
 struct batch_options {
     char *master;
-    unsigned jobs; /* 0: BATCH_JOBS */
+    unsigned jobs; /* The number of worker threads, or 0 for BATCH_JOBS. */
     bool raw;
 };
 
@@ -32,58 +36,69 @@ struct batch_options {
 
 enum batch_result {
     BATCH_DONE,
-    BATCH_SAME,    /* it was there already */
-    BATCH_SKIPPED, /* said; no failure */
-    BATCH_FAILED,  /* said; for a reason of its own */
-    BATCH_TROUBLE  /* said; others may fare the same, and several in a row end the batch */
+    BATCH_SAME,    /* The destination already had the same content. */
+    BATCH_SKIPPED, /* The item was skipped with a message. This is not a failure. */
+    BATCH_FAILED,  /* The item failed for a reason specific to it. An error was printed. */
+    /* The item failed for a reason that may affect other items too, such as an unreachable master.
+     * An error was printed. Several of these in a row stop the batch. */
+    BATCH_TROUBLE
 };
 
-/* An item at work, with what its thread has for that. */
+/* The state of one worker thread, and the item that it is processing. */
 struct batch_job {
     struct batch *batch;
     struct client *client;
-    struct http_fetcher *fetcher; /* for volumes */
+    struct http_fetcher *fetcher; /* Used for requests to volume servers. */
     const struct listed *value;
-    const char *path; /* of its file; "": none */
+    const char *path; /* The path of the item's local file, or "" if it has none. */
     struct progress_share share;
 };
 
 struct batch_plan {
     const struct batch_options *options;
-    const char *doing, *done, *unit; /* "storing", "stored", "files" */
-    bool moves_bytes;                /* progress goes by bytes, else by items */
-    /* The items are the values below this prefix, of which there must be one; */
+    /* Words for the progress line and the summary, such as "storing", "stored" and "files". */
+    const char *doing, *done, *unit;
+    bool moves_bytes; /* Whether progress is measured in bytes instead of items. */
+    /* If `list` is NULL, the items are the objects with this prefix. It is an error if there are
+     * none. */
     const struct buf *prefix;
-    /* or what this gives to batch_add(). On a terminal it runs twice, first for the total. */
+    /* Calls batch_add() for each item. On a terminal it is called twice, first to compute the
+     * total. */
     void (*list)(void *arg, struct batch *batch);
-    /* On many threads at once. */
+    /* Processes one item. Many threads call it concurrently. */
     enum batch_result (*work)(void *arg, struct batch_job *job);
     void *arg;
 };
 
-/* Returns the exit status. */
+/* Runs the batch, and returns the command's exit status. */
 int batch_run(const struct batch_plan *plan);
 
-/* For list(). Both return false where it is to end. */
+/* Adds an item. Only the plan's `list` function may call this. Returns false if the listing should
+ * stop. */
 bool batch_add(struct batch *batch, const struct listed *object, const char *path);
-/* Says why a file is left out: BATCH_SKIPPED or BATCH_FAILED. */
+/* Reports a file that the `list` function cannot add. `result` is BATCH_SKIPPED or BATCH_FAILED.
+ * Returns false if the listing should stop. */
 bool batch_leave_out(struct batch *batch, enum batch_result result, const char *path,
                      const char *why);
 
-/* For work(). "could not DOING KEY: WHY"; BATCH_FAILED. */
+/* --- Helpers for the plan's `work` function --- */
+
+/* Prints "could not ACTION KEY: WHY" for the job's key, and returns BATCH_FAILED. */
 enum batch_result batch_fail(const struct batch_job *job, const char *action, const char *why);
-/* Says why the last request of the job's client did not do. */
+/* Prints why the last request of the job's client failed, unless the batch is already stopping.
+ * Returns BATCH_TROUBLE if other items are likely to fail too, and BATCH_FAILED otherwise. */
 enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *action,
                                 const struct key *key);
-/* For an object that has the wanted content according to the index. Returns BATCH_SAME if the
- * master knows of a readable replica, and BATCH_DONE if the object has to be stored again. */
+/* Checks an object that has the expected content according to the index. Returns BATCH_SAME if the
+ * master reports a readable replica, and BATCH_DONE if the object has to be stored again. If the
+ * request fails, it returns the result of batch_explain(). */
 enum batch_result batch_check_readable(const struct batch_job *job, const struct key *key);
-/* What has come of a PUT that did not get its 201. Where the key exists with this MD5, of an
- * earlier run or a try whose answer was lost, that is BATCH_SAME, unless it has no readable
- * replica. */
+/* Handles a PUT that did not return 201. Returns BATCH_SAME if the object exists with this MD5 and
+ * is readable, which happens after an earlier run or a lost response. Otherwise, it prints an error
+ * and returns a failure. */
 enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
                                    const struct key *key, const char *md5);
-/* The job's key as a line of standard output. */
+/* Prints the job's key as one line on standard output. */
 void batch_print(const struct batch_job *job);
 
 #endif

@@ -1,18 +1,20 @@
 /*
- * The master's side of all commands: one fetcher, and a list of URLs of which one is at work at a
- * time. `current` stays with who answered last, so a master that is down costs a timeout once and
- * not at every request.
+ * Implements the client that all commands use to send requests to a master; see client.h.
  *
- * A request may take minutes, and a master that is frozen takes connections all the same. So who
- * has not answered within the last seconds is asked whether it lives, and who it is, before it gets
- * a request. From then on another is asked only where there was no connection at all: whatever else
- * failed may have been done already, and a PUT's body may have been read up.
+ * The client has a list of masters, and uses one of them, the current master, until it stops
+ * responding. A master that is down therefore costs one timeout, instead of one per request.
  *
- * A master of another shard gets the one request that was redirected there, and never becomes
- * `current`.
+ * A request may take minutes, and a suspended master still accepts connections, so a request's
+ * timeout would detect such a master too late. If a master has not responded in the last few
+ * seconds, the client therefore first sends it a probe: GET /admin/health, with a short timeout. A
+ * failed request moves on to the next master only if no connection could be made. After any other
+ * failure, the request may have taken effect, and its body may have been consumed.
  *
- * Messages are made here too, so that all commands say alike what was asked, who answered, and what
- * can be done.
+ * If a request is redirected to another shard, that shard's master gets only this one request and
+ * does not become the current master.
+ *
+ * This file also formats the errors of failed requests, so that all commands report them in the
+ * same way.
  */
 #include "tools/larder/api/client.h"
 
@@ -38,47 +40,55 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
-/* ANSWER_MS: counting or sweeping an index takes minutes. A master that hangs for longer is one
- * that does not answer. */
+/* RESPONSE_MS is long because counting or sweeping an index can take minutes. */
 enum {
     MASTERS_MAX = 16,
     CONNECT_MS = 3000,
     RESPONSE_MS = 300 * 1000,
-    PROBE_DNS_MS = 2000, /* for a master to say that it lives: its name, where there are others, */
-    PROBE_CONNECT_MS = 1000,    /* the connection */
-    PROBE_MS = 2000,            /* and the answer */
-    PROBE_ALONE_MS = 10 * 1000, /* where there is no other to try */
-    ALIVE_MS = 3000,            /* who has answered is believed to live for so long */
-    DOWN_MS = 250,              /* and where nobody did, nobody is asked for so long */
-    ELECTION_MS = 30 * 1000,    /* masters take --session-ttl to replace one that writes (10 s) */
+    /* If there are several masters, a probe has these timeouts for name resolution, connecting and
+       the response. */
+    PROBE_DNS_MS = 2000,
+    PROBE_CONNECT_MS = 1000,
+    PROBE_MS = 2000,
+    PROBE_ALONE_MS = 10 * 1000, /* A probe's response timeout if there is only one master. */
+    ALIVE_MS = 3000,            /* A master is not probed for this long after it has responded. */
+    DOWN_MS = 250, /* After all probes have failed, requests fail immediately for this long. */
+    /* The longest wait for a leader. An election takes --session-ttl, which is 10 seconds by
+     * default. */
+    ELECTION_MS = 30 * 1000,
     ELECTION_PAUSE_MS = 250,
-    HOPS = 8, /* between shards, before a request begins anew */
+    HOPS = 8, /* The most redirects between shards before a request starts over. */
     RETRIES = 9,
-    RETRY_PAUSE_MS = 50,    /* before the first; doubled each time */
-    GIVE_UP_MS = 25 * 1000, /* of silence, after which nothing is tried again */
+    RETRY_PAUSE_MS = 50,    /* The pause before the first retry; it doubles each time. */
+    GIVE_UP_MS = 25 * 1000, /* Retries stop once no master has responded for this long. */
     WHY_SIZE = 300
 };
 
 struct client {
     struct http_fetcher *fetcher;
-    char *masters[MASTERS_MAX + 1]; /* "http://host:port"; NULL behind the last */
+    char *masters[MASTERS_MAX + 1]; /* URLs such as "http://host:port", followed by NULL. */
     size_t count;
-    size_t current;                  /* who answered last */
-    char why[MASTERS_MAX][WHY_SIZE]; /* each did not do, when it was last tried */
-    uint64_t alive_until;            /* loop_now_ms() up to which `current` is believed to live */
-    uint64_t down_until;             /* up to which all are believed not to */
-    uint64_t down_since;             /* 0: the last search found one */
+    size_t current;                  /* The index of the current master. */
+    char why[MASTERS_MAX][WHY_SIZE]; /* The reason for each master's most recent failure. */
+    /* The current master needs no probe until this time, on the clock of loop_now_ms(). */
+    uint64_t alive_until;
+    uint64_t down_until; /* All masters are assumed to be down until this time. */
+    uint64_t down_since; /* The time since which all probes have failed, or 0. */
     const char *post_headers[2];
-    bool sharded;             /* the store is, by the last answer of `current` */
-    char other[WHY_SIZE];     /* "http://host:port" that got the last request; "": `current` did */
-    char other_why[WHY_SIZE]; /* why its last health check failed */
-    struct buf alive_others;  /* such ones that have answered, each with a '/' behind, */
-    uint64_t alive_others_until; /* and are believed to live up to then */
+    bool sharded; /* Whether the current master's last response showed that the store has shards. */
+    /* The URL of the other shard's master that got the last request, or "" if the current master
+     * got it. */
+    char other[WHY_SIZE];
+    char other_why[WHY_SIZE]; /* The reason why the last probe of `other` failed, or "". */
+    /* The URLs of other shards' masters that passed a probe, each followed by '/'. */
+    struct buf alive_others;
+    uint64_t alive_others_until; /* The time at which `alive_others` expires. */
 };
 
-/* --- who to ask --- */
+/* --- The list of masters --- */
 
-/* All masters use the same scheme. Reports every failure except a lack of memory. */
+/* Appends a master to the list. All masters use the same URL scheme. Returns false on failure, and
+ * prints an error unless memory ran out. */
 static bool add_master(struct client *client, const char *text, size_t len)
 {
     struct address address;
@@ -98,7 +108,8 @@ static bool add_master(struct client *client, const char *text, size_t len)
     return true;
 }
 
-/* Empty pieces of the list are skipped, so a comma too many does no harm. */
+/* Adds the masters in a comma-separated list. Empty entries are skipped, so an extra comma is
+ * harmless. */
 static bool add_masters(struct client *client, const char *list)
 {
     bool good = true;
@@ -161,17 +172,19 @@ static enum status send_to(struct client *client, const char *master, struct htt
     return st;
 }
 
-/* --- who lives --- */
+/* --- Finding a master that responds --- */
 
-/* What an address that was looked at turned out to be. */
+/* The result of probing an address. */
 enum found {
-    FOUND_NOTHING, /* it did not answer */
+    FOUND_NOTHING, /* No server responded. */
     FOUND_MASTER,
-    FOUND_OTHER_SERVER /* a volume, or no part of larder: nothing may be stored there */
+    /* A volume server or an unrelated server responded. No data may be sent to it. */
+    FOUND_OTHER_SERVER
 };
 
-/* Reads the answer to GET /admin/health. A master that is ill, or has a proxy before it, may say
- * anything; a volume of larder's says what it is, and any other server that it has no such page. */
+/* Identifies the server from its response to a probe. A volume server names itself, and an
+ * unrelated server returns 404. Any other response counts as a master's, because an unhealthy
+ * master, or a proxy in front of one, may return anything. */
 static enum found identify_server(struct client *client, char why[WHY_SIZE])
 {
     struct json *json = client_json(client);
@@ -190,7 +203,7 @@ static enum found identify_server(struct client *client, char why[WHY_SIZE])
     return found;
 }
 
-/* Records why a health check did not reach its master. Returns false if it did reach it. */
+/* Returns true, and writes the reason to `why`, if a probe did not reach its server. */
 static bool health_failed(const struct client *client, enum status st, char why[WHY_SIZE])
 {
     int http = client_status(client);
@@ -208,8 +221,8 @@ static bool health_failed(const struct client *client, enum status st, char why[
     return true;
 }
 
-/* A master answers this at once, whatever it is at; so its silence costs seconds, and not as
- * long as a request may take. */
+/* Probes master `i`, and makes it the current master if the probe succeeds. Even a busy master
+ * responds to a probe immediately, so the timeouts can be short. */
 static enum found probe_master(struct client *client, size_t i)
 {
     bool alone = client->count == 1;
@@ -232,8 +245,8 @@ static enum found probe_master(struct client *client, size_t i)
     return found;
 }
 
-/* Makes `current` one that lives: itself, or the next. The worst of what was met elsewhere, where
- * there is none. */
+/* Makes sure that the current master responds, and tries the others in order if it does not.
+ * Returns FOUND_OTHER_SERVER only if every address has a server that is not a master. */
 static enum found find_master(struct client *client)
 {
     enum found result = FOUND_OTHER_SERVER;
@@ -255,7 +268,6 @@ static enum found find_master(struct client *client)
     return result;
 }
 
-/* The order is that of all commands: option, environment, this machine. */
 struct client *client_new(const char *masters)
 {
     if (!masters || !*masters)
@@ -280,10 +292,10 @@ struct client *client_new(const char *masters)
     return client;
 }
 
-/* --- asking --- */
+/* --- Sending requests --- */
 
-/* `url` begins with the address of the master that writes, as another one says. It is asked from
- * now on; false where it does not answer. */
+/* Makes the master at the start of `url` the current one, and adds it to the list if necessary.
+ * Returns false if the URL is invalid or the master does not respond. */
 static bool switch_to(struct client *client, const char *url)
 {
     size_t scheme = url_scheme_in(url);
@@ -315,13 +327,17 @@ static enum status send_to_current(struct client *client, const struct http_call
     return st;
 }
 
-/* One of several masters answers 307 to what only the writer does. Where that one has just died the
- * others say so until they have chosen another, which takes some seconds; and who is sent on again
- * by the one that was named has come between two who do not know yet. `before`: that is so. */
+/*
+ * Handles a 307 by which a follower redirects to the leader. Returns ST_OK if the caller should
+ * send the request again, and ST_NOT_LEADER if there is still no leader at the time `until`.
+ *
+ * During an election, followers may redirect to the failed leader or to each other. This function
+ * therefore pauses if the target does not respond, or if the request was already `redirected`.
+ */
 static enum status follow_redirect(struct client *client, bool redirected, uint64_t until)
 {
     const char *location = client_header(client, "Location");
-    char *url = location ? strdup(location) : NULL; /* the next fetch forgets the field */
+    char *url = location ? strdup(location) : NULL; /* The next request frees the header. */
     if (!url)
         return ST_PEER;
     bool settled = switch_to(client, url) && !redirected;
@@ -339,8 +355,9 @@ static unsigned long shard_of_response(const struct client *client)
     return header ? strtoul(header, NULL, 10) : 0;
 }
 
-/* Makes `other` the master that the last answer points to; false where it does not live. One of
- * the shard `home` is its writer, and becomes `current` instead. */
+/* Sets `other` to the master that the last response redirects to. Returns false if that master does
+ * not respond. `home` is the shard of the current master. A redirect within that shard names its
+ * leader, which then also becomes the current master. */
 static bool switch_shard(struct client *client, unsigned long home)
 {
     const struct http_call_spec health = {.method = "GET", .timeout_ms = PROBE_MS};
@@ -368,8 +385,8 @@ static bool switch_shard(struct client *client, unsigned long home)
     return true;
 }
 
-/* ST_SHARD_UNAVAILABLE: nothing was done, as the way has led in circles or to one that does not
- * answer. */
+/* Follows redirects between shards. Returns ST_SHARD_UNAVAILABLE if they form a loop or lead to an
+ * unreachable master. In that case, the request has had no effect. */
 static enum status follow_shards(struct client *client, const struct http_call_spec *spec,
                                  const char *path)
 {
@@ -382,11 +399,13 @@ static enum status follow_shards(struct client *client, const struct http_call_s
     return ST_SHARD_UNAVAILABLE;
 }
 
+/* Returns whether the request can be sent again, which is not so if its body is streamed. */
 static bool is_repeatable(const struct http_call_spec *spec)
 {
     return !spec->has_body || spec->body;
 }
 
+/* Sends a request, failing over to other masters and following redirects as needed. */
 static enum status send_following(struct client *client, const struct http_call_spec *spec,
                                   const char *path)
 {
@@ -398,7 +417,7 @@ static enum status send_following(struct client *client, const struct http_call_
         if (find_master(client) != FOUND_MASTER)
             return interrupt_seen() ? ST_CLOSED : ST_UNAVAILABLE;
         st = send_to_current(client, spec, path);
-        /* There was no connection, so nothing of the body is gone yet. */
+        /* No connection was made, so none of the body has been consumed. */
         if (st == ST_UNAVAILABLE && failovers++ < client->count) {
             st = ST_OK;
         } else if (st || client_status(client) != 307 || !is_repeatable(spec)) {
@@ -410,16 +429,17 @@ static enum status send_following(struct client *client, const struct http_call_
             st = follow_shards(client, spec, path);
             if (st != ST_SHARD_UNAVAILABLE || loop_now_ms() > until)
                 break;
-            interrupt_sleep(ELECTION_PAUSE_MS); /* the shards miss one of them within seconds */
+            /* The shards detect a failed master within seconds. */
+            interrupt_sleep(ELECTION_PAUSE_MS);
             st = interrupt_seen() ? ST_CLOSED : ST_OK;
         }
     }
     return st;
 }
 
-/* A spec without limits of its own for the whole call has none; upload.c and rebalance.c set
- * theirs. The way of a body that is read in pieces is found by a POST, which needs the same right
- * and is redirected alike, but does nothing to a key. */
+/* A streamed body can be sent only once. In a store with shards, this function therefore first
+ * finds the key's shard with a POST. A POST needs the same permission and is redirected in the same
+ * way, but the key's shard rejects it with 405 and changes nothing. */
 enum status client_send(struct client *client, const struct http_call_spec *spec, const char *path)
 {
     const struct http_call_spec probe = {.method = "POST", .timeout_ms = RESPONSE_MS};
@@ -473,12 +493,14 @@ bool client_is_leader(const struct json *status)
     return !role || strcmp(role, "writer") == 0;
 }
 
-/* "http://host:port" of the master that writes; "": there is none, or one master only. */
+/* Stores the leader's URL in `url`. Leaves it empty if no leader is named, as with a single
+ * master. */
 static enum status fetch_leader_url(struct client *client, struct buf *url)
 {
     enum status st =
         client_request(client, "GET", client->sharded ? "/admin/status?own" : "/admin/status");
-    /* Without the right admin: the others redirect any POST, and this one does nothing. */
+    /* The access key lacks the admin permission. Followers redirect any POST to the leader, and
+     * this POST has no effect there. */
     if (!st && (client_status(client) == 401 || client_status(client) == 403))
         st = client_request(client, "POST", "/admin/health");
     struct json *json = st ? NULL : client_json(client);
@@ -490,7 +512,8 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
     return st;
 }
 
-/* Where one is named that does not answer, the others are about to choose another. */
+/* If the named leader does not respond, an election is about to happen, so this function waits for
+ * the result. */
 void client_find_leader(struct client *client)
 {
     struct buf url = BUF_INIT;
@@ -518,7 +541,6 @@ void client_post_with(struct client *client, const char *header)
     client->post_headers[0] = header;
 }
 
-/* Without a text there is no body at all: the master tells the two apart. */
 enum status client_post(struct client *client, const char *path, const char *text)
 {
     const struct http_call_spec spec = {.method = "POST",
@@ -577,10 +599,10 @@ uint64_t watch_number(const struct json *json, const char *name)
     return n > 0 ? (uint64_t)n : 0;
 }
 
-/* --- explaining --- */
+/* --- Error messages --- */
 
-/* Servers answer errors in one line of text. HTML (of a proxy between) and JSON are for nobody's
- * eyes, and control characters could play with the terminal. */
+/* larder's servers describe an error in one line of text. HTML from a proxy and JSON are not worth
+ * showing. The text is cut at the first control character, which could disturb the terminal. */
 bool client_reason(const struct client *client, struct buf *out)
 {
     size_t len;
@@ -594,6 +616,7 @@ bool client_reason(const struct client *client, struct buf *out)
     return true;
 }
 
+/* Returns the advice for a failed connection. `why` contains the text of http_fetch_why(). */
 static const char *advice_for(const char *why)
 {
     static const int lookup_errors[] = {EAI_NONAME, EAI_AGAIN, EAI_FAIL, EAI_NODATA};
@@ -631,8 +654,6 @@ static void explain_no_master(const struct client *client, struct buf *out)
     buf_adds(out, advice);
 }
 
-/* One message for everything that may go wrong with a request, so that all of them say what was
- * being done, who answered what, and what can be done about it. */
 void client_why(const struct client *client, enum status st, struct buf *out)
 {
     struct buf reason = BUF_INIT;
@@ -659,8 +680,7 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         buf_addf(out, ": %s responded with %d (%s)", master, http, status_reason(http));
         if (client_reason(client, &reason))
             buf_addf(out, ": %s", buf_text(&reason));
-        if (http == 307 ||
-            http == 409) /* what the reader can do; the master says what went wrong */
+        if (http == 307 || http == 409)
             buf_adds(out, "; try again in a moment");
         else if (http == 503 && !strstr(buf_text(&reason), "shard"))
             buf_adds(out, "; check the volumes with 'larder status'");
@@ -673,7 +693,7 @@ void client_explain(const struct client *client, enum status st, const char *act
 {
     struct buf text = BUF_INIT;
     if (st == ST_CLOSED && interrupt_seen())
-        return; /* by who asked for it; the command says what became of its work */
+        return; /* The command itself reports the interruption. */
     buf_adds(&text, action);
     if (key) {
         buf_addc(&text, ' ');

@@ -1,6 +1,6 @@
 /*
- * Requests to the master, or to one of several: where one does not answer the next is asked. One
- * client a thread.
+ * Sends blocking requests to a store's master. The client fails over between several masters, and
+ * follows redirects to the leader and to other shards. Each thread needs its own client.
  */
 #ifndef LARDER_TOOLS_CLIENT_H
 #define LARDER_TOOLS_CLIENT_H
@@ -18,76 +18,93 @@ struct http_call_spec;
 struct json;
 struct key;
 
-/* `masters`: URLs with commas between, "http://" may be left off; NULL: LARDER_MASTER of the
- * environment, else http://127.0.0.1:3000. NULL (said) where one is no URL, or none of them is a
- * master's; that none answers is told by the first request. */
+/*
+ * Creates a client. `masters` is a comma-separated list of URLs, in which the scheme is optional.
+ * If it is NULL or empty, the default is $LARDER_MASTER, and then 127.0.0.1:3000.
+ *
+ * Prints an error and returns NULL if a URL is invalid, or if all the servers respond but none is a
+ * master. If the masters are merely unreachable, the first request reports that.
+ */
 struct client *client_new(const char *masters) MUST_CHECK;
 void client_free(struct client *client);
 
 /* Raises the limit on open files to its maximum, for commands that open many connections. */
 void client_raise_fd_limit(void);
 
-/* "http://host:port" of each, ended by NULL; who answered last comes first. */
+/* Returns the masters' URLs, followed by NULL. The master that responded most recently comes
+ * first. */
 const char *const *client_masters(struct client *client);
 
-/* Sends a request; `path` begins with '/' and is encoded, and may have a query. Blocks. ST_OK:
- * there is an answer, of any HTTP status. ST_UNAVAILABLE: no master answers, and nothing was done;
- * ST_PEER_TIMEOUT, ST_PEER: one did not answer, or not to the end, and may have done it all the
- * same; ST_NO_MEMORY. */
+/*
+ * Sends a request without a body. `path` is percent-encoded, begins with '/', and may include a
+ * query. Returns one of these:
+ *
+ * - ST_OK: a response arrived, with any HTTP status.
+ * - ST_UNAVAILABLE, ST_SHARD_UNAVAILABLE or ST_NOT_LEADER: the responsible master could not be
+ *   reached, and the request had no effect.
+ * - ST_PEER_TIMEOUT or ST_PEER: no complete response arrived, so the request may have taken effect.
+ * - ST_CLOSED: a signal arrived.
+ * - ST_NO_MEMORY.
+ */
 enum status client_request(struct client *client, const char *method, const char *path) MUST_CHECK;
-/* The same for /KEY; `query` begins with '?', or is "". */
+/* Like client_request(), for the path of `key`. `query` is "" or begins with '?'. */
 enum status client_key_request(struct client *client, const char *method, const struct key *key,
                                const char *query) MUST_CHECK;
-/* POST of a short text; NULL: without a body. */
+/* Sends a POST with a short text as its body. If `text` is NULL, the request has no body, which the
+ * master distinguishes from an empty one. */
 enum status client_post(struct client *client, const char *path, const char *text) MUST_CHECK;
-/* From now on this header ("Name: value", the caller's) goes with each client_post(). */
+/* Adds a header ("Name: value") to all later calls of client_post(). The string is not copied. */
 void client_post_with(struct client *client, const char *header);
-/* As client_request; all but the URL is in the spec. A 307, by which one of several masters points
- * to the one that writes or to another shard, is followed. A body that is read in pieces is sent
- * once, to the key's shard: client_find_leader() first. ST_SHARD_UNAVAILABLE: that cannot be
- * reached. */
+/* Like client_request(), but `spec` describes everything except the URL, including any timeouts. A
+ * streamed body is sent only once and cannot follow a redirect to the leader, so call
+ * client_find_leader() before sending one. */
 enum status client_send(struct client *client, const struct http_call_spec *spec,
                         const char *path) MUST_CHECK;
 
-/* Whether the last request, which ended with `st`, has met something that may pass: 409, 503, a
- * connection that broke. Then it has paused, each time longer, for 25 s in all. *tries begins at 0.
- */
+/* Decides whether to retry the last request, which ended with `st`. If the failure may be temporary
+ * (such as 409, 503 or a lost connection), it pauses and returns true. The pauses double, and add
+ * up to about 25 seconds. Set *tries to 0 before the first call. */
 bool client_again(const struct client *client, enum status st, unsigned *tries) MUST_CHECK;
-/* client_send() for /KEY and a query, for as long as client_again() says so. */
+/* Calls client_send() for `key` and `query`, and retries as long as client_again() allows. */
 enum status client_insist(struct client *client, const struct http_call_spec *spec,
                           const struct key *key, const char *query) MUST_CHECK;
 
-/* Whether the master whose /admin/status this is writes: it is alone, and says nothing of a
- * cluster, or of several the one that does. */
+/* Returns whether a response to /admin/status came from the leader. A single master counts as the
+ * leader. */
 bool client_is_leader(const struct json *status);
-/* Asks who of several masters writes: the next request goes there. (Where there is one master only
- * it changes nothing.) */
+/* Finds the leader, so that the next request goes directly to it. Changes nothing if there is only
+ * one master. */
 void client_find_leader(struct client *client);
 
-/* Of the last answer; they stay until the next request. */
-const char *client_answerer(const struct client *client); /* "http://host:port" */
-uint64_t client_list(const struct client *client); /* of shards, its number; 0: there is none */
+/* --- The last response. These results are valid until the next request. --- */
+
+/* Returns the URL of the master that got the request. */
+const char *client_answerer(const struct client *client);
+/* Returns the version of the shard list, or 0 if the store has no shards. */
+uint64_t client_list(const struct client *client);
 int client_status(const struct client *client);
 const char *client_header(const struct client *client, const char *name);
 void client_each_header(const struct client *client,
                         void (*fn)(void *arg, const char *name, const char *value), void *arg);
 const char *client_body(const struct client *client, size_t *len);
 
-/* The answer's body as JSON, NULL where it is none. json_free() it. */
+/* Parses the body as JSON, or returns NULL if it is not valid JSON. Free the result with
+ * json_free(). */
 struct json *client_json(const struct client *client) MUST_CHECK;
 /* Returns a numeric member of a JSON object. Returns 0 if the member is negative, or if it is
  * missing, as it may be in the response of an older server. */
 uint64_t watch_number(const struct json *json, const char *name) MUST_CHECK;
 
-/* Appends the first line of the last answer, where it is text for people; false where there is
- * none. */
+/* Appends the first line of the last response's body. Returns false if the body is empty or not
+ * meant for people. */
 bool client_reason(const struct client *client, struct buf *out);
 
-/* Appends why the last request did not do what it should: ": HOST answered 403 …". */
+/* Appends the reason why the last request failed, such as ": URL responded with 403 …", and any
+ * advice. */
 void client_why(const struct client *client, enum status st, struct buf *out);
 
-/* Says why the last request did not do what it should: "could not put /a: HOST answered 403 …".
- * `key` may be NULL. */
+/* Prints why the last request failed, such as "could not put /a: URL responded with 403 …". `key`
+ * may be NULL. Prints nothing if the cause was a signal. */
 void client_explain(const struct client *client, enum status st, const char *action,
                     const struct key *key);
 

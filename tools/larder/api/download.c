@@ -1,18 +1,18 @@
 /*
- * The way of a value:
+ * Downloads one object to a file or to standard output. Each attempt has three steps:
  *
- *   get_locate      the master is asked where a copy is, and what its MD5 is
- *   get_fetch       the copy is read into the output while its MD5 is computed
- *   get_check       both MD5s are compared
+ * 1. get_locate() asks the master for a replica's URL and the object's MD5.
+ * 2. get_fetch() copies the replica to the output, and computes the MD5 of the data.
+ * 3. get_check() compares the two MD5s.
  *
- * A copy that cannot be read, breaks off or is damaged is left out, and the master asked for
- * another. Where one broke off the next goes on (Range), since copies with the same MD5 have the
- * same tag; the MD5 of the whole tells whether the pieces belong together. If not, one copy is read
- * from its beginning.
+ * If a replica is unreadable, truncated or corrupt, the next attempt asks the master for a
+ * different one. An interrupted transfer resumes with a Range request. That works across replicas,
+ * because replicas with the same MD5 have the same ETag. If the MD5 of the joined parts is wrong,
+ * the download starts over.
  *
- * FILE is written under another name beside it and renamed at the end: it is there whole or not at
- * all. What cannot be renamed over (standard output, a device, a pipe) is written directly, and
- * cannot be taken back: there pieces have to fit.
+ * A regular file is written under a temporary name and renamed at the end, so it is never left
+ * incomplete. Standard output, devices and pipes are written directly. A download to one of those
+ * cannot start over once it has written data.
  */
 #include "tools/larder/api/download.h"
 
@@ -43,20 +43,20 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
-/* --- where it is written to; what fails is said --- */
+/* --- The output. These functions print their own errors. --- */
 
 struct output {
     int fd;
-    int dir;           /* where both names begin */
-    const char *shown; /* in messages */
-    char *file;        /* the name in the end, links followed */
-    char *temp;        /* the name until then; NULL: written directly */
+    int dir;           /* The directory to which `file` and `temp` are relative. */
+    const char *shown; /* The name to use in messages. */
+    char *file;        /* The final name of the file. */
+    char *temp;        /* The temporary name, or NULL if the output is written directly. */
     uint64_t written;
-    bool full;                    /* its disk is */
-    struct control_filter filter; /* for text that goes to a terminal */
+    bool full; /* Whether the last failure was caused by a full disk or an exceeded quota. */
+    struct control_filter filter; /* Used for text that goes to a terminal. */
 };
 
-/* Always false, so that a caller can return it. errno must still be that of the failure. */
+/* Prints the error in errno, and returns false. */
 static bool output_fail(struct output *output, const char *what)
 {
     output->full = errno == ENOSPC || errno == EDQUOT;
@@ -64,9 +64,9 @@ static bool output_fail(struct output *output, const char *what)
     return false;
 }
 
-/* The temp file stands in the same directory, so that the rename cannot fail for another disk. Its
- * name begins with the file's, where there is room for that. It has the permissions of the file
- * that it replaces, so that what was private stays so. */
+/* Creates the temporary file in the destination's directory, so that the rename stays within one
+ * file system. Its name starts with the destination's name, unless that is too long. It gets the
+ * permissions of the file that it replaces, so that a private file stays private. */
 static bool open_temp(struct output *output)
 {
     uint32_t suffix;
@@ -86,14 +86,15 @@ static bool open_temp(struct output *output)
         return output_fail(output, "could not create a temporary file for");
     }
     output->temp = temp;
-    /* Where owner and group cannot be kept, the umask has its say. */
+    /* Restore the exact mode only if the owner and group can be preserved. Otherwise, the umask
+     * applies. */
     if (replaces && fchown(output->fd, old.st_uid, old.st_gid) == 0)
         (void)fchmod(output->fd, mode);
     return true;
 }
 
-/* A link is followed first, since the rename would otherwise replace the link instead of its
- * file. */
+/* Opens the output. A symbolic link that the user named is resolved first, so that the rename
+ * replaces the link's target and not the link. */
 static bool output_open(struct output *output, const struct download *download)
 {
     struct stat info;
@@ -120,7 +121,7 @@ static bool output_open(struct output *output, const struct download *download)
     return output->fd >= 0 || output_fail(output, "could not open");
 }
 
-/* Removes what was not finished. */
+/* Closes the output, and deletes the temporary file if the download did not finish. */
 static void output_close(struct output *output)
 {
     if (output->temp)
@@ -131,7 +132,8 @@ static void output_close(struct output *output)
     free(output->file);
 }
 
-/* A pipe takes less than all at times. */
+/* Writes all of the data, continuing after partial writes. Returns false on an error or a
+ * signal. */
 static bool output_write(struct output *output, const char *data, size_t len)
 {
     while (len) {
@@ -160,18 +162,19 @@ static bool output_show(struct output *output, const char *data, size_t len)
         control_filter_end(&output->filter, &shown);
     bool good = buf_ok(&shown) ? output_write(output, shown.data, shown.len)
                                : output_fail(output, "could not write to");
-    output->written = before + len; /* Bytes that the filter holds cannot be taken back either. */
+    output->written = before + len; /* This includes bytes that the filter has buffered. */
     buf_free(&shown);
     return good;
 }
 
-/* True where what was written can be forgotten, to begin again. */
+/* Returns whether the download can start over without leaving wrong data in the output. */
 static bool output_can_rewind(const struct output *output)
 {
     return output->temp || output->written == 0;
 }
 
-/* The offset goes back as well: a hole of zeros at the beginning would be no value. */
+/* Discards everything that was written, or returns false if that is impossible. The file offset is
+ * reset too, or the file would begin with a hole. */
 static bool output_rewind(struct output *output)
 {
     if (output->written == 0)
@@ -184,8 +187,8 @@ static bool output_rewind(struct output *output)
     return true;
 }
 
-/* Puts the file in its place. No fsync: this is a client's copy, as that of cp or curl is. close()
- * may tell of a write that failed only now (NFS, quotas), so it comes before the rename. */
+/* Renames the temporary file to its final name. Like cp and curl, this does not call fsync(). The
+ * file is closed first, because close() may report a delayed write error (NFS, quotas). */
 static bool output_finish(struct output *output)
 {
     if (!output->temp)
@@ -199,10 +202,10 @@ static bool output_finish(struct output *output)
     return true;
 }
 
-/* --- where it comes from --- */
+/* --- Reading the object --- */
 
-/* No bound on the whole: a value may be large and the line slow. One on standing still instead, and
- * on tries that bring nothing. */
+/* A download has no overall timeout, because the object may be large and the network slow. Instead,
+ * STALL_MS limits the time without data, and TRIES limits the attempts that make no progress. */
 enum { TRIES = 8, PAUSE_MS = 200, CONNECT_MS = 3000, STALL_MS = 20 * 1000, ETAG_SIZE = 100 };
 
 /* A volume server reads all of an object that has no block checksums before it responds. Each
@@ -211,8 +214,8 @@ enum { STALL_DOUBLINGS = 4 };
 
 enum get_outcome {
     GET_DONE,
-    GET_AGAIN, /* another copy may do */
-    GET_FAILED /* said already */
+    GET_AGAIN, /* The attempt failed, but another replica may work. */
+    GET_FAILED /* The download has failed, and must not be retried. */
 };
 
 struct get {
@@ -221,23 +224,27 @@ struct get {
     struct client *client;
     struct http_fetcher *fetcher;
     struct output output;
-    struct buf location;            /* of the copy at hand */
-    char expected_md5[MD5_HEX + 1]; /* what the master says; "": it does not know */
-    struct buf avoid;               /* places that failed, encoded, with commas between */
-    struct md5 *md5;                /* of what is in the output */
-    uint64_t received;              /* bytes there; the next answer goes on behind them */
-    uint64_t skip;                  /* of the answer that comes in, as they are there already */
-    unsigned timeouts;              /* at most STALL_DOUBLINGS */
-    bool begun;                     /* a byte of that answer came */
-    bool joined;                    /* what is there is of several answers */
-    char etag[ETAG_SIZE];           /* the entity tag of what is there; "": none */
-    bool output_failed;             /* said; no other copy would do better */
-    bool lost;                      /* all replicas are bad, so waiting for a volume cannot help */
-    char why[600];                  /* the last copy did not do */
+    struct buf location;            /* The URL of the current replica. */
+    char expected_md5[MD5_HEX + 1]; /* The MD5 according to the master, or "" if it has none. */
+    /* The query "?avoid=…" that lists the failed replica locations, or empty if there are none. */
+    struct buf avoid;
+    struct md5 *md5; /* The digest of the bytes received so far. */
+    /* The number of valid bytes in the output. The next request resumes there. */
+    uint64_t received;
+    /* Bytes of the current response to discard, because the output already has them. */
+    uint64_t skip;
+    unsigned timeouts;    /* The number of timeouts so far, up to STALL_DOUBLINGS. */
+    bool begun;           /* Whether any of the current response's data has arrived. */
+    bool joined;          /* Whether the output contains data from more than one response. */
+    char etag[ETAG_SIZE]; /* The ETag of the data received so far, or "". */
+    /* Whether the output could not be written. Another replica would not help. */
+    bool output_failed;
+    bool lost;     /* Whether all replicas are bad, so that waiting for a volume cannot help. */
+    char why[600]; /* The reason why the last attempt failed, or "". */
 };
 
-/* What is there is no part of the value, or not of this one any more. False: it cannot be taken
- * back. */
+/* Discards the data received so far, and restarts the digest. Returns false if the output cannot be
+ * rewound or the digest cannot be created. */
 static bool discard(struct get *get)
 {
     get->received = 0;
@@ -247,7 +254,7 @@ static bool discard(struct get *get)
     return get->md5 && output_rewind(&get->output);
 }
 
-/* Returns true if the master knows that every replica is missing or corrupt. */
+/* Returns true if the key's record marks every replica as missing or corrupt. */
 static bool is_lost(struct get *get)
 {
     struct info info;
@@ -261,7 +268,8 @@ static bool is_lost(struct get *get)
     return lost;
 }
 
-/* A 302 without a Location is no answer of a master, and explained as such. */
+/* Asks the master for a replica's URL and the object's MD5. If the MD5 has changed, the object was
+ * replaced, so the data received so far is discarded. */
 static enum get_outcome get_locate(struct get *get)
 {
     /* Either query gets a redirect even from a master that runs with --relay. */
@@ -276,7 +284,8 @@ static enum get_outcome get_locate(struct get *get)
     int http = st ? 0 : client_status(get->client);
     const char *location = http == 302 ? client_header(get->client, "Location") : NULL;
     if (!location) {
-        /* No copy is left to ask for; the reason why the last one did not do tells more. */
+        /* No replica is left, so the next attempt may use all of them again. Keep the error of the
+         * last replica, which is more useful than this 503. */
         if (http == 503 && get->why[0]) {
             buf_clear(&get->avoid);
             get->lost = get->received && is_lost(get);
@@ -300,8 +309,8 @@ static enum get_outcome get_locate(struct get *get)
     return GET_DONE;
 }
 
-/* Leaves the place of the copy at hand out from now on: in its URL, what stands between the scheme
- * and "/aa/bb/". */
+/* Excludes the current replica's location from later attempts. The location is the part of the URL
+ * between the scheme and "/aa/bb/", the first two bytes of the key's MD5. */
 static void avoid_replica(struct get *get)
 {
     unsigned char digest[MD5_SIZE];
@@ -319,7 +328,8 @@ static void avoid_replica(struct get *get)
     key_encode(&get->avoid, start, (size_t)(end - start));
 }
 
-/* In any encoding that ASCII is a part of, with colours and the like. */
+/* Returns whether the data looks like text in an ASCII-compatible encoding. Escape sequences, such
+ * as colors, are allowed. */
 static bool is_text(const char *data, size_t len)
 {
     for (size_t i = 0; i < len; i++) {
@@ -330,7 +340,7 @@ static bool is_text(const char *data, size_t len)
     return true;
 }
 
-/* Runs while the answer comes in; false breaks it off. */
+/* Writes part of a response body to the output. Returns false to abort the transfer. */
 static bool on_data(void *arg, const char *data, size_t len)
 {
     struct get *get = arg;
@@ -338,15 +348,16 @@ static bool on_data(void *arg, const char *data, size_t len)
         return false;
     int http = http_fetch_status(get->fetcher);
     if (http != 200 && http != 206)
-        return true; /* the text of an error; not the value */
+        return true; /* This is the text of an error, not the object. */
     if (get->download->text_only && !is_text(data, len)) {
         output_error("the object is not text and would garble the terminal. Add a FILE after the "
                      "key, or '-' to print it anyway");
         get->output_failed = true;
         return false;
     }
-    /* All of it, though a part was asked for: another value, or a server that knows no parts. Where
-     * the output cannot begin again it must turn out to be the same. */
+    /* The server sent the entire object in response to a Range request. Either the object has
+     * changed, or the server does not support ranges. Start over if possible. Otherwise, skip the
+     * bytes that were already written, and rely on the MD5 check to detect a change. */
     if (!get->begun && http == 200 && get->received) {
         if ((output_can_rewind(&get->output) || !get->expected_md5[0]) && !discard(get))
             return false;
@@ -364,7 +375,7 @@ static bool on_data(void *arg, const char *data, size_t len)
     return !get->output_failed;
 }
 
-/* The answer that broke off has told the tag. */
+/* Saves the ETag of an interrupted response, for the If-Range header of the next attempt. */
 static void save_etag(struct get *get)
 {
     const char *etag = http_fetch_header(get->fetcher, "ETag");
@@ -372,8 +383,8 @@ static void save_etag(struct get *get)
         memcpy(get->etag, etag, strlen(etag) + 1);
 }
 
-/* For a volume that only the master reaches, as in a network of containers. Where this fails too,
- * what the volume's failure was is told. */
+/* Fetches the object through the master. This helps if only the master can reach the volume server,
+ * as in a container network. If it fails too, `why` still describes the volume server's failure. */
 static enum get_outcome get_relayed(struct get *get, struct http_call_spec spec)
 {
     struct buf url = BUF_INIT;
@@ -391,7 +402,7 @@ static enum get_outcome get_relayed(struct get *get, struct http_call_spec spec)
     return http == 200 || http == 206 ? GET_DONE : GET_AGAIN;
 }
 
-/* Goes on behind what is there. */
+/* Fetches the current replica, starting after the bytes already received. */
 static enum get_outcome get_fetch(struct get *get)
 {
     char range[64];
@@ -403,7 +414,9 @@ static enum get_outcome get_fetch(struct get *get)
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&get->location),
                                         .fields = headers,
-                                        .foreign = true, /* a fallback; or the URL has a ticket */
+                                        /* Do not sign the request: the URL has a ticket, or belongs
+                                         * to a fallback store. */
+                                        .foreign = true,
                                         .write = on_data,
                                         .arg = get,
                                         .connect_timeout_ms = CONNECT_MS,
@@ -419,7 +432,7 @@ static enum get_outcome get_fetch(struct get *get)
     if (get->output_failed || interrupt_seen())
         return GET_FAILED;
     int http = st ? 0 : http_fetch_status(get->fetcher);
-    /* 416: nothing is missing but the end of the answer. */
+    /* A 416 means that all the data had arrived before the previous response was cut off. */
     if (!st &&
         (http == 200 || http == 206 || (http == 416 && get->received && get->expected_md5[0])))
         return GET_DONE;
@@ -440,8 +453,9 @@ static enum get_outcome get_fetch(struct get *get)
     return st == ST_UNAVAILABLE || from_proxy ? get_relayed(get, spec) : GET_AGAIN;
 }
 
-/* A damaged copy is told to the operator only when no other does; the volume finds out itself when
- * it serves or scrubs it. */
+/* Compares the MD5 of the download with the expected one. A corrupt replica is reported to the user
+ * only if no other replica works. The volume server detects the corruption itself when it serves or
+ * scrubs the replica. */
 static enum get_outcome get_check(struct get *get)
 {
     unsigned char digest[MD5_SIZE];
@@ -461,8 +475,8 @@ static enum get_outcome get_check(struct get *get)
     return GET_AGAIN;
 }
 
-/* The place of a copy that did not do is left out of the next question; but where pieces of several
- * did not fit, nobody knows whose was the bad one. */
+/* Makes one attempt, and excludes the replica if it fails. The exception is a wrong MD5 for data
+ * from several responses, because any of their replicas could be the bad one. */
 static enum get_outcome get_once(struct get *get)
 {
     enum get_outcome outcome = get_locate(get);
@@ -477,15 +491,15 @@ static enum get_outcome get_once(struct get *get)
     return outcome;
 }
 
-/* The tries are bounded: a store where every copy is bad must not keep a script waiting. */
+/* Retries until the download succeeds, and prints an error if it does not. The attempts are
+ * limited, so that a script does not hang if every replica is bad. */
 static bool get_all(struct get *get)
 {
     enum get_outcome outcome = GET_AGAIN;
     for (int i = 0; i < TRIES && outcome == GET_AGAIN && !get->lost && !interrupt_seen(); i++) {
         uint64_t before = get->received;
         if (i)
-            interrupt_sleep(get->received ? (unsigned)PAUSE_MS << i
-                                          : PAUSE_MS); /* a volume may start again */
+            interrupt_sleep(get->received ? (unsigned)PAUSE_MS << i : PAUSE_MS);
         outcome = get_once(get);
         if (get->received > before)
             i = 0;

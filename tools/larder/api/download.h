@@ -1,4 +1,7 @@
-/* The value of a key becomes a file, whole or not at all, or goes to standard output. */
+/*
+ * Downloads an object to a file or to standard output, and verifies its MD5. A regular file is
+ * either written completely or left unchanged.
+ */
 #ifndef LARDER_TOOLS_DOWNLOAD_H
 #define LARDER_TOOLS_DOWNLOAD_H
 
@@ -8,22 +11,25 @@
 
 struct download {
     struct client *client;
-    struct http_fetcher *fetcher; /* for volumes */
+    struct http_fetcher *fetcher; /* Used for requests to volume servers. */
     const struct key *key;
-    /* A path as it was typed, whose links are followed; "-": standard output. */
+    /* The path as the user typed it, or "-" for standard output. Symbolic links are followed. */
     const char *file;
-    /* Of one of many: its name in `dir`, and `file` is for messages. No link is followed, a master
-     * that is busy is asked again, and an interruption is not said. */
+    /* For a download that is part of a bulk operation, the file's name within `dir`; otherwise
+     * NULL. If it is set, `file` is used only in messages, symbolic links are not followed,
+     * requests to a busy master are retried, and an interruption is not reported. */
     const char *name;
     int dir;
-    bool hurried;   /* only a master that does not answer at all is asked again */
-    bool text_only; /* it fails where the value is no text */
+    /* Retry only if the master does not respond, and not if it responds with an error. */
+    bool hurried;
+    /* Fail if the object is not text, and filter control characters for a terminal. */
+    bool text_only;
     struct progress_share *share;
 };
 
 enum download_result { DOWNLOAD_DONE, DOWNLOAD_FAILED, DOWNLOAD_NO_ROOM };
 
-/* Signals must be watched for (interrupt.h). Failures are said. */
+/* Runs the download, and prints an error if it fails. Call interrupt_watch() first. */
 enum download_result download_run(const struct download *download) MUST_CHECK;
 
 #endif

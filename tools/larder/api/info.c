@@ -1,7 +1,7 @@
 /*
- * Reads a record as the master's JSON has it (GET /admin/keys, larder-protocol(7)) back into struct
- * record. Members that are missing mean what they mean there: nothing. So an older or newer master
- * is understood as far as it can be.
+ * Fetches index records from the master, and converts them from JSON (see /admin/keys in
+ * larder-protocol(7)) to `struct record`. Missing members get default values and unknown ones are
+ * ignored, so that older and newer masters work too.
  */
 #include "tools/larder/api/info.h"
 
@@ -19,7 +19,6 @@ void info_init(struct info *info)
     record_init(&info->record);
 }
 
-/* Initializes again, so that it may be used for the next record. */
 void info_free(struct info *info)
 {
     record_free(&info->record);
@@ -29,17 +28,17 @@ void info_free(struct info *info)
     info_init(info);
 }
 
-/* --- parsing --- */
+/* --- Parsing --- */
 
-/* Keys are encoded in JSON, since their bytes need not be UTF-8. */
+/* Parses the key, which is percent-encoded because its bytes need not be valid UTF-8. */
 static enum status parse_key(const struct json *json, struct key *key)
 {
     const char *text = json_text(json_member(json, "key"));
     return text && !key_from_path(key, text, strlen(text)) ? ST_OK : ST_CORRUPT;
 }
 
-/* The words are those of key_state_text(); another word is of a newer master, and no state that
- * anything could be decided upon. */
+/* Parses a state as key_state_text() writes it. An unknown state from a newer master is an error,
+ * because no decision can safely be based on it. */
 static enum status parse_state(const struct json *json, struct record *record)
 {
     const char *text = json_text(json_member(json, "state"));
@@ -51,14 +50,15 @@ static enum status parse_state(const struct json *json, struct record *record)
     return ST_CORRUPT;
 }
 
-/* Where nothing is said it is larder's own. */
+/* Parses the file naming scheme, which defaults to larder's own. */
 static enum naming parse_naming(const struct json *json)
 {
     const char *text = json_text(json_member(json, "naming"));
     return text && strcmp(text, "mkv") == 0 ? NAMING_MKV : NAMING_LARDER;
 }
 
-/* `add` is record_add_place or one of its like, which take a copy of the text. */
+/* Passes each replica location in `list` to `add`, such as record_add_place(), which copies the
+ * string. */
 static enum status parse_locations(const struct json *list, struct record *record,
                                    enum status (*add)(struct record *record, const char *place))
 {
@@ -80,7 +80,8 @@ static uint64_t parse_bits(const struct json *places, const struct record *recor
     return bits;
 }
 
-/* Each with its own generation and naming: garbage is of any version. */
+/* Parses the garbage list. Each entry has its own generation and naming scheme, because it may
+ * belong to any version of the object. */
 static enum status parse_garbage(const struct json *list, struct record *record)
 {
     enum status st = ST_OK;
@@ -93,7 +94,6 @@ static enum status parse_garbage(const struct json *list, struct record *record)
     return st;
 }
 
-/* All or nothing is not needed: info_free() takes what was made so far. */
 static enum status parse_wanted(const struct json *list, struct info *info)
 {
     size_t count = json_count(list);
@@ -112,8 +112,8 @@ static enum status parse_wanted(const struct json *list, struct info *info)
     return ST_OK;
 }
 
-/* After a failure `info` has a part of it; the caller frees it all the same. ST_CORRUPT where it is
- * no record. */
+/* Parses a record, or returns ST_CORRUPT if it is invalid. After a failure, `info` may be partly
+ * filled and must still be freed. */
 static enum status parse_info(const struct json *json, struct info *info)
 {
     struct record *record = &info->record;
@@ -146,9 +146,8 @@ static enum status parse_info(const struct json *json, struct info *info)
     return st;
 }
 
-/* --- fetching --- */
+/* --- Fetching one record --- */
 
-/* Also of keys that readers do not see: PENDING and DELETED have records as well. */
 enum status info_fetch(struct client *client, const struct key *key, struct info *info)
 {
     enum status st;
@@ -181,20 +180,19 @@ bool info_confirm_empty(struct client *client, const char *action)
     return false;
 }
 
-/* --- listing --- */
+/* --- Listing records --- */
 
-enum { PAGE = 1000 }; /* records; some hundred bytes each */
+enum { PAGE = 1000 }; /* Records per page. Each has a few hundred bytes. */
 
-/* Pages of records, each fetched when the one before is used up. So a list that takes hours holds
- * one page, and misses no key that was there all the time: keys stand in order, and new ones behind
- * `next` come with their page. */
+/* A listing holds only one page at a time. Each page starts at the key at which the previous one
+ * ended, so a key that exists throughout the listing is never missed. */
 struct keylist {
     struct client *client;
-    struct buf next;   /* where the next page begins, as the master said it */
-    const char *query; /* which keys */
-    bool last;         /* there is no next page */
+    struct buf next;   /* The percent-encoded key at which the next page starts. */
+    const char *query; /* Additional query parameters that select the keys. */
+    bool last;         /* Whether the current page is the last one. */
     struct json *page;
-    size_t index; /* in the page */
+    size_t index; /* The position of the next record in the page. */
 };
 
 struct keylist *keylist_new(struct client *client, const void *start, size_t len)
@@ -225,8 +223,7 @@ void keylist_free(struct keylist *list)
     free(list);
 }
 
-/* The page before is freed only when the next one has been asked for: the loop of keylist_next()
- * looks at it until then. */
+/* Replaces the current page with the next one. Prints an error on failure. */
 static enum status fetch_page(struct keylist *list)
 {
     struct buf path = BUF_INIT;
@@ -253,7 +250,7 @@ static enum status fetch_page(struct keylist *list)
     return ST_OK;
 }
 
-/* A page may be empty and not the last, hence the loop. */
+/* A page can be empty without being the last, so this may have to fetch several. */
 enum status keylist_next(struct keylist *list, struct info *info)
 {
     const struct json *record;
@@ -272,9 +269,10 @@ enum status keylist_next(struct keylist *list, struct info *info)
     return st;
 }
 
-/* --- comparing --- */
+/* --- Comparing --- */
 
-/* In their order, too: places stand in the order of placement. */
+/* Returns whether two lists have the same strings in the same order. The order of replica locations
+ * matters, because placement ranks them. */
 static bool same_strings(char *const *a, size_t a_count, char *const *b, size_t b_count)
 {
     if (a_count != b_count)
@@ -285,7 +283,6 @@ static bool same_strings(char *const *a, size_t a_count, char *const *b, size_t 
     return true;
 }
 
-/* Keys that readers do not see are never in the wrong place. */
 bool info_is_elsewhere(const struct info *info)
 {
     const struct record *record = &info->record;
@@ -293,7 +290,7 @@ bool info_is_elsewhere(const struct info *info)
            !same_strings(record->places, record->place_count, info->wanted, info->wanted_count);
 }
 
-/* Too few copies are found here by the record's own word: places may be the wanted ones, and yet
+/* The record's flag is needed because the replicas can be in all the wanted locations and still be
  * fewer than --replicas. */
 bool info_is_misplaced(const struct info *info)
 {
@@ -301,7 +298,8 @@ bool info_is_misplaced(const struct info *info)
     return info_is_elsewhere(info) || (info_is_visible(record) && record->few_copies);
 }
 
-/* Not `wanted`, which changes when a volume goes up or down: that is nothing that clients did. */
+/* `wanted` is not compared, because it changes whenever a volume goes up or down, even if the key
+ * does not. */
 bool info_same(const struct info *a, const struct info *b)
 {
     const struct record *x = &a->record;

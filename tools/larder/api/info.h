@@ -1,4 +1,7 @@
-/* What the master says of a key: one record of GET /admin/keys, or of GET /KEY?record. */
+/*
+ * Reads index records from the master, either for one key (GET /KEY?record) or for all keys (GET
+ * /admin/keys).
+ */
 #ifndef LARDER_TOOLS_INFO_H
 #define LARDER_TOOLS_INFO_H
 
@@ -15,56 +18,62 @@ struct client;
 struct info {
     struct key key;
     struct record record;
-    char **wanted; /* where placement would put it now, best first */
+    char **wanted; /* The locations at which placement would put the replicas now, best first. */
     size_t wanted_count;
-    bool under_replicated; /* as `larder status` counts it */
-    size_t available;      /* replicas that can be read; only set if it is under-replicated */
+    bool under_replicated; /* Whether `larder status` counts the key as under-replicated. */
+    /* The number of readable replicas. It is set only if the key is under-replicated. */
+    size_t available;
 };
 
 void info_init(struct info *info);
 void info_free(struct info *info);
 
-/* Asks the master for the record of a key. ST_NOT_FOUND where it has none. For all else but ST_OK
- * it has said why. */
+/* Fetches a key's record into an initialized, empty `info`. Pending and deleted keys have records
+ * too. Returns ST_NOT_FOUND if there is no record, and prints an error for any other failure. */
 enum status info_fetch(struct client *client, const struct key *key, struct info *info) MUST_CHECK;
-/* Like info_fetch(), but prints nothing. Returns true if it got the record. `*st` is the result of
- * the request. */
+/* Like info_fetch(), but prints nothing, and returns whether it got the record. `*st` is ST_OK if
+ * the master responded with an HTTP error. */
 bool info_peek(struct client *client, const struct key *key, struct info *info,
                enum status *st) MUST_CHECK;
 
-/* An index without keys may be the wrong one, and its master then refuses to list them. In that
- * case, this prints "could not DOING" with the reason, and returns false. */
+/* Checks that an index without keys is really empty. A master refuses to list keys if it may have
+ * the wrong index. In that case, this prints "could not ACTION" with the reason, and returns
+ * false. */
 bool info_confirm_empty(struct client *client, const char *action) MUST_CHECK;
 
-/* True where the key has a version with copies, be it unlinked; false without a record. */
+/* Returns whether the record describes a stored object, which may be live or unlinked. `record` may
+ * be NULL. */
 static inline bool info_is_visible(const struct record *record)
 {
     return record && (record->state == KEY_LIVE || record->state == KEY_UNLINKED);
 }
 
-/* True where its places are not those that are wanted, in their order. */
+/* Returns whether a stored object's replica locations differ from the wanted ones, even if only in
+ * their order. */
 bool info_is_elsewhere(const struct info *info);
-/* The same, or it has too few. */
+/* Returns whether info_is_elsewhere() is true or the object has too few replicas. */
 bool info_is_misplaced(const struct info *info);
 
-/* True where both are of one version in one state, with the same copies: nothing has happened to
- * the key in between. */
+/* Returns whether two records have the same version, state, replicas and garbage, which means that
+ * the key did not change between the two reads. */
 bool info_same(const struct info *a, const struct info *b);
 
-/* --- All records of the index, in the order of keys, by pages of GET /admin/keys. --- */
+/* --- Listing all records in key order --- */
 
 struct keylist;
 
-/* From the first key on that is not below `start` (`len` bytes). The client must outlive it, and
- * may be used for other requests meanwhile. NULL: no memory. */
+/* Starts a listing at the first key that is not less than `start` (`len` bytes). The client must
+ * outlive the listing, and may be used for other requests in the meantime. Returns NULL if memory
+ * runs out. */
 struct keylist *keylist_new(struct client *client, const void *start, size_t len) MUST_CHECK;
-/* The same over one index that counts as restored. `work`: over the keys that the janitor has work
- * for, also those that nobody sees. */
+/* Starts a listing of one master's restored index, without the other shards. If `work` is set, it
+ * lists the keys for which the janitor has work, including keys that clients cannot see. */
 struct keylist *keylist_new_restored(struct client *client, bool work) MUST_CHECK;
 void keylist_free(struct keylist *list);
 
-/* The next record, into an `info` that is initialized or was used before; the caller frees it at
- * the end. ST_NOT_FOUND after the last; for all else but ST_OK it has said why. */
+/* Reads the next record into `info`, which must be initialized, and frees its previous contents.
+ * The caller frees it at the end. Returns ST_NOT_FOUND after the last record, and prints an error
+ * for any other failure. */
 enum status keylist_next(struct keylist *list, struct info *info) MUST_CHECK;
 
 #endif

@@ -1,3 +1,4 @@
+/* Lists objects with their sizes, one page of up to 1,000 at a time; see object_list.h. */
 #include "tools/larder/api/object_list.h"
 
 #include <stdio.h>
@@ -40,7 +41,7 @@ static bool read_item(const struct json *item, struct listed *object)
     return key && !key_from_path(&object->key, key, strlen(key));
 }
 
-/* A page may be empty and not the last. */
+/* A page can be empty without being the last, so this may have to fetch several. */
 enum status values_next(struct values *list, struct listed *object)
 {
     const struct json *item;
@@ -67,7 +68,7 @@ void values_free(struct values *list)
     list->at = 0;
 }
 
-/* A key is the first of all that begin with it. */
+/* Lists one object with the key as the prefix. If the key exists, it sorts first. */
 enum values_found values_find(struct client *client, const struct key *key, struct listed *object,
                               enum status *st)
 {

@@ -1,3 +1,4 @@
+/* Reads a local file or a stream, and sends it to the master in a PUT request; see upload.h. */
 #include "tools/larder/api/upload.h"
 
 #include <errno.h>
@@ -13,11 +14,11 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/interrupt.h"
 
-/* No bound on the whole: a value may be large. The answer comes after all copies are synced, during
- * which nothing moves on this connection: hence minutes. */
+/* An upload has no overall timeout, because the object may be large. STALL_MS is long because the
+ * connection is idle while the volume servers sync the replicas. */
 enum { STALL_MS = 300 * 1000, PIECE = 64 * 1024 };
 
-/* Always false, so that a caller can return it. */
+/* Prints an error, marks the upload as failed, and returns false. */
 static bool upload_fail(struct upload *upload, const char *what, const char *why)
 {
     output_file_error(what, upload->file, why);
@@ -35,7 +36,8 @@ bool upload_open(struct upload *upload, int dir, const char *file, int flags)
     if (S_ISDIR(info.st_mode))
         return upload_fail(upload, "could not read",
                            "it is a directory; use 'larder put -r DIR PREFIX/'");
-    if (file && S_ISREG(info.st_mode)) /* of standard input a part may be read already */
+    /* Standard input counts as a stream, because part of it may already have been read. */
+    if (file && S_ISREG(info.st_mode))
         upload->length = info.st_size;
     upload->modified_ms =
         (uint64_t)info.st_mtim.tv_sec * 1000 + (uint64_t)info.st_mtim.tv_nsec / 1000000;
@@ -48,7 +50,8 @@ void upload_close(struct upload *upload)
         (void)close(upload->fd);
 }
 
-/* Never gives more than was announced: a file that grows meanwhile is stored as long as it was. */
+/* Reads the next part of the input. It never reads past the announced length, so a file that grows
+ * during the upload is stored with its original length. */
 static size_t read_piece(void *arg, char *to, size_t max)
 {
     struct upload *upload = arg;

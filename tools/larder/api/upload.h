@@ -1,7 +1,9 @@
 /*
- * A file, or a stream, becomes the value of a key. A file is read twice, for its MD5 and for the
- * request, so that the master can refuse what was changed between or on the way; a stream can be
- * read once only, and is sent without a length. What fails on this machine is said.
+ * Uploads a file or a stream as an object.
+ *
+ * A file is read twice, first to compute its MD5 and then to send it. The master can therefore
+ * reject data that changed in between or was corrupted in transit. A stream can be read only once,
+ * and is sent without a length. These functions print an error if the input cannot be read.
  */
 #ifndef LARDER_TOOLS_UPLOAD_H
 #define LARDER_TOOLS_UPLOAD_H
@@ -13,25 +15,27 @@ struct client;
 struct key;
 
 struct upload {
-    const char *file; /* for messages */
+    const char *file; /* The name to use in messages. */
     int fd;
-    int64_t length; /* -1: a stream */
+    int64_t length; /* The size in bytes, or -1 for a stream. */
     uint64_t modified_ms;
-    char md5[MD5_HEX + 1];        /* "": none is sent */
-    bool failed;                  /* reading did */
-    int64_t sent;                 /* of the request under way */
-    struct progress_share *share; /* of that */
+    char md5[MD5_HEX + 1];        /* The value for Content-MD5, or "" to send none. */
+    bool failed;                  /* Whether the input could not be opened, read or hashed. */
+    int64_t sent;                 /* The number of bytes read in the current pass. */
+    struct progress_share *share; /* Receives the progress of the current pass. It may be NULL. */
 };
 
-/* `file` below `dir`, with these flags, as of openat(); NULL: standard input. upload_close() is
- * due in any case. */
+/* Opens `file` relative to `dir`, with additional `flags` for openat(). If `file` is NULL, it uses
+ * standard input. Call upload_close() even if this fails. */
 bool upload_open(struct upload *upload, int dir, const char *file, int flags) MUST_CHECK;
 void upload_close(struct upload *upload);
 
-/* Sets the MD5 of a file, unless it has it. False at a signal, too. `share` may be NULL. */
+/* Computes the MD5, unless it is already set or the input is a stream. Returns false on an error or
+ * a signal. `share` may be NULL. */
 bool upload_digest(struct upload *upload, struct progress_share *share) MUST_CHECK;
 
-/* As client_send(). A file may be sent again. `type`: NULL or "" for none. */
+/* Sends the PUT, and returns the result of client_send(). A file can be sent again, but a stream
+ * cannot. `type` is the Content-Type, or NULL or "" for none. */
 enum status upload_send(struct upload *upload, struct client *client, const struct key *key,
                         const char *type, struct progress_share *share) MUST_CHECK;
 

@@ -1,12 +1,12 @@
 /*
- * Requests to volumes, one after the other on the caller's thread and fetcher. All have one path:
- * fetch (with tries) → what the status means → what the body says.
+ * Sends blocking requests directly to volume servers; see volume.h. Every request goes through
+ * fetch(), which retries temporary failures until a signal arrives.
  *
- * Two kinds of patience: whoever asks whether a volume is there at all is told soon; whoever is in
- * the middle of hours of work waits for one that is being started again. Either ends at a signal.
+ * A request that checks whether a server or a replica exists gives up quickly. A request that is
+ * part of a long job retries for longer, so that the job survives a restart of the server.
  *
- * A plain WebDAV server (nginx) answers a subset of this. What it cannot say is left at nothing
- * here, and means 'not known' to all callers.
+ * A WebDAV volume (nginx) provides only some of the information. The rest is left zero or empty,
+ * which callers treat as unknown.
  */
 #include "tools/larder/api/volume.h"
 
@@ -27,24 +27,25 @@
 #include "tools/larder/terminal/proxy.h"
 
 enum {
-    TRIES_QUICK = 3,    /* is anybody there at all? */
-    TRIES_LONG = 6,     /* 8 s in all: in the middle of long work a volume may be started again */
-    TRY_PAUSE_MS = 250, /* before the second try; doubled for each further one */
+    TRIES_QUICK = 3,    /* Attempts for a quick check. */
+    TRIES_LONG = 6,     /* Attempts during a long job; the pauses add up to 8 seconds. */
+    TRY_PAUSE_MS = 250, /* The pause before the first retry; it doubles each time. */
     CONNECT_MS = 3000,
-    RESPONSE_MS = 120 * 1000, /* a directory with millions of files takes its time */
-    PROMPT_MS = 10 * 1000,    /* for what a volume can tell at once */
+    RESPONSE_MS = 120 * 1000, /* Listing a directory with millions of files is slow. */
+    /* The timeout for requests that a healthy server responds to immediately. */
+    PROMPT_MS = 10 * 1000,
     STALL_MS = 60 * 1000
 };
 
 static const char *const internal[] = {"Larder-Internal: 1", NULL};
-/* For reads of which we compare the digest: a damaged copy is to be seen as it is, and not as one
- * that is missing or breaks off. */
+/* The headers for reads whose MD5 the caller verifies. They turn off the server's own check, so
+ * that a corrupt replica arrives as it is, instead of appearing to be missing or truncated. */
 static const char *const unchecked[] = {"Larder-Internal: 1", "Larder-Check: none", NULL};
 
-/* --- fetching --- */
+/* --- Sending requests --- */
 
-/* What may be gone at the next try: 503 and its kind (a proxy between, too), and a lost connection.
- */
+/* Returns whether a retry might succeed: the connection failed, or the server or a proxy is
+ * temporarily unavailable. */
 static bool is_transient(enum status st, int http)
 {
     if (st)
@@ -52,15 +53,16 @@ static bool is_transient(enum status st, int http)
     return http == 502 || http == 503 || http == 504;
 }
 
-/* Returns `st`, for the caller to hand on. */
+/* Describes the failure `st` in `why`, and returns `st`. */
 static enum status explain(const struct http_call_spec *spec, enum status st, char *why)
 {
     (void)snprintf(why, VOLUME_WHY, "%s %s: %s", spec->method, spec->url, status_text(st));
     return st;
 }
 
-/* Fetches until there is an answer, or no hope for one. *http is its status. Whoever takes the body
- * as it comes is told before each try, by spec->arg; `anew` may be NULL. */
+/* Sends the request up to `tries` times, and stores the HTTP status in *http. If `reset` is not
+ * NULL, it is called with spec->arg before each attempt. A request that exceeds PROMPT_MS is not
+ * retried. */
 static enum status fetch(struct http_fetcher *fetcher, const struct http_call_spec *spec,
                          void (*reset)(void *arg), int tries, int *http, char *why)
 {
@@ -83,8 +85,9 @@ static enum status fetch(struct http_fetcher *fetcher, const struct http_call_sp
     return st;
 }
 
-/* As fetch, and refuses every status but 200 and 404: only these two tell whether something is
- * there. Whoever took a 500 for 'there is none' would rebuild an index without it. */
+/* Like fetch(), but fails for any status except 200 and 404, because only those show whether
+ * something exists. If a 500 were taken to mean "not found", a rebuilt index would lack the
+ * object. */
 static enum status fetch_definite(struct http_fetcher *fetcher, const struct http_call_spec *spec,
                                   void (*reset)(void *arg), int tries, int *http, char *why)
 {
@@ -97,7 +100,8 @@ static enum status fetch_definite(struct http_fetcher *fetcher, const struct htt
     return *http == 503 ? ST_UNAVAILABLE : ST_PEER;
 }
 
-/* The same of a body of any length, which is taken as it comes. */
+/* Like fetch_definite(), for a GET whose body has any length and is passed to `sink` as it
+ * arrives. */
 static enum status stream(struct http_fetcher *fetcher, const char *url, const char *const *headers,
                           const struct volume_sink *sink, int *http, char *why)
 {
@@ -111,7 +115,7 @@ static enum status stream(struct http_fetcher *fetcher, const char *url, const c
     return fetch_definite(fetcher, &spec, sink->anew, TRIES_LONG, http, why);
 }
 
-/* For short answers, with a bound on the whole; `url` must outlive it. */
+/* Returns the spec for a request with an overall timeout. `url` must outlive it. */
 static struct http_call_spec request(const char *method, const struct buf *url)
 {
     return (struct http_call_spec){.method = method,
@@ -121,16 +125,16 @@ static struct http_call_spec request(const char *method, const struct buf *url)
                                    .timeout_ms = RESPONSE_MS};
 }
 
-/* --- listings --- */
+/* --- Listings --- */
 
-/* A `struct listing` is the JSON as it was parsed, under a name of its own: items are looked at one
- * at a time, and texts stay in it. */
+/* A `struct listing` is the parsed JSON array under an opaque type. Entries are converted on
+ * demand, and their strings point into the JSON. */
 static const struct json *listing_json(const struct listing *listing)
 {
     return (const struct json *)(const void *)listing;
 }
 
-/* The body stays the fetcher's; the listing has its own memory. */
+/* Parses the last response as a listing. The result does not refer to the fetcher's memory. */
 static enum status parse_listing(struct http_fetcher *fetcher, const char *url,
                                  struct listing **listing, char *why)
 {
@@ -151,8 +155,8 @@ static enum status parse_listing(struct http_fetcher *fetcher, const char *url,
     return ST_OK;
 }
 
-/* "?meta" asks a larder-volume for attributes as well, "&below" for the listings of directories; a
- * plain server ignores the query. */
+/* "?meta" asks larder-volume to include the files' attributes, and "&below" asks for the listings
+ * of subdirectories. A WebDAV volume ignores the query. */
 enum status volume_list(struct http_fetcher *fetcher, const char *base, const char *directory,
                         bool below, struct listing **listing, char *why)
 {
@@ -183,14 +187,14 @@ size_t listing_count(const struct listing *listing)
     return json_count(listing_json(listing));
 }
 
-/* So many decimal digits at `text`, -1 where it is something else. */
+/* Parses exactly `count` decimal digits, or returns -1. */
 static int parse_digits(const char *text, size_t count)
 {
     uint64_t number;
     return decimal_parse_bytes(text, count, &number) ? (int)number : -1;
 }
 
-/* Names as in HTTP's dates (RFC 9110, 5.6.7), which nginx puts into its listings. */
+/* Returns the month (0 to 11) for its name in an HTTP date (RFC 9110, 5.6.7), or -1. */
 static int parse_month(const char *text)
 {
     static const char names[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
@@ -200,8 +204,9 @@ static int parse_month(const char *text)
     return -1;
 }
 
-/* "Tue, 10 Nov 2026 12:00:00 GMT" in unix milliseconds; 0 where it is something else. By hand:
- * strptime() took a sixth of the time of a whole scan. */
+/* Converts a date in nginx's listings, such as "Tue, 10 Nov 2026 12:00:00 GMT", to Unix
+ * milliseconds. Returns 0 if it is invalid. strptime() is too slow here: it would take a sixth of
+ * the time of a scan. */
 static uint64_t parse_date(const char *text)
 {
     if (!text || strlen(text) != 29)
@@ -219,7 +224,8 @@ static uint64_t parse_date(const char *text)
     return seconds > 0 ? (uint64_t)seconds * 1000 : 0;
 }
 
-/* Members that a plain server does not send are left at nothing. */
+/* Reads the attributes that larder-volume adds to a file's entry. A WebDAV volume provides only the
+ * modification time. */
 static void parse_attributes(const struct json *entry, struct listing_item *item)
 {
     const char *md5 = json_text(json_member(entry, "md5"));
@@ -234,7 +240,7 @@ static void parse_attributes(const struct json *entry, struct listing_item *item
         item->created = parse_date(json_text(json_member(entry, "mtime")));
 }
 
-/* A name with a slash in it would lead to another directory than the one that was listed. */
+/* A name that contains a slash is rejected, because it would refer to a different directory. */
 bool listing_item(const struct listing *listing, size_t i, struct listing_item *item)
 {
     const struct json *entry = json_item(listing_json(listing), i);
@@ -256,9 +262,11 @@ bool listing_item(const struct listing *listing, size_t i, struct listing_item *
     return true;
 }
 
-/* --- what a volume says of itself --- */
+/* --- Admin requests --- */
 
-/* The answer of http://VOLUME/admin/PATH; *json is NULL where it is no success, or no JSON. */
+/* Sends a request for /admin/PATH, with an optional extra `header`. Sets *json to NULL unless the
+ * response is successful and valid JSON. An HTTP error is described in `why`, but the result is
+ * still ST_OK. */
 static enum status admin_request(struct http_fetcher *fetcher, const char *method,
                                  const char *volume, const char *path, const char *header,
                                  int tries, int *http, struct json **json, char *why)
@@ -286,8 +294,8 @@ static enum status admin_request(struct http_fetcher *fetcher, const char *metho
     return st;
 }
 
-/* Any answer but larder's own makes it a plain server: nginx answers 404 to this path, or lists a
- * directory of that name. */
+/* A server that does not identify itself as larder-volume is treated as a WebDAV volume. For this
+ * path, nginx returns 404 or a directory listing. */
 enum status volume_health(struct http_fetcher *fetcher, const char *volume, unsigned shard,
                           struct json **health, char *why)
 {
@@ -304,7 +312,6 @@ enum status volume_health(struct http_fetcher *fetcher, const char *volume, unsi
     return st;
 }
 
-/* The JSON may be NULL after a POST that a volume answered without a body. */
 enum status volume_scrub(struct http_fetcher *fetcher, const char *volume, bool post,
                          struct json **scrub, char *why)
 {
@@ -344,9 +351,10 @@ enum status volume_stream(struct http_fetcher *fetcher, const char *volume, cons
     return st;
 }
 
-/* --- one copy --- */
+/* --- Single replicas --- */
 
-/* The name is encoded: base64 has `+` and `=`, and a server may read `+` as a space. */
+/* Builds a replica's URL. The file name is percent-encoded, because base64 contains `+`, which a
+ * server might decode as a space. */
 static enum status replica_url(struct buf *url, const char *location, const struct key *key,
                                uint64_t generation, enum naming naming)
 {
@@ -361,7 +369,8 @@ static enum status replica_url(struct buf *url, const char *location, const stru
     return st;
 }
 
-/* A 404 leaves *copy zeroed: there is none. */
+/* Sends a HEAD request for a replica. After a 404, *replica is all zeros. The MD5 is the one that
+ * the server has stored, and is not computed from the data. */
 static enum status head(struct http_fetcher *fetcher, const char *location, const struct key *key,
                         uint64_t generation, enum naming naming, unsigned timeout_ms,
                         struct volume_copy *replica, char *why)
@@ -400,7 +409,7 @@ enum status volume_head_promptly(struct http_fetcher *fetcher, const char *locat
     return head(fetcher, location, key, generation, naming, PROMPT_MS, replica, why);
 }
 
-/* A value on its way through the digest. */
+/* The state of volume_read() while the data arrives. */
 struct reading {
     struct md5 *md5;
     uint64_t size;
@@ -408,8 +417,8 @@ struct reading {
     void *arg;
 };
 
-/* A digest cannot go on with a second answer where the first broke off. What `took` was told of a
- * broken attempt stays told: those bytes were read. */
+/* Restarts the digest, because each attempt reads the replica from the beginning. Bytes that were
+ * reported to `on_read` stay counted, since they were really transferred. */
 static void restart_reading(void *arg)
 {
     struct reading *reading = arg;
@@ -418,7 +427,7 @@ static void restart_reading(void *arg)
     reading->size = 0;
 }
 
-/* An interruption breaks the transfer off. */
+/* Adds data to the digest. Returns false, which aborts the transfer, if a signal has arrived. */
 static bool read_piece(void *arg, const char *data, size_t len)
 {
     struct reading *reading = arg;
@@ -431,7 +440,6 @@ static bool read_piece(void *arg, const char *data, size_t len)
     return !interrupt_seen();
 }
 
-/* A 404 leaves *copy zeroed: there is none. What was not read, for a signal, is not missing. */
 enum status volume_read(struct http_fetcher *fetcher, const char *location, const struct key *key,
                         uint64_t generation, enum naming naming, struct volume_copy *replica,
                         void (*on_read)(void *arg, size_t bytes), void *arg, char *why)

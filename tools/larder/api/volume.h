@@ -1,9 +1,12 @@
 /*
- * Requests to volumes, larder's and plain WebDAV servers alike, by blocking fetches: one fetcher a
- * thread. Every request says that it is larder's own, so that a volume answers 404 for what it does
- * not have instead of sending us to the master. Passing faults are tried again here a few times.
+ * Sends blocking requests directly to volume servers, including WebDAV volumes. Each thread needs
+ * its own fetcher. Temporary failures are retried a few times.
  *
- * Where one fails, `why` (VOLUME_WHY bytes) gets a text for people: "GET http://…: no connection".
+ * Every request is marked as internal, so that a volume server returns 404 for a missing file
+ * instead of redirecting to the master.
+ *
+ * On failure, these functions write a message such as "GET http://…: no connection" to `why`, which
+ * must have VOLUME_WHY bytes.
  */
 #ifndef LARDER_TOOLS_VOLUME_H
 #define LARDER_TOOLS_VOLUME_H
@@ -27,80 +30,93 @@ enum { VOLUME_WHY = 512 };
 /* --- Listings --- */
 
 struct listing_item {
-    const char *name; /* belongs to the listing */
+    const char *name; /* Owned by the listing. */
     bool directory;
     bool unlinked;
-    bool unreadable; /* the volume may not open it, so it tells neither MD5 nor state */
+    bool unreadable; /* The server cannot open the file, so its MD5 and state are unknown. */
     bool has_expected;
     uint64_t size;
     uint64_t expected;
-    uint64_t created; /* unix milliseconds; the time of the file where there is no attribute */
+    /* The creation time in Unix milliseconds, or the file's modification time if that attribute is
+     * missing. */
+    uint64_t created;
     char md5[MD5_HEX + 1];
-    const struct listing
-        *below; /* a directory's own, where it came along: the listing's; or NULL */
+    /* A directory's listing if the server included it, or NULL. The parent listing owns it. */
+    const struct listing *below;
 };
 
-/* Lists `base`/`directory`; base is "host:port[/path][/svXX]", directory "" or "aa/bb/…/" as names
- * stand in listings. With `below` the volume may send the listings of directories in it along.
- * ST_NOT_FOUND where there is no such directory; else ST_UNAVAILABLE,
- * ST_PEER_TIMEOUT, ST_PEER or ST_NO_MEMORY, with `why`. Free with listing_free(). */
+/*
+ * Lists a directory. `base` is "host:port[/path][/svXX]". `directory` is "" or has the form
+ * "aa/bb/…/", and is not percent-encoded. If `below` is set, the server may include the listings of
+ * subdirectories.
+ *
+ * Returns ST_NOT_FOUND if the directory does not exist. Other errors are ST_UNAVAILABLE,
+ * ST_PEER_TIMEOUT, ST_PEER and ST_NO_MEMORY.
+ */
 enum status volume_list(struct http_fetcher *fetcher, const char *base, const char *directory,
                         bool below, struct listing **listing, char *why) MUST_CHECK;
-/* Of what volume_list() gave; its parts go with it. */
+/* Frees a result of volume_list(), including the listings of its subdirectories. */
 void listing_free(struct listing *listing);
 size_t listing_count(const struct listing *listing);
 
-/* False for an entry that is neither file nor directory, or has no sound name. */
+/* Reads entry `i`. Returns false if it is neither a file nor a directory, or if its name is
+ * invalid. */
 bool listing_item(const struct listing *listing, size_t i, struct listing_item *item) MUST_CHECK;
 
-/* --- What a volume says of itself --- */
+/* --- Admin requests --- */
 
-/* Asks for /admin/health, with the owners of that shard; 0: of all. *health is NULL for a server
- * that is not larder's; json_free() it. */
+/* Fetches /admin/health, including the disks' owners for `shard`, or for all shards if that is 0.
+ * Sets *health to NULL if the server is not larder-volume. Free it with json_free(). */
 enum status volume_health(struct http_fetcher *fetcher, const char *volume, unsigned shard,
                           struct json **health, char *why) MUST_CHECK;
 
-/* Who takes a body as it comes. */
+/* Receives a response body as it arrives. */
 struct volume_sink {
-    void (*anew)(void *arg); /* before each try: what has come is of no use any more */
-    bool (*take)(void *arg, const char *data, size_t len); /* false: break off (ST_CLOSED) */
+    void (*anew)(void *arg); /* Called before each attempt, to discard the data received so far. */
+    /* Returns false to abort the request with ST_CLOSED. */
+    bool (*take)(void *arg, const char *data, size_t len);
     void *arg;
 };
 
-/* GETs http://VOLUME/admin/PATH, of any length. Bodies of errors are given to the sink, too. */
+/* Fetches /admin/PATH, which may have any length. The sink also receives the bodies of error
+ * responses. A 404 is not an error. */
 enum status volume_stream(struct http_fetcher *fetcher, const char *volume, const char *path,
                           const struct volume_sink *sink, char *why) MUST_CHECK;
 
-/* What a subvolume ("svXX", or "" for plain paths) has in quarantine: {"quarantine": […]}, to be
- * freed with json_free(); NULL where the volume knows of no such question. */
+/* Fetches the list of quarantined files, {"quarantine": […]}, for one disk. `subvolume` is "svXX",
+ * or "" if the store does not use subvolumes. Sets *quarantine to NULL if the server has no such
+ * route. Free it with json_free(). */
 enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
                               const char *subvolume, struct json **quarantine,
                               char *why) MUST_CHECK;
 
-/* Its scrub: begins one (`post`), or asks how far it is; *scrub is what it says of it, and may be
- * NULL after a POST; json_free() it. ST_NOT_FOUND where the volume knows of no scrub. */
+/* Starts a scrub if `post` is set, and otherwise fetches the scrub's progress. *scrub is the
+ * response, which may be NULL after a POST; free it with json_free(). Returns ST_NOT_FOUND if the
+ * server does not support scrubs. */
 enum status volume_scrub(struct http_fetcher *fetcher, const char *volume, bool post,
                          struct json **scrub, char *why) MUST_CHECK;
 
-/* --- One copy --- */
+/* --- Single replicas --- */
 
 struct volume_copy {
     bool there;
     uint64_t size;
-    char md5[MD5_HEX + 1]; /* as the volume says; "": it does not */
+    char md5[MD5_HEX + 1]; /* The MD5 in hex, or "" if the server did not report one. */
 };
 
-/* HEAD of a copy at the place. A copy that is not there is no failure. */
+/* Sends a HEAD request for the replica at `location`. A missing replica is not an error; `exists`
+ * is then false. */
 enum status volume_head(struct http_fetcher *fetcher, const char *location, const struct key *key,
                         uint64_t generation, enum naming naming, struct volume_copy *replica,
                         char *why) MUST_CHECK;
-/* The same, but gives up on a volume that does not respond within a few seconds. */
+/* Like volume_head(), but gives up if the server does not respond within ten seconds. */
 enum status volume_head_promptly(struct http_fetcher *fetcher, const char *location,
                                  const struct key *key, uint64_t generation, enum naming naming,
                                  struct volume_copy *replica, char *why) MUST_CHECK;
 
-/* Reads the whole copy. copy->md5 is then of what was read. `took` (may be NULL) is told of every
- * piece as it arrives, and may sleep to keep a rate. ST_CLOSED where a signal has come before. */
+/* Like volume_head(), but reads the entire replica, and computes the size and MD5 from the data.
+ * `on_read`, which may be NULL, is called for each part that arrives, and may sleep to limit the
+ * rate. Returns ST_CLOSED after a signal. */
 enum status volume_read(struct http_fetcher *fetcher, const char *location, const struct key *key,
                         uint64_t generation, enum naming naming, struct volume_copy *replica,
                         void (*on_read)(void *arg, size_t bytes), void *arg, char *why) MUST_CHECK;

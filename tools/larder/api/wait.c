@@ -1,14 +1,16 @@
 /*
- * Waiting, by looking at /admin/status again and again: the master tells nobody when something
- * ends. Each look is one of two questions: is there still something to do, and does it go on?
+ * Waits for the master's background work by polling /admin/status; see wait.h. Each poll checks
+ * whether work remains, and whether it is still making progress.
  *
- * The traps that shaped it. A queue is that of the janitor's last whole round, so 'empty' may be
- * older than what was just flagged: two rounds more are waited for. A number that stands still may
- * be one large value being copied, or a retry that is due later: only rounds without progress count
- * as standing still. A master that was started again begins all its counters anew: a counter that
- * goes back begins the waiting anew, and is no error.
+ * A round is one pass of the master's janitor over all keys that have work. Three things complicate
+ * the waiting:
  *
- * One client, one thread; every wait ends at a signal.
+ * - The reported repair queue is that of the last complete round, so it may miss keys that were
+ *   flagged since. An empty queue is therefore trusted only after two more rounds.
+ * - A count may stay the same while a large object is being copied or a retry is pending. Work
+ *   therefore counts as stalled only after several rounds without progress.
+ * - A restarted master resets its counters. If a counter decreases, the wait starts over instead of
+ *   failing.
  */
 #include "tools/larder/api/wait.h"
 
@@ -25,15 +27,18 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    PAUSE_MS = 300,          /* between two looks */
-    OFFLINE_MS = 60 * 1000,  /* for so long a master may be away: it is started again */
-    OFFLINE_PAUSE_MS = 1000, /* between two tries then */
-    VOLUME_CHECK_MS =
-        10 * 1000, /* without progress before it is asked whether there are too few volumes */
-    ROUNDS_MIN = 3 /* of the master without progress; one may wait for retries */
+    PAUSE_MS = 300, /* The pause between polls. */
+    /* The longest wait for a master that is offline, for example during a restart. */
+    OFFLINE_MS = 60 * 1000,
+    OFFLINE_PAUSE_MS = 1000, /* The pause between attempts to reach that master. */
+    /* After this long without progress, check whether there are enough writable volumes. */
+    VOLUME_CHECK_MS = 10 * 1000,
+    /* Rounds without progress before work counts as stalled. A single round may only be waiting for
+     * retries. */
+    ROUNDS_MIN = 3
 };
 
-/* --- looking --- */
+/* --- Polling --- */
 
 uint64_t watch_below(const struct json *status)
 {
@@ -74,7 +79,7 @@ enum status watch_fetch(struct client *client, const char *path, struct json **j
             *json = client_json(client);
         if (*json)
             return ST_OK;
-        /* An answer that it has no such page is its last word. */
+        /* Retrying cannot fix a 4xx response. */
         bool final = !st && client_status(client) / 100 == 4;
         if (final || loop_now_ms() - began > OFFLINE_MS) {
             client_explain(client, st, "get the status", NULL);
@@ -97,7 +102,8 @@ static uint64_t count_in_state(const struct json *json, const char *name, const 
     return count;
 }
 
-/* A round of the store is over when each shard has ended one. */
+/* Updates the members of `state` that concern shards. The store has completed a round once every
+ * shard has completed one. */
 static void update_shard_state(const struct json *status, const struct watch_state *before,
                                struct watch_state *state)
 {
@@ -123,7 +129,9 @@ static void update_shard_state(const struct json *status, const struct watch_sta
             "keys are moving between shards, which may cause a delay; see 'larder status'");
 }
 
-/* What is counted without a shard says nothing of an end. Replaces *status. */
+/* Polls until the status covers all shards, because partial counts cannot show that work is
+ * finished. Replaces *status. Fails immediately if a shard has a restored index, because such a
+ * shard does not return without an operator. */
 static enum status wait_for_shards(struct client *client, struct json **status)
 {
     uint64_t began = loop_now_ms();
@@ -145,8 +153,8 @@ static enum status wait_for_shards(struct client *client, struct json **status)
     return st;
 }
 
-/* Of several masters only the one that writes works: the queues and rounds of the others stand
- * still, and who waited for those would wait in vain. */
+/* Fetches the leader's status and updates `state`. A follower's status is useless, because
+ * followers do no background work, so their counters never change. */
 static enum status poll_status(struct client *client, struct watch_state *state)
 {
     struct json *json = NULL;
@@ -160,7 +168,7 @@ static enum status poll_status(struct client *client, struct watch_state *state)
         json_free(json);
         client_find_leader(client);
         st = watch_fetch(client, "/admin/status", &json);
-        if (!st && !client_is_leader(json)) /* nobody does now: another one is about to */
+        if (!st && !client_is_leader(json)) /* An election is in progress. */
             interrupt_sleep(OFFLINE_PAUSE_MS);
     }
     if (!st)
@@ -197,18 +205,18 @@ static enum status poll_status(struct client *client, struct watch_state *state)
     return st;
 }
 
-/* --- does something go on? --- */
+/* --- Detecting stalls --- */
 
-/* A number that should shrink. */
+/* Tracks a count that is expected to decrease. */
 struct pace {
-    uint64_t least;    /* seen so far */
-    uint64_t since_ms; /* when it was first seen */
-    uint64_t rounds;   /* of the master, at that time */
+    uint64_t least;    /* The lowest count so far. */
+    uint64_t since_ms; /* The time at which that count was first seen. */
+    uint64_t rounds;   /* The master's number of rounds at that time. */
 };
 
-/* Notes what the number is now; returns for how many ms it has not shrunk, 0 where the master has
- * not been through all of its work a few times meanwhile: large values take long. A master that was
- * started again counts its rounds from the beginning. */
+/* Records the current count, and returns the milliseconds since it last decreased. Returns 0 until
+ * the master has completed ROUNDS_MIN rounds since then. The measurement starts over if the master
+ * was restarted. */
 static uint64_t stalled_ms(struct pace *pace, uint64_t number, uint64_t rounds)
 {
     uint64_t now = loop_now_ms();
@@ -217,8 +225,8 @@ static uint64_t stalled_ms(struct pace *pace, uint64_t number, uint64_t rounds)
     return rounds - pace->rounds >= ROUNDS_MIN ? now - pace->since_ms : 0;
 }
 
-/* True where `stall_ms` is too long, or there are fewer volumes than copies; has said then that
- * `what` cannot go on, and why. */
+/* Returns true if the work has stalled for longer than the limit, or has stalled briefly while
+ * there are too few writable volumes. It then prints an error that begins with `what`. */
 static bool is_stuck(struct client *client, const struct watch_state *state, uint64_t stall_ms,
                      uint64_t stall_limit_ms, const char *what)
 {
@@ -246,9 +254,8 @@ static bool is_stuck(struct client *client, const struct watch_state *state, uin
     return too_few || stuck;
 }
 
-/* --- waiting --- */
+/* --- Waiting --- */
 
-/* A look that failed has said why, but for an interruption. */
 enum watch_end watch_wait(struct client *client, const struct watch_job *job,
                           struct watch_state *state)
 {
@@ -260,7 +267,9 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
     enum watch_end end = WATCH_DONE;
     int64_t left = 0;
     while (!st && (left = job->left(job->arg, state, progress)) > 0) {
-        if (state->moving) /* keys may be counted twice, or not be swept yet */
+        /* During a move, keys may be counted twice or may not have been swept yet, so do not look
+         * for a stall. */
+        if (state->moving)
             pace.least = UINT64_MAX;
         uint64_t stall = stalled_ms(&pace, (uint64_t)left, state->rounds);
         (void)snprintf(what, sizeof what, "%" PRId64 " %s", left, job->what ? job->what : "");
@@ -283,16 +292,18 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
     return st || left < 0 ? WATCH_FAILED : end;
 }
 
-/* What the master's rounds have come to since a wait began. */
+/* Tracks the master's rounds during a wait. */
 struct rounds {
-    uint64_t target;        /* the number of the first that sees all that there is to do */
-    uint64_t settled, peak; /* keys before; the longest queue */
+    /* The number of rounds at which the reported queue includes all earlier work. */
+    uint64_t target;
+    /* The count of settled keys when `target` was set, and the longest queue so far. */
+    uint64_t settled, peak;
     uint64_t until_ms;
 };
 
-/* The round that is under way began before, so it is the one after the next that counts: also where
- * the master was started again, and counts anew. Keys that move between shards take their work
- * along. */
+/* Returns whether the master has completed a round that began during the wait. That takes two
+ * rounds, because the current one began earlier. The count starts over if the master restarts, or
+ * while keys and their work are moving between shards. */
 static bool has_full_round(struct rounds *rounds, const struct watch_state *state)
 {
     if (!rounds->target || state->moving || state->rounds + 2 < rounds->target) {
@@ -302,7 +313,8 @@ static bool has_full_round(struct rounds *rounds, const struct watch_state *stat
     return state->rounds >= rounds->target;
 }
 
-/* The queue is known as of the last round; within one, what was settled shows that it goes on. */
+/* Returns the number of keys that still need repair. The queue length is updated only once per
+ * round, so the progress indicator also uses the count of settled keys. */
 static int64_t left_in_queue(void *arg, const struct watch_state *state, struct progress *progress)
 {
     struct rounds *rounds = arg;
@@ -316,7 +328,8 @@ static int64_t left_in_queue(void *arg, const struct watch_state *state, struct 
     progress_set(progress, done, rounds->peak);
     if (complete && state->queue <= state->unrepairable)
         return 0;
-    return complete ? (int64_t)state->queue : INT64_MAX; /* not known yet; whatever comes is less */
+    /* The length is not known yet, so any real length counts as progress. */
+    return complete ? (int64_t)state->queue : INT64_MAX;
 }
 
 enum watch_end watch_repairs(struct client *client, uint64_t stall_limit_ms)
@@ -338,7 +351,9 @@ enum watch_end watch_repairs(struct client *client, uint64_t stall_limit_ms)
         output_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
                      state.queue);
     (void)!watch_count(client,
-                       VOLUME_CHECK_MS); /* so that the master's explanation includes them */
+                       /* Wait for the count, so that the master's list of problems includes these
+                        * keys. */
+                       VOLUME_CHECK_MS);
     return WATCH_STUCK;
 }
 
@@ -364,7 +379,7 @@ static int64_t any_work_left(void *arg, const struct watch_state *state,
     return (!has_full_round(rounds, state) || state->work) && loop_now_ms() < rounds->until_ms;
 }
 
-/* Without progress of its own: it is a short wait at the end of others. */
+/* This shows no progress, because it is only a short wait at the end of a command. */
 enum watch_end watch_settle(struct client *client, uint64_t timeout_ms)
 {
     struct rounds rounds = {.until_ms = loop_now_ms() + timeout_ms};

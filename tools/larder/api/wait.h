@@ -1,7 +1,7 @@
 /*
- * Waiting for what the master does by itself: sweeps, audits, repairs, the removal of old copies.
- * All waits end at a signal (interrupt.h), which must be watched for. A master that is started
- * again meanwhile is waited for.
+ * Waits for the master's background work: sweeps, audits, repairs and the removal of old replicas.
+ * A wait survives a restart of the master, and ends when a signal arrives. Call interrupt_watch()
+ * first.
  */
 #ifndef LARDER_TOOLS_WAIT_H
 #define LARDER_TOOLS_WAIT_H
@@ -16,75 +16,87 @@
 
 struct progress;
 
-/* What /admin/status says of it. */
+/* The state of the background work, as /admin/status reports it. A round is one pass of the
+ * master's janitor over all keys that have work. */
 struct watch_state {
-    uint64_t work, settled; /* keys with work of any kind; those settled so far */
-    uint64_t queue;         /* keys that need repair, as of the last round */
-    uint64_t unrepairable;  /* of those, the keys that cannot be repaired without an operator */
-    uint64_t rounds;        /* through all of the work */
+    /* The number of keys that have work of any kind, and the number whose work has been
+     * completed. */
+    uint64_t work, settled;
+    uint64_t queue; /* The number of keys that need repair, as of the last round. */
+    /* The number of keys in `queue` that cannot be repaired without an operator. */
+    uint64_t unrepairable;
+    uint64_t rounds; /* The number of completed rounds. */
     uint64_t replicas;
     bool sweeping, auditing;
-    bool restored; /* the master does none of this for as long as its index is */
+    bool restored; /* Whether the index is restored or outdated, which stops all background work. */
     uint64_t sweep_keys, sweep_flagged, sweep_finished;
-    bool counting;      /* the master has not counted the replicas of all keys yet */
-    uint64_t counted;   /* keys so far */
-    uint64_t below;     /* under-replicated keys, including the store's own */
-    uint64_t count_age; /* in seconds, rounded down */
+    bool counting;      /* Whether the master is still counting the replicas of all keys. */
+    uint64_t counted;   /* The number of keys counted so far. */
+    uint64_t below;     /* The number of under-replicated keys, including internal keys. */
+    uint64_t count_age; /* The age of the count in seconds, rounded down. */
     uint64_t audit_keys, audit_suspects, audit_files, audit_orphans;
-    /* Of a store with shards: */
-    bool moving;    /* keys are, between them */
-    bool disturbed; /* they have moved, or a shard was restarted, since the wait began */
-    uint64_t list;  /* its number, when the wait began */
-    uint64_t shard_rounds[SHARDS_MAX]; /* of each, when `rounds` last rose */
+    /* The remaining members are used only if the store has shards. */
+    bool moving;    /* Whether keys are moving between shards. */
+    bool disturbed; /* Whether keys have moved or a shard has restarted since the wait began. */
+    uint64_t list;  /* The version of the shard list when the wait began. */
+    /* Each shard's number of rounds when `rounds` last increased. */
+    uint64_t shard_rounds[SHARDS_MAX];
 };
 
-/* Asks for a page until the master answers, for a minute at most. The JSON is the caller's. Has
- * said why not, but for ST_CLOSED: a signal. */
+/* Fetches a JSON document from the master, and retries for up to a minute. The caller frees *json.
+ * Prints an error on failure, unless it returns ST_CLOSED because of a signal. */
 enum status watch_fetch(struct client *client, const char *path, struct json **json) MUST_CHECK;
 
-/* Reads the "census" of /admin/status: the number of under-replicated keys, including the store's
- * own, and whether that number is still incomplete. */
+/* Returns the number of under-replicated keys, including internal keys, from /admin/status. */
 uint64_t watch_below(const struct json *status) MUST_CHECK;
+/* Returns whether /admin/status shows that the master is still counting those keys. */
 bool watch_is_counting(const struct json *status) MUST_CHECK;
 
-/* The worst of /admin/status; NULL: it has none. */
+/* Returns the most serious problem in a response to /admin/status, or NULL if there is none. */
 const char *watch_problem(const struct json *status);
-/* Appends its "move" as a sentence: "shard 2 joins: …". */
+/* Appends a description of the status's "move" member, such as "shard 2 is joining: …". */
 void watch_tell_move(struct buf *out, const struct json *move);
 
 enum watch_end {
     WATCH_DONE,
-    WATCH_STUCK,       /* it does not go on */
-    WATCH_INTERRUPTED, /* a signal came */
-    WATCH_FAILED       /* said */
+    WATCH_STUCK,       /* The work cannot make progress. The reason was printed. */
+    WATCH_INTERRUPTED, /* A signal arrived. */
+    WATCH_FAILED       /* An error was printed. */
 };
 
-/* Something that goes on by itself, to be waited for. */
+/* Describes the background work to wait for. */
 struct watch_job {
-    const char *label, *unit; /* of its progress; NULL: it has none */
-    /* How much is left to do, as of a state that was just looked at; 0: nothing, below 0: it cannot
-     * be told (said). Tells the progress. */
+    /* The text for the progress indicator. If `label` is NULL, no progress is shown. */
+    const char *label, *unit;
+    /* Called after each poll. Updates the progress indicator, and returns the amount of work left,
+     * or 0 when the work is done. To fail the wait, it prints an error and returns a negative
+     * number. */
     int64_t (*left)(void *arg, const struct watch_state *state, struct progress *progress);
     void *arg;
-    const char *what;     /* is left: "keys still need repair"; NULL: it is never given up */
-    uint64_t patience_ms; /* for how long `left` may stand still; then WATCH_STUCK (said) */
+    /* The text after the number in the error for a stall, such as "keys still need repair". If it
+     * is NULL, stalls are not detected. */
+    const char *what;
+    /* The wait ends with WATCH_STUCK if the amount left has not decreased for this long. */
+    uint64_t patience_ms;
 };
 
-/* Until nothing is left; *state is the last one. A master that does not answer is asked again for
- * up to a minute. `client` NULL: others are at it, and the master is not asked. */
+/* Waits until no work is left, and stores the last state in *state. An unresponsive master is
+ * retried for up to a minute. If `client` is NULL, the master is not polled, and job->left() must
+ * get the progress from another source. */
 enum watch_end watch_wait(struct client *client, const struct watch_job *job,
                           struct watch_state *state) MUST_CHECK;
 
-/* Until no key needs repair any more, with progress. WATCH_STUCK (said): their number has not
- * shrunk for `patience_ms`, or there are fewer volumes than copies, or only keys without an intact
- * replica are left. */
+/* Waits until no key needs repair, and shows the progress. Returns WATCH_STUCK if the queue has not
+ * shrunk for `stall_limit_ms`, if there are too few writable volumes, or if the remaining keys have
+ * no intact replica. */
 enum watch_end watch_repairs(struct client *client, uint64_t stall_limit_ms) MUST_CHECK;
 
-/* Waits until the master has counted the replicas of all keys, for at most `most_ms`. Returns false
- * if it is still counting. */
+/* Waits up to `timeout_ms` for the master to count the replicas of all keys. Returns false if it is
+ * still counting, or if the wait failed. */
 bool watch_count(struct client *client, uint64_t timeout_ms) MUST_CHECK;
 
-/* Until the master has nothing to do at all, so old copies are gone; for `most_ms` at most. */
+/* Waits until the master has no work left, which means that old replicas are deleted. Also returns
+ * WATCH_DONE after `timeout_ms`. */
 enum watch_end watch_settle(struct client *client, uint64_t timeout_ms) MUST_CHECK;
 
 #endif

@@ -1,18 +1,20 @@
 /*
- * larder bench: a load of requests on a server of this API, or on a plain web server, and how long
- * they took. The parts: benchplan what is asked, to the last byte; benchclient what happens to an
- * operation; benchreport what is counted and told. Here are the command line, and the threads.
+ * Implements `larder bench`, a load generator for larder and for ordinary web servers. This file
+ * has the command line and the threads. benchplan.c defines the keys and contents, benchclient.c
+ * performs the operations, and benchreport.c collects and prints the results.
  *
- * The main thread does no requests: it watches for signals, shows progress and joins. Each other
- * thread (a worker) has an epoll set and its share of the clients; what they share is struct run,
- * of which only the atomic members change while they run. So nothing is locked on the way of a
- * request.
+ * The main thread only watches for signals and shows progress. Each worker thread has its own epoll
+ * instance and a share of the clients. The workers share only `struct run`, in which only atomic
+ * members change, so a request takes no locks.
  *
- * Closed loop: a client begins its next operation when the last one has ended. Open loop (--rate):
- * operation number k is due at start + k / rate, whatever became of those before it. It begins then
- * if a client is free, else as soon as one is; its latency counts from when it was due. So a server
- * that stands still is seen in the latencies of all that it kept from beginning ('coordinated
- * omission' is the name of not seeing that), and what never began is counted as missed.
+ * There are two modes:
+ *
+ * - In a closed loop, a client starts its next operation as soon as the previous one ends.
+ * - In an open loop (--rate), operation k is due at start + k / rate, regardless of earlier
+ *   operations. If no client is free at that time, it starts later, but its latency is still
+ *   measured from the due time. A stalled server therefore shows up in the latency of every
+ *   operation that it delayed, which avoids "coordinated omission". Operations that never start are
+ *   counted as missed.
  */
 #include <pthread.h>
 #include <stdatomic.h>
@@ -45,9 +47,9 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
-/* A client takes a port for each server that it meets, and one address has about 28,000 of them
- * (ip_local_port_range): more clients would measure this machine's ports. EVENTS: of one
- * epoll_wait(). TICK_MS: also the longest that a stop goes unseen. */
+/* CLIENTS_MAX is below the roughly 28,000 local ports (ip_local_port_range), because each client
+ * needs a port for each server. EVENTS is the most events per epoll_wait(). TICK_MS is the interval
+ * between checks for timeouts, and the longest delay before a worker notices a stop. */
 enum {
     CLIENTS_MAX = 20000,
     THREADS_MAX = 64,
@@ -59,37 +61,40 @@ enum {
 #define SECOND_NS 1000000000ULL
 #define MS_NS     1000000ULL
 
-/* What all threads share. Its counters are relaxed: nothing is published by them, and the tallies
- * are read after the join. */
+/* The state that all threads share. Relaxed atomics are sufficient, because they publish no other
+ * data, and the statistics are read only after the threads are joined. */
 struct run {
     const struct benchplan *plan;
     struct benchserver server;
-    uint64_t start_ns;          /* CLOCK_MONOTONIC */
-    uint64_t end_ns;            /* nothing begins after it; UINT64_MAX: no bound */
-    atomic_uint_fast64_t begun; /* operations, at least; gives each its number */
-    atomic_uint working;        /* threads that are not done */
-    atomic_bool stop;           /* end at once; what is under way is not counted */
+    uint64_t start_ns; /* The start time, on the clock of bench_now(). */
+    /* No operation starts after this time. It is UINT64_MAX if there is no limit. */
+    uint64_t end_ns;
+    /* Assigns the operations their numbers. It may exceed the plan's count. */
+    atomic_uint_fast64_t begun;
+    atomic_uint working; /* The number of workers that have not finished. */
+    atomic_bool stop;    /* Set to stop immediately. Operations in progress are not counted. */
 };
 
-/* All of it is the thread's while that runs. */
+/* The state of one worker thread. No other thread accesses it while the worker runs. */
 struct worker {
     pthread_t id;
     struct run *run;
-    unsigned number;    /* from 0 */
-    uint64_t due_count; /* open loop: operations that have come due and were begun */
-    uint64_t random;    /* state of bench_random(), for --order=random */
-    uint64_t ticked_ns; /* when deadlines were looked at last */
-    int timer;          /* open loop: when the next operation is due; else never set */
-    uint64_t timer_ns;  /* what it was set to */
+    unsigned number;    /* The worker's index, starting at 0. */
+    uint64_t due_count; /* The number of operations that this worker has started. */
+    uint64_t random;    /* The state of bench_random(), for --order=random. */
+    uint64_t ticked_ns; /* The time of the last check for timeouts. */
+    int timer;          /* A timerfd that fires when the next operation is due in an open loop. */
+    uint64_t timer_ns;  /* The time for which the timer is set. */
     struct benchtally stats;
     struct benchthread thread;
 };
 
-/* --- which operation, and when --- */
+/* --- Scheduling operations --- */
 
-/* When operation number k of this thread is due; the threads take turns, so that they need not wait
- * for one another. Reckoned from the start each time, in whole seconds and the rest, so that no
- * error adds up and nothing overflows. */
+/* Returns the time at which this worker's operation k is due. The operations are assigned to the
+ * workers round-robin, so the workers need no coordination. The time is computed from the start,
+ * with seconds and the remainder kept separate, to avoid accumulated rounding errors and
+ * overflow. */
 static uint64_t due_ns(const struct worker *worker, uint64_t k)
 {
     const struct benchplan *plan = worker->run->plan;
@@ -98,7 +103,7 @@ static uint64_t due_ns(const struct worker *worker, uint64_t k)
            n % plan->rate * SECOND_NS / plan->rate;
 }
 
-/* True once nothing will begin any more. */
+/* Returns true if no more operations will start. */
 static bool is_finished(const struct worker *worker)
 {
     const struct run *run = worker->run;
@@ -108,12 +113,14 @@ static bool is_finished(const struct worker *worker)
             atomic_load_explicit(&run->begun, memory_order_relaxed) >= run->plan->count);
 }
 
-/* Begins what is due, while there are clients for it; called whenever one may have become free.
+/*
+ * Starts the operations that are due, as long as clients are free. It is called whenever a client
+ * may have become free.
  *
- * In a row the number of the operation is the key's, over all threads: so each key comes once.
- * `due_count` counts only what was begun: so after a time without a free client the next one gets
- * the oldest that is due, and its latency has the wait in it. The timer is there since epoll_wait()
- * knows milliseconds only: what begins late by one would be seen as slow by one. */
+ * In sequential order, the operation's number selects the key, so the workers together use each key
+ * once per pass. Overdue operations start oldest first. The timer is needed because epoll_wait()
+ * has a resolution of one millisecond, and a late start would be counted as latency.
+ */
 static void begin_due(struct worker *worker)
 {
     struct run *run = worker->run;
@@ -137,8 +144,8 @@ static void begin_due(struct worker *worker)
     }
 }
 
-/* Operations that were due before the end, and found no free client. Not where --count ended the
- * run: then nothing was due any more. Rounded down, so a run without misses says 0. */
+/* Counts the operations that were due before the end but never got a free client. There are none if
+ * --count ended the run. The number due is rounded down, so that a run without misses reports 0. */
 static void count_missed(struct worker *worker)
 {
     const struct run *run = worker->run;
@@ -153,9 +160,9 @@ static void count_missed(struct worker *worker)
         worker->stats.missed = total - worker->due_count;
 }
 
-/* --- a thread --- */
+/* --- Worker threads --- */
 
-/* Of this thread, in the kernel as well: that is most of it. */
+/* Returns the CPU time of this thread, including system time, which is the larger part. */
 static uint64_t cpu_ns(void)
 {
     struct rusage used;
@@ -164,8 +171,8 @@ static uint64_t cpu_ns(void)
            ((uint64_t)used.ru_utime.tv_usec + (uint64_t)used.ru_stime.tv_usec) * 1000;
 }
 
-/* What has happened, and what can begin for it; then deadlines and pauses, which need no better
- * precision than TICK_MS. The timer is told from connections by its NULL. */
+/* Runs one iteration of the event loop. The timer's event is the one whose pointer is NULL.
+ * Timeouts and pauses are checked only every TICK_MS. */
 static void poll_events(struct worker *worker)
 {
     struct benchthread *thread = &worker->thread;
@@ -187,9 +194,9 @@ static void poll_events(struct worker *worker)
     }
 }
 
-/* Ends when every client is free and nothing will begin; a stop does not wait for them. The clients
- * begin one after the other in the first moment, not spread over time: a closed loop spreads them
- * by itself, and an open one is paced by its due times. */
+/* Runs until the last operation has ended, or until the run is stopped. The clients need no
+ * staggered start: they drift apart in a closed loop, and the due times pace them in an open
+ * loop. */
 static void *worker_main(void *arg)
 {
     struct worker *worker = arg;
@@ -217,7 +224,7 @@ static void worker_free(struct worker *worker)
     free(worker);
 }
 
-/* NULL: no memory, or no descriptors. */
+/* Creates a worker with its clients. Returns NULL if memory or file descriptors run out. */
 static struct worker *worker_new(struct run *run, unsigned number, unsigned clients)
 {
     struct epoll_event event = {.events = EPOLLIN, .data = {.ptr = NULL}};
@@ -239,13 +246,15 @@ static struct worker *worker_new(struct run *run, unsigned number, unsigned clie
     return NULL;
 }
 
-/* --- the run --- */
+/* --- Running the benchmark --- */
 
-/* Runs all threads to their end, or until a signal comes. Where one cannot be started those that
- * were are stopped again, so that no figure comes from fewer threads than were asked for.
+/*
+ * Runs the workers until they finish or a signal arrives. If a thread cannot be started, it stops
+ * the others and returns false, so that no result comes from fewer threads than requested.
  *
- * It polls: a condition variable would need a second way in for the signal, and ten milliseconds at
- * the end of a run are not in its figures. */
+ * The main thread polls, because a signal handler cannot wake a condition variable. The delay of up
+ * to 10 ms is not part of the results.
+ */
 static bool run_workers(struct run *run, struct worker **workers, unsigned count)
 {
     const struct benchplan *plan = run->plan;
@@ -275,12 +284,12 @@ static bool run_workers(struct run *run, struct worker **workers, unsigned count
     return started == count;
 }
 
-/* Time counts up to the end of the last operation, not of the last thread's sleep: a short run
- * would look slower than it was. After an interruption it counts up to now, since what was under
- * way is lost. Returns the exit status. */
+/* Prints the report, and returns the exit status. The elapsed time ends with the last operation, so
+ * that the workers' final wait does not make a short run look slower. After an interruption, the
+ * elapsed time ends now. */
 static int report(const struct run *run, struct worker **workers, bool json)
 {
-    static struct benchtally total; /* large for a stack */
+    static struct benchtally total; /* Too large for the stack. */
     struct buf out = BUF_INIT;
     bool interrupted = atomic_load(&run->stop);
     for (unsigned i = 0; i < run->plan->threads; i++)
@@ -294,7 +303,8 @@ static int report(const struct run *run, struct worker **workers, bool json)
     return output_flush() && good ? EXIT_OK : EXIT_FAILED;
 }
 
-/* One connection beforehand: a server that is not there is one message, and no table of errors. */
+/* Makes one test connection, so that an unreachable server produces one clear error instead of a
+ * report full of failures. */
 static bool check_server(struct run *run)
 {
     const char *host = run->plan->host;
@@ -312,10 +322,9 @@ static bool check_server(struct run *run)
     return !why;
 }
 
-/* Does what the plan says, and prints it; returns the exit status. All workers are made before the
- * first begins, so that none does while another still fails; clients that are left over go to the
- * first ones, one each. The signals are watched from the moment on when there is something to be
- * printed; before it they end the program as usual. */
+/* Runs the benchmark, prints the report, and returns the exit status. All workers are created
+ * before any starts, so that a setup failure sends no requests. Signals are caught only once the
+ * workers start; before that, there is nothing to report. */
 static int run_bench(const struct benchplan *plan, bool json)
 {
     struct run run = {.plan = plan};
@@ -343,17 +352,19 @@ static int run_bench(const struct benchplan *plan, bool json)
     return result;
 }
 
-/* --- what is asked --- */
+/* --- The command line --- */
 
-/* The command line, as far as it is not the plan itself. */
+/* The parsed options. make_plan() completes `plan` from the other members. */
 struct settings {
     struct benchplan plan;
-    char *master, *prefix, *size, *keys, *count, *rate, *seed; /* as written */
+    /* The options as the user typed them, or NULL. */
+    char *master, *prefix, *size, *keys, *count, *rate, *seed;
     bool json, direct;
 };
 
-/* A number with k or M behind it (thousands), since keys are counted in millions: the option
- * table's own sizes are powers of two. */
+/* Parses a number with an optional suffix k (1,000) or M (1,000,000). OPTION_SIZE is unsuitable,
+ * because its suffixes are powers of two. Does nothing if `text` is NULL. Prints an error and
+ * returns false if the number is invalid. */
 static bool parse_number(const char *name, const char *text, uint64_t *number)
 {
     if (!text)
@@ -373,9 +384,9 @@ static bool parse_number(const char *name, const char *text, uint64_t *number)
     return good;
 }
 
-/* Everything that is wrong is found here, before the first request: a store that is loaded with
- * something else than was meant may be somebody's. The URL is the argument, the option or the
- * environment's, as for the other commands. False: said. */
+/* Validates the options and completes the plan. This happens before the first request, so that a
+ * mistake cannot put an unintended load on a live store. `url` is the URL argument, or NULL. Prints
+ * an error and returns false if an option is invalid. */
 static bool make_plan(struct settings *settings, const char *url)
 {
     struct benchplan *plan = &settings->plan;
@@ -401,7 +412,7 @@ static bool make_plan(struct settings *settings, const char *url)
         return false;
     }
     plan->prefix = settings->prefix ? settings->prefix : "/bench/";
-    /* The server would refuse such keys one by one; here it is one message. */
+    /* Report a bad prefix once here, instead of letting the server reject every key. */
     if (plan->prefix[0] != '/' || strlen(plan->prefix) > BENCHPLAN_PREFIX_MAX) {
         output_error("bench: --prefix must begin with '/' and be at most %d bytes long",
                      BENCHPLAN_PREFIX_MAX);
@@ -420,7 +431,7 @@ static bool make_plan(struct settings *settings, const char *url)
     }
     if (!plan->keys && !writes)
         plan->keys = KEYS_DEFAULT;
-    /* A row of writes or deletes ends with its keys. */
+    /* Sequential writes and deletes end after the last key. */
     bool sequential = !plan->random && (plan->op == BENCH_PUT || plan->op == BENCH_DELETE);
     if (sequential && plan->keys && (!plan->count || plan->count > plan->keys))
         plan->count = plan->keys;
@@ -431,7 +442,8 @@ static bool make_plan(struct settings *settings, const char *url)
     return true;
 }
 
-/* Once: where keys move later, redirects lead after them. False: said. */
+/* Fetches the shard map for --direct. It is fetched only once; if keys move later, the clients
+ * follow redirects. Prints an error and returns false on failure. */
 static bool fetch_shards(struct benchplan *plan)
 {
     char url[BENCHPLAN_HOST + 32];

@@ -1,19 +1,20 @@
 /*
- * The path of an operation:
+ * Implements the HTTP clients of `larder bench`. An operation has one step, except for a cycle,
+ * which has three: write, read and delete. A step is one request and any redirects. An operation
+ * passes through these functions:
  *
- *   benchclient_start → step_begin → request_begin → request_send → answer_arrives → answered
- *     → step_ended → (the next step of a cycle) → finish
- *              ↘ redirected → request_begin (at the server that it names)
- * and where something fails:
- *   connection_lost → request_send, once, where the connection had been idle before; else fail
- *   fail → finish; or a pause first, where there is no connection to be had → benchclient_tick
+ * 1. benchclient_start() chooses the key, and step_begin() chooses the server.
+ * 2. request_begin() and request_send() send the request.
+ * 3. read_response() receives the response, and response_complete() checks it. After a redirect,
+ *    redirected() goes back to request_begin().
+ * 4. step_ended() starts the next step, or counts the operation and calls finish().
  *
- * All of it runs on the client's thread, and nothing blocks but the resolving of a server's name at
- * its first redirect. A step calls the next one last, and touches nothing afterwards.
+ * Any error ends the operation through fail(). Each function calls the next one as its last action.
+ * Everything runs on the worker's thread, and only the first name lookup for each server blocks.
  *
- * Connections are edge-triggered for reading and writing once and for all, so that a request costs
- * no epoll_ctl: one send, one epoll_wait, one receive. And nothing is allocated once the buffers
- * have grown: a load that waits for its own malloc measures that.
+ * The generator must not slow down what it measures. Each connection is therefore registered with
+ * epoll once, edge-triggered, so that a small request costs one send, one epoll_wait() and one
+ * receive. Buffers are reused, so ordinary requests allocate no memory.
  */
 #include "tools/larder/bench/benchclient.h"
 
@@ -44,50 +45,56 @@
 #include "tools/larder/bench/response_parser.h"
 
 enum {
-    HOPS_MAX = 50, /* as curl: shards send a key to and fro until both know of a move */
+    /* The most redirects per step, as in curl. Two shards may redirect to each other until both
+     * have seen that a key has moved. */
+    HOPS_MAX = 50,
     PAUSE_NS = 100 * 1000 * 1000,
-    PIECES = 8,                       /* of one send: values repeat after 1 MiB, so that is much */
-    SAMPLE = 64,                      /* one answer in so many is looked at more closely */
-    SAMPLE_MD5_MAX = 4 * 1024 * 1024, /* bytes: the MD5 of more would hold all clients up */
-    LIST_MAX = 16 * 1024 * 1024       /* bytes of a page; a master ends one after 8 MiB */
+    PIECES = 8,  /* The most buffers per send. Each holds up to 1 MiB. */
+    SAMPLE = 64, /* One operation in this many gets the expensive checks. */
+    /* Sampling skips the MD5 of larger objects, because computing it would delay all clients. */
+    SAMPLE_MD5_MAX = 4 * 1024 * 1024,
+    /* The size limit for a list response. A master ends a page after 8 MiB. */
+    LIST_MAX = 16 * 1024 * 1024
 };
 
-/* A connection to the server whose number is the wire's place in its client. */
+/* A client's connection to one server. Its index in `conns` is the server's index in `servers`. */
 struct conn {
     struct benchclient *client;
-    struct http_tls *tls; /* NULL: plain, or closed */
-    int fd;               /* -1: closed */
-    bool used;            /* it has carried an answer already: it may have been closed meanwhile */
+    struct http_tls *tls; /* NULL if the connection is closed or does not use TLS. */
+    int fd;               /* -1 if the connection is closed. */
+    /* Whether a response has arrived on it. The server may have closed such a connection while it
+     * was idle. */
+    bool used;
 };
 
 enum state {
     IDLE,
-    BUSY,   /* with the request on `wire` */
-    PAUSING /* it failed; the next one waits a little */
+    BUSY,   /* A request is in progress on `conn`. */
+    PAUSING /* The operation failed, and the client pauses before the next one. */
 };
 
 struct benchclient {
     struct benchthread *thread;
-    struct benchclient *next; /* while idle */
+    struct benchclient *next; /* The next client in the list of idle clients. */
     struct conn conns[BENCHCLIENT_SERVERS];
     enum state state;
-    struct conn *conn; /* NULL unless busy */
-    uint64_t number;   /* of the operation */
-    int step;          /* of a cycle; 0 else */
-    int hops;          /* redirects followed in this step */
+    struct conn *conn; /* The connection in use, or NULL unless the state is BUSY. */
+    uint64_t number;   /* The number of the operation. */
+    int step;          /* The step within a cycle, or 0 for other operations. */
+    int hops;          /* The number of redirects followed in this step. */
     uint64_t intended_ns, step_ns;
-    uint64_t until_ns; /* deadline of the operation, or end of the pause */
-    /* The request: its head, then for a PUT the value. */
-    enum bench_op op; /* of this step */
-    struct buf key;   /* raw */
+    uint64_t until_ns; /* The operation's deadline, or the end of the pause. */
+    /* The request consists of `head` (the request line and headers) and, for a PUT, the object. */
+    enum bench_op op; /* The operation that this step performs. */
+    struct buf key;   /* The key, without percent-encoding. */
     struct benchvalue object;
     struct buf head;
-    uint64_t sent, total; /* bytes of both together */
-    /* The answer, and what was found out about its body. */
+    uint64_t sent, total; /* The bytes sent so far, and the size of the request with its body. */
+    /* The response, and the results of checking its body. */
     struct response_parser response;
-    bool sampled;      /* MD5s and lists are compared, too */
-    uint64_t wrong_at; /* the piece of the body that was first seen to be wrong, or: */
-    struct buf list;   /* a list, as far as it has come */
+    bool sampled;      /* Whether this response's MD5 or list is checked too. */
+    uint64_t wrong_at; /* The offset of the first part of the body that was wrong, or NOT_WRONG. */
+    struct buf list;   /* The body of a list response, as received so far. */
 };
 
 #define NOT_WRONG UINT64_MAX
@@ -126,8 +133,8 @@ static void finish(struct benchclient *client)
     become_idle(client);
 }
 
-/* Where there is no connection to be had the next try waits: else a server that is down would be
- * asked as often as the processor can. */
+/* Counts a failed operation. After a failure to connect or a local error, the client pauses, so
+ * that it does not retry in a busy loop. */
 PRINTF_LIKE(3, 4)
 static void fail(struct benchclient *client, enum bench_fault fault, const char *format, ...)
 {
@@ -151,10 +158,10 @@ static void fail(struct benchclient *client, enum bench_fault fault, const char 
     }
 }
 
-/* --- servers --- */
+/* --- Servers --- */
 
-/* "host:port", "host", "[::1]:port". The name stays as it is: it goes into Host, and is what
- * redirects are compared with. One server is one address in all that is measured. */
+/* The name is stored unchanged, because it is sent in the Host header and compared with
+ * redirects. */
 const char *benchserver_resolve(struct benchserver *server, const char *name, size_t len)
 {
     struct address address;
@@ -179,7 +186,8 @@ const char *benchserver_resolve(struct benchserver *server, const char *name, si
     return NULL;
 }
 
-/* On a socket that blocks, up to its timeouts. NULL: it went well. */
+/* Performs a TLS handshake on a blocking socket, limited by the socket's timeouts. Returns NULL on
+ * success, or the reason for the failure. */
 static const char *try_handshake(const struct benchserver *server, int fd)
 {
     static char why[HTTP_TLS_WHY];
@@ -193,7 +201,7 @@ static const char *try_handshake(const struct benchserver *server, int fd)
     return state == HTTP_HANDSHAKE_DONE ? NULL : why;
 }
 
-/* The time that a send may take is also that of connect(): socket(7). */
+/* SO_SNDTIMEO also limits connect(); see socket(7). */
 const char *benchserver_try(const struct benchserver *server, uint64_t timeout_ms)
 {
     const struct timeval timeout = {(time_t)(timeout_ms / 1000),
@@ -210,7 +218,8 @@ const char *benchserver_try(const struct benchserver *server, uint64_t timeout_m
     return err ? strerror(err == EINPROGRESS ? ETIMEDOUT : err) : why;
 }
 
-/* The number of a server, which is added where it is new; -1, and why: there is none. */
+/* Returns the index of the server with this name, and adds the server if it is new. On failure, it
+ * sets *why and returns -1. */
 static int server_of(struct benchthread *thread, const char *name, size_t len, const char **why)
 {
     for (int i = 0; i < thread->server_count; i++) {
@@ -224,9 +233,10 @@ static int server_of(struct benchthread *thread, const char *name, size_t len, c
     return *why ? -1 : thread->server_count++;
 }
 
-/* --- connections --- */
+/* --- Connections --- */
 
-/* What has become of the connection by now comes as the first edge. Closing ends it. */
+/* Adds the connection to epoll, or re-arms it. Either way, epoll reports its current readiness as a
+ * new event. */
 static int conn_watch(struct conn *conn, int how)
 {
     struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
@@ -234,7 +244,8 @@ static int conn_watch(struct conn *conn, int how)
     return epoll_ctl(conn->client->thread->epoll, how, conn->fd, &event);
 }
 
-/* `used` stays until the next open: connection_lost() asks for it after this. */
+/* Closes the connection. `used` is left unchanged, because connection_lost() reads it
+ * afterwards. */
 static void conn_close(struct conn *conn)
 {
     http_tls_free(conn->tls, false);
@@ -244,8 +255,9 @@ static void conn_close(struct conn *conn)
     conn->fd = -1;
 }
 
-/* Begins to connect; whether it works is told by the first send. Nagle's wait for more would be
- * seen as the server's latency. False: see errno. */
+/* Starts connecting; the first send reveals whether that succeeded. Nagle's algorithm is disabled,
+ * because its delay would be measured as the server's latency. Returns false and sets errno on
+ * failure. */
 static bool conn_open(struct conn *conn)
 {
     const int on = 1;
@@ -263,7 +275,8 @@ static bool conn_open(struct conn *conn)
     return (!failed || errno == EINPROGRESS) && conn_watch(conn, EPOLL_CTL_ADD) == 0;
 }
 
-/* What this machine lacks is told apart from what the server refuses: both are errno. */
+/* Fails the operation after a connection error. A lack of local resources is counted separately
+ * from an unreachable server. */
 static void no_connection(struct benchclient *client, int err)
 {
     bool local = err == EMFILE || err == ENFILE || err == ENOMEM || err == EADDRNOTAVAIL;
@@ -271,7 +284,8 @@ static void no_connection(struct benchclient *client, int err)
     fail(client, local ? BENCH_LOCAL : BENCH_CONNECT, "%s", strerror(err));
 }
 
-/* True once the handshake is done; each edge brings it further. */
+/* Continues the TLS handshake, and returns true once it is complete. An error fails the
+ * operation. */
 static bool handshake(struct conn *conn)
 {
     enum http_handshake state = http_tls_handshake(conn->tls);
@@ -282,7 +296,7 @@ static bool handshake(struct conn *conn)
     return state == HTTP_HANDSHAKE_DONE;
 }
 
-/* --- clients --- */
+/* --- Starting operations and sending requests --- */
 
 bool benchthread_begin(struct benchthread *thread, unsigned clients)
 {
@@ -316,8 +330,8 @@ void benchthread_clear(struct benchthread *thread)
         (void)close(thread->epoll);
 }
 
-/* The deadline counts from here and not from `intended_ns`: an operation that began late is not to
- * be given up the sooner for it. */
+/* The timeout counts from now and not from `intended_ns`, so that an operation that starts late
+ * still gets the full time. */
 void benchclient_start(struct benchthread *thread, uint64_t number, uint64_t index,
                        uint64_t intended_ns)
 {
@@ -336,7 +350,9 @@ void benchclient_start(struct benchthread *thread, uint64_t number, uint64_t ind
     step_begin(client);
 }
 
-/* The master that has the key by the map; where that cannot be resolved, its redirect tells so. */
+/* Returns the server for a step's first request. With --direct, that is the first master of the
+ * key's shard. If its name cannot be resolved, server 0 is used, and the error is reported when
+ * that server redirects. */
 static int first_server(struct benchclient *client)
 {
     const struct shard_map *map = client->thread->plan->shards;
@@ -361,7 +377,7 @@ static void step_begin(struct benchclient *client)
     request_begin(client, first_server(client), NULL);
 }
 
-/* The path of the key, or of the list from it on. */
+/* Appends the request's path: the key, or the query for a list that starts at the key. */
 static void add_path(struct benchclient *client)
 {
     const struct benchplan *plan = client->thread->plan;
@@ -373,10 +389,13 @@ static void add_path(struct benchclient *client)
     key_encode(&client->head, buf_text(&client->key), client->key.len);
 }
 
-/* Asks a server for a path (NULL: that of the key), which may be part of the last answer. There is
- * nothing in the head that need not be: what the server spends on parsing is its own, not the
- * load's. Which answers are looked at closely hangs on the number of the operation and not on
- * chance, so that a second run looks at the same ones. */
+/*
+ * Builds a request and starts sending it. `path` is NULL for a step's first request. After a
+ * redirect, it points into the previous response, so it must be copied before the parser is reset.
+ *
+ * The request has as few headers as possible, to minimize the server's parsing work. Sampling
+ * depends on the operation's number, so that it is the same in every run.
+ */
 static void request_begin(struct benchclient *client, int server, const char *path)
 {
     static const char *const methods[] = {
@@ -396,7 +415,9 @@ static void request_begin(struct benchclient *client, int server, const char *pa
     if (client->op == BENCH_PUT)
         buf_addf(head, "\r\nContent-Length: %" PRIu64, client->object.size);
     buf_adds(head, "\r\n\r\n");
-    if (!path || server == 0) /* a redirect has its ticket, or leads to another store */
+    /* A redirect to another server is not signed, because it has a ticket or leads to another
+     * store. */
+    if (!path || server == 0)
         http_signing_apply(head);
     client->sent = 0;
     client->total = head->len + (client->op == BENCH_PUT ? client->object.size : 0);
@@ -411,8 +432,8 @@ static void request_begin(struct benchclient *client, int server, const char *pa
         fail(client, BENCH_LOCAL, "no memory");
 }
 
-/* What is still to leave: the rest of the head, and the value from where it stands. So a small PUT
- * is one segment, and a large one is never copied here. */
+/* Fills `pieces` with the unsent parts of the headers and the object, and returns their number. A
+ * small PUT thus fits in one TCP segment, and a large one is never copied. */
 static size_t gather(const struct benchclient *client, struct iovec *pieces)
 {
     size_t count = 0;
@@ -428,9 +449,12 @@ static size_t gather(const struct benchclient *client, struct iovec *pieces)
     return count;
 }
 
-/* Until all is gone or the socket is full, as edge-triggered readiness demands: EPOLLOUT tells when
- * to go on, also while it connects. A connection that breaks later is told by what is read from it,
- * and that is told anew: an answer may have come first, as 413 does before a large body has left.
+/*
+ * Sends until the request is complete or the socket is full, as edge-triggered epoll requires.
+ *
+ * If an established connection fails, this only re-arms epoll, and read_response() handles the
+ * failure. The server may already have responded, as it does with 413 before it has read a large
+ * body.
  */
 static void request_send(struct benchclient *client)
 {
@@ -458,17 +482,15 @@ static void request_send(struct benchclient *client)
     }
 }
 
-/* --- what is answered --- */
-
-/* Cheap checks are always done, dear ones for one answer in SAMPLE: computing an MD5 takes as long
- * as serving the value, and a load that is held up by its own checking measures itself. */
+/* --- Receiving and checking responses --- */
 
 static bool is_redirect(int status)
 {
     return status == 301 || status == 302 || status == 307 || status == 308;
 }
 
-/* 200 and 204 for a PUT: a plain server's, or one that overwrites. */
+/* Returns whether the status means success for the operation. A PUT may get 200 or 204 from a
+ * WebDAV server, or when it overwrites an object. */
 static bool good_status(enum bench_op op, int status)
 {
     switch (op) {
@@ -486,7 +508,8 @@ static bool good_status(enum bench_op op, int status)
     }
 }
 
-/* The answer is the value, to be compared; a HEAD tells its length alone. */
+/* Returns whether the response should be compared with the expected object. A response to HEAD has
+ * only the length to compare. */
 static bool is_object(const struct benchclient *client)
 {
     enum bench_op op = client->op;
@@ -494,15 +517,15 @@ static bool is_object(const struct benchclient *client)
            (op == BENCH_GET || op == BENCH_GET_FOLLOW || op == BENCH_HEAD);
 }
 
-/* The answer is a page of keys, and to be parsed. */
+/* Returns whether the response is a page of keys that should be checked. */
 static bool is_list(const struct benchclient *client)
 {
     return client->response.status == 200 && client->op == BENCH_LIST && client->sampled;
 }
 
-/* A value is compared as it arrives, since it is not kept; behind its first wrong piece all else is
- * mostly wrong as well, and what is longer than it should be is told by its length. A page is kept
- * whole, since JSON can only be read so; a server that does not stop is a fault. */
+/* Receives part of a response body. An object is compared as it arrives, up to the first mismatch.
+ * Excess bytes are ignored here, because the length check finds them. A list is buffered, up to
+ * LIST_MAX, because JSON can be parsed only as a whole. */
 static void check_body(void *arg, uint64_t offset, const char *data, size_t len)
 {
     struct benchclient *client = arg;
@@ -522,9 +545,13 @@ static void check_body(void *arg, uint64_t offset, const char *data, size_t len)
     }
 }
 
-/* One receive. False where nothing more has come. A body that nobody looks at stays in the kernel:
- * copying it would cost as much as its sending, and on TCP sockets Linux drops what MSG_TRUNC reads
- * (tcp(7)). An error of the socket ends the connection. */
+/*
+ * Reads from the connection once. Returns false if no data is available. A socket error is treated
+ * as the end of the connection.
+ *
+ * A body that is not checked is discarded in the kernel with MSG_TRUNC (see tcp(7)), because
+ * copying it would cost as much as the server spends on sending it.
+ */
 static bool receive(struct benchclient *client)
 {
     struct response_parser *response = &client->response;
@@ -544,11 +571,11 @@ static bool receive(struct benchclient *client)
     else if (drop)
         response_parser_skip(response, (size_t)got);
     else if (response_parser_feed(response, scratch, (size_t)got) < (size_t)got)
-        response_parser_spoil(response); /* more than was asked for: there is no second request */
+        response_parser_spoil(response); /* Extra bytes followed the response. */
     return true;
 }
 
-/* Reads until the answer is whole or the socket empty: its next readiness is told only once. */
+/* Reads until the response is complete or the socket is empty, as edge-triggered epoll requires. */
 static void read_response(struct benchclient *client)
 {
     const struct response_parser *response = &client->response;
@@ -561,9 +588,9 @@ static void read_response(struct benchclient *client)
         connection_lost(client);
 }
 
-/* An idle connection that the server closed just when a request was sent is no fault (RFC 9112,
- * 9.5): it has answered before, and no byte of this answer has come. The new one has not answered
- * before, so there is no third try. */
+/* Handles a malformed or truncated response. A server may close an idle connection just as a
+ * request is sent (RFC 9112, 9.5). So if the connection was reused and no byte of the response has
+ * arrived, the request is retried once on a new connection. */
 static void connection_lost(struct benchclient *client)
 {
     struct response_parser *response = &client->response;
@@ -580,9 +607,10 @@ static void connection_lost(struct benchclient *client)
     }
 }
 
-/* What the Content-MD5 says of the value, whatever the answer brought of it: the master tells it
- * with a redirect, and then not its size. Returns ST_DIGEST if it does not match, and ST_INTERNAL
- * if the expected MD5 could not be computed. */
+/* Compares a Content-MD5 header with the expected object, if the response is sampled. The header
+ * may be part of a master's redirect, which does not include the object's size. With `any_size`, a
+ * redirect's MD5 therefore cannot be checked. Returns ST_DIGEST on a mismatch, and ST_INTERNAL if
+ * the expected MD5 could not be computed. */
 static enum status check_md5(const struct benchclient *client, const char *md5)
 {
     const struct benchplan *plan = client->thread->plan;
@@ -600,8 +628,8 @@ static enum status check_md5(const struct benchclient *client, const char *md5)
     return md5_parse(md5, sent) == 0 && strcmp(sent, expected) == 0 ? ST_OK : ST_DIGEST;
 }
 
-/* Its keys are sorted, each begins with the prefix, and there are no more than were asked for. NULL
- * goes through all of json's functions as 'nothing there'. */
+/* Returns whether the list is valid JSON, its keys are sorted and have the prefix, and there are no
+ * more than were requested. */
 static bool list_is_valid(const struct benchclient *client)
 {
     const struct benchplan *plan = client->thread->plan;
@@ -622,9 +650,8 @@ static bool list_is_valid(const struct benchclient *client)
     return good;
 }
 
-/* A whole answer. From here on the connection is free for the next request, or closed. The first
- * that is wrong is told: a value of the wrong length has wrong bytes as well, but that would send
- * the reader the wrong way. */
+/* Checks a complete response. Only the first failed check is reported. The length is checked before
+ * the contents, because a wrong length is the more useful diagnosis. */
 static void response_complete(struct benchclient *client)
 {
     const struct response_parser *response = &client->response;
@@ -633,7 +660,7 @@ static void response_complete(struct benchclient *client)
     bool any_length = client->thread->plan->any_size || (response->to_head && !length);
     enum status st;
     client->conn->used = true;
-    /* What has not left of a request that was answered early would be taken for the next one. */
+    /* If the server responded early, it would treat the next request as the rest of this one. */
     if (!response->reusable || client->sent < client->total)
         conn_close(client->conn);
     if (response->status == 307 ||
@@ -648,7 +675,7 @@ static void response_complete(struct benchclient *client)
                  ? ": the key exists, or the access key is wrong or lacks the right"
                  : "");
     else if (client->op == BENCH_MISSING)
-        step_ended(client); /* there is no value to compare with */
+        step_ended(client); /* There is no object to compare. */
     else if (is_object(client) && !any_length && length != client->object.size)
         fail(client, BENCH_LENGTH,
              "%" PRIu64 " bytes came, and %" PRIu64 " should (were they written with the same "
@@ -672,7 +699,7 @@ static void response_complete(struct benchclient *client)
         step_ended(client);
 }
 
-/* "http://host:port/path": the only form that servers of this API send. */
+/* Follows a redirect. It supports only absolute URLs, which are the only form that larder sends. */
 static void redirected(struct benchclient *client)
 {
     const char *location = response_parser_header(&client->response, "Location");
@@ -690,10 +717,10 @@ static void redirected(struct benchclient *client)
         request_begin(client, server, path);
 }
 
-/* --- the end --- */
+/* --- Completing a step --- */
 
-/* What went well. Only whole operations count: two good steps of a cycle and a bad one are an
- * error, though the histograms of the good steps have them. */
+/* Records a successful step, and starts the next one or ends the operation. If a later step of a
+ * cycle fails, the operation counts as an error, but the earlier steps stay in their histograms. */
 static void step_ended(struct benchclient *client)
 {
     struct benchtally *stats = client->thread->tally;
@@ -714,24 +741,25 @@ static void step_ended(struct benchclient *client)
     finish(client);
 }
 
-/* --- what happens to it --- */
+/* --- Events and timeouts --- */
 
-/* One event may say several things: writable and readable, say. The state is looked at anew in
- * between, since the sending may have ended the operation. */
+/* One event can report that the connection is both writable and readable. The client's state is
+ * checked again after sending, because that may have ended the operation. */
 void benchclient_event(void *data, uint32_t events)
 {
     struct conn *conn = data;
     struct benchclient *client = conn->client;
-    bool readable = events & ~(uint32_t)EPOLLOUT; /* or at its end */
+    bool readable = events & ~(uint32_t)EPOLLOUT; /* This includes errors and hangups. */
     if (conn != client->conn) {
-        /* Nobody waits for anything on it: the server has closed it, or talks out of turn. */
+        /* The connection is idle, so the server has closed it or sent unexpected data. */
         if (readable)
             conn_close(conn);
         return;
     }
     if (client->sent < client->total)
         request_send(client);
-    /* What is readable before anything was sent belongs to the handshake. */
+    /* On a new TLS connection, data that arrives before the request is sent belongs to the
+     * handshake. */
     if (readable && client->conn == conn && (!conn->tls || conn->used || client->sent))
         read_response(client);
 }

@@ -1,6 +1,6 @@
 /*
- * The clients of a thread of `larder bench`. Each does one operation at a time over connections of
- * its own, one to each server that it has met.
+ * The simulated clients of one worker thread of `larder bench`. Each client performs one operation
+ * at a time, and has its own connection to each server that it uses.
  */
 #ifndef LARDER_TOOLS_BENCHCLIENT_H
 #define LARDER_TOOLS_BENCHCLIENT_H
@@ -16,56 +16,61 @@
 struct benchclient;
 struct benchtally;
 
-/* SERVERS: that a thread may meet. SCRATCH: bytes of one receive. */
+/* The most servers that one thread can use, and the most bytes that are read in one call. */
 enum { BENCHCLIENT_SERVERS = 64, BENCHCLIENT_SCRATCH = 128 * 1024 };
 
 struct benchserver {
-    char host[BENCHPLAN_HOST]; /* without port and brackets: what its certificate must name */
-    char name[BENCHPLAN_HOST]; /* "host:port", as redirects have it */
+    /* The host without port or brackets, which the server's certificate must match. */
+    char host[BENCHPLAN_HOST];
+    char name[BENCHPLAN_HOST]; /* "host:port", as it appears in redirects. */
     struct sockaddr_storage address;
     socklen_t address_len;
 };
 
-/* Finds the first address of "host:port" (`len` bytes); blocks meanwhile. NULL, or why there is
- * none (a constant). */
+/* Resolves "host[:port]" (`len` bytes) to its first address. This blocks. Returns NULL on success,
+ * or the reason for the failure as a static string. */
 const char *benchserver_resolve(struct benchserver *server, const char *name,
                                 size_t len) MUST_CHECK;
-/* Makes a connection and ends it; blocks for `timeout_ms` at most. NULL, or why there is none. */
+/* Opens and closes a test connection. Each step blocks for up to `timeout_ms`. Returns NULL on
+ * success, or the reason for the failure. */
 const char *benchserver_try(const struct benchserver *server, uint64_t timeout_ms) MUST_CHECK;
 
-/* CLOCK_MONOTONIC, in nanoseconds. */
+/* Returns the time of CLOCK_MONOTONIC in nanoseconds. */
 uint64_t bench_now(void);
 
-/* One thread's own; only it touches this. Plan, tally and the first server are set beforehand. */
+/* The clients of one thread, which no other thread may access. Set `plan`, `stats` and the first
+ * server before calling benchthread_begin(). */
 struct benchthread {
     const struct benchplan *plan;
     struct benchtally *tally;
-    /* Number 0 is the one of the plan; the others are its shards, and those that redirects name. */
+    /* Server 0 is the plan's server. The others are added from the shard map and from redirects. */
     struct benchserver servers[BENCHCLIENT_SERVERS];
     int server_count;
-    uint64_t now_ns; /* bench_now(), as of the last look at it */
-    int epoll;       /* all connections of the thread are in it */
+    uint64_t now_ns; /* The cached result of bench_now(). */
+    int epoll;       /* The epoll instance for all of the thread's connections. */
     struct benchclient *clients;
-    struct benchclient *idle; /* those that are at nothing, a list */
+    struct benchclient *idle; /* The linked list of idle clients. */
     unsigned client_count, idle_count;
-    char scratch[BENCHCLIENT_SCRATCH]; /* one for all: used within one receive only */
+    char scratch[BENCHCLIENT_SCRATCH]; /* The receive buffer, which all clients share. */
 };
 
-/* Makes the clients. False: no memory or descriptors; benchthread_clear() is due all the same. */
+/* Creates the clients. Returns false if memory or file descriptors run out. Call
+ * benchthread_clear() in either case. */
 bool benchthread_begin(struct benchthread *thread, unsigned clients) MUST_CHECK;
-/* Closes all connections; what was under way is not counted. */
+/* Closes all connections and frees the clients. Operations in progress are not counted. */
 void benchthread_clear(struct benchthread *thread);
 
-/* Begins operation number `number` on key `index` with an idle client, which there must be. Its
- * latency counts from `intended_ns`. The client is idle again when the operation has been counted,
- * never before this returns. */
+/* Starts operation `number` on the key with the given `index`. There must be an idle client. The
+ * latency is measured from `intended_ns`. The client becomes idle again after the operation has
+ * been counted, which is never before this function returns. */
 void benchclient_start(struct benchthread *thread, uint64_t number, uint64_t index,
                        uint64_t intended_ns);
 
-/* What epoll reported. */
+/* Handles an epoll event for a connection. `data` is the event's pointer. */
 void benchclient_event(void *data, uint32_t events);
 
-/* To be called now and then: ends what has taken too long, and what waits after a failure. */
+/* Fails operations that have timed out, and ends the pauses that follow failures. Call it
+ * periodically. */
 void benchthread_tick(struct benchthread *thread);
 
 #endif

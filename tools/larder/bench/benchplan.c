@@ -1,10 +1,13 @@
 /*
- * The layout of a value with hash h: bytes 0 to 7 are h, big-endian; byte i from there on is
- * sequence[(h + i) % PERIOD]. So whatever part of it is wanted stands in memory already, and
- * neither sending nor comparing makes anything.
+ * Parses the URL and sizes of a benchmark, and generates its keys and object contents.
  *
- * Two values differ in their first eight bytes, and begin at different places of the sequence. A
- * block of one that turns up in the other, or at another offset of its own, is therefore seen.
+ * An object's contents depend on the hash h of its key. Bytes 0 to 7 are h in big-endian order.
+ * Every later byte i is sequence[(h + i) % PERIOD], where `sequence` is a fixed block of random
+ * bytes. Every part of an object is thus already in memory, so sending and comparing need not
+ * generate data.
+ *
+ * Different objects have different first bytes and start at different positions in the sequence. A
+ * block that ends up in the wrong object, or at the wrong offset, is therefore detected.
  */
 #include "tools/larder/bench/benchplan.h"
 
@@ -20,13 +23,14 @@
 #include "common/format/address.h"
 
 enum {
-    PERIOD = 1048583, /* bytes; the first prime above 2^20: no block size divides it */
+    /* The length of the sequence. It is the first prime above 2^20, so no block size divides it. */
+    PERIOD = 1048583,
     WEIGHT_MAX = 1000000
 };
 
-/* --- the server and its keys --- */
+/* --- The URL and the keys --- */
 
-/* A slash at the end of the path is the first of the keys'. */
+/* A trailing slash is not part of `base`, because every key begins with one. */
 const char *benchplan_url(struct benchplan *plan, const char *url)
 {
     struct address address;
@@ -43,17 +47,18 @@ const char *benchplan_url(struct benchplan *plan, const char *url)
 
 void benchplan_key(const struct benchplan *plan, uint64_t index, struct buf *out)
 {
-    /* Ten digits, so that the order of numbers is that of keys. */
+    /* Pad to ten digits, so that the keys sort in numeric order. */
     buf_addf(out, "%s%010" PRIu64, plan->prefix, index);
-    /* A key among those that are there: an index must look as hard as for one that is. */
+    /* A missing key sorts between existing keys, so that the index has to do a real search. */
     if (plan->op == BENCH_MISSING)
         buf_adds(out, "-missing");
 }
 
-/* --- sizes --- */
+/* --- Sizes --- */
 
-/* Up to a '-', ':' or ',', or the end; moves *text there. 0: none, or more than 1 TiB: that is a
- * slip, and sums of sizes stay far from 2^64. */
+/* Parses a size that ends at '-', ':', ',' or the end of the text, and advances *text past it.
+ * Returns 0 if the size is invalid or above 1 TiB. That limit catches typing errors, and keeps sums
+ * of sizes from overflowing. */
 static uint64_t parse_bytes(const char **text)
 {
     unsigned long long bytes;
@@ -63,8 +68,8 @@ static uint64_t parse_bytes(const char **text)
     return error || bytes > 1ULL << 40 ? 0 : bytes;
 }
 
-/* One part, up to a comma or the end. The bound of weights keeps their sum below 2^32, of which
- * benchsize_of() takes a remainder. */
+/* Parses SIZE[-SIZE][:WEIGHT], and advances *text past it. Returns NULL on success, or an error
+ * message. WEIGHT_MAX keeps the sum of the weights below 2^32, as benchsize_of() requires. */
 static const char *parse_part(struct benchsize_part *part, const char **text)
 {
     const char *why = "a size must be from 1 to 1T, with an optional unit such as K, M or G";
@@ -100,8 +105,9 @@ const char *benchsize_parse(struct benchsize *size, const char *text)
     return "at most 16 sizes or ranges can be listed";
 }
 
-/* The low half chooses the part, the high half the size within it: min * (max / min)^u, u from 0 to
- * 1, so its logarithm is uniform. Rounding may lead out of the range. */
+/* The low 32 bits choose the part, and the high 32 bits choose u between 0 and 1. The size is min *
+ * (max / min)^u, whose logarithm is uniform. It is clamped, because rounding could take it out of
+ * the range. */
 uint64_t benchsize_of(const struct benchsize *size, uint64_t random)
 {
     uint64_t chosen = (random & UINT32_MAX) % size->weights;
@@ -116,9 +122,8 @@ uint64_t benchsize_of(const struct benchsize *size, uint64_t random)
     return bytes < part->min ? part->min : bytes > part->max ? part->max : bytes;
 }
 
-/* --- values --- */
+/* --- Object contents --- */
 
-/* Sebastiano Vigna's splitmix64.c, as published. */
 uint64_t bench_random(uint64_t *state)
 {
     uint64_t z = *state += 0x9e3779b97f4a7c15ULL;
@@ -127,7 +132,7 @@ uint64_t bench_random(uint64_t *state)
     return z ^ (z >> 31);
 }
 
-/* Random, so that neither a disk nor a file system makes less of it. */
+/* The bytes are random, so that disks and file systems cannot compress them. */
 bool benchplan_fill(struct benchplan *plan)
 {
     uint64_t state = plan->seed;
@@ -140,12 +145,13 @@ bool benchplan_fill(struct benchplan *plan)
     return plan->sequence;
 }
 
-/* The size comes from the value's own random bits and not from a row of random numbers: so whoever
- * reads a key later, in any order, knows how long its value is. */
+/* The size is derived from the key's hash, so that a later run can compute it for any key, in any
+ * order. */
 void benchvalue_of(const struct benchplan *plan, const void *key, size_t len,
                    struct benchvalue *object)
 {
-    /* FNV-1a (Fowler, Noll, Vo), whose high bits are poor, so it is stirred once more. */
+    /* The hash is FNV-1a. Its high bits are poorly distributed, so bench_random() mixes the
+     * result. */
     const unsigned char *bytes = key;
     uint64_t hash = 0xcbf29ce484222325ULL ^ plan->seed;
     for (size_t i = 0; i < len; i++)

@@ -1,7 +1,7 @@
 /*
- * What `larder bench` was asked to do: set once, then read by all threads. Also which keys there
- * are, and every byte of their values: both follow from the plan, so a later run knows what an
- * earlier one wrote.
+ * Defines the plan of a `larder bench` run: its settings, which are set once and then read by all
+ * threads. The keys and the objects' contents are derived from the plan, so a later run can verify
+ * what an earlier one wrote.
  */
 #ifndef LARDER_TOOLS_BENCHPLAN_H
 #define LARDER_TOOLS_BENCHPLAN_H
@@ -17,11 +17,13 @@
 struct buf;
 struct shard_map;
 
-/*  X(name, as --op has it, method of its request)
+/*
+ * The operations, as X(enum name, value of --op, HTTP method).
  *
- * All follow a 307 to another master. GET takes its answer: a redirect, or the value from a plain
- * server. GET_FOLLOW takes the value behind it. CYCLE is put, get-follow and delete of a key, as
- * one operation. */
+ * Every operation follows a 307 to another master. BENCH_GET stops at the redirect to a volume
+ * server, and BENCH_GET_FOLLOW follows it and reads the object. BENCH_CYCLE writes, reads and
+ * deletes one key as a single operation.
+ */
 #define BENCH_OPS(X)                                                                               \
     X(BENCH_PUT, "put", "PUT")                                                                     \
     X(BENCH_GET, "get", "GET")                                                                     \
@@ -38,95 +40,103 @@ enum bench_op {
 #undef BENCH_OP_ENUM
 };
 
-/* How far what was read is compared. In the order of --check. */
+/* How thoroughly responses are checked. The order matches the choices of --check. */
 enum bench_check {
-    BENCH_CHECK_SAMPLE, /* all bytes; the MD5 and lists of one answer in 64 */
+    /* Check the contents of every object, but MD5s and lists for only one operation in 64. */
+    BENCH_CHECK_SAMPLE,
     BENCH_CHECK_ALL,
-    BENCH_CHECK_NONE /* the status alone; bodies are not even looked at */
+    BENCH_CHECK_NONE /* Check only the status, and discard the body. */
 };
 
 /*
- * Sizes of values, as --size has them:
+ * The distribution of object sizes. --size accepts these forms:
  *
- *   1K                    all alike
- *   1K-1M                 log-uniform: every factor of two is as likely as another
- *   1K:70,64K-1M:25,8M:5  a mixture; the numbers are weights
+ *   1K                    a fixed size
+ *   1K-1M                 a log-uniform range: each doubling is equally likely
+ *   1K:70,64K-1M:25,8M:5  a mix of sizes and ranges, each with a weight
  */
 enum { BENCHSIZE_PARTS = 16 };
 
 struct benchsize {
     struct benchsize_part {
-        uint64_t min, max; /* bytes, 1 <= min <= max */
-        uint64_t weight;   /* >= 1 */
+        uint64_t min, max; /* The range in bytes, with 1 <= min <= max. */
+        uint64_t weight;   /* At least 1. */
     } parts[BENCHSIZE_PARTS];
     size_t count;
-    uint64_t weights; /* their sum */
+    uint64_t weights; /* The sum of the parts' weights. */
 };
 
-/* False where the text is none; *why (a constant) then says what is wrong with it. */
+/* Parses the value of --size. Returns NULL on success, or an error message as a static string. */
 const char *benchsize_parse(struct benchsize *size, const char *text) MUST_CHECK;
 
-/* The size that belongs to 64 random bits: the same bits, the same size. */
+/* Maps 64 random bits to a size. The same bits always give the same size. */
 uint64_t benchsize_of(const struct benchsize *size, uint64_t random) MUST_CHECK;
 
-/* Bytes: a key may have twice as many (KEY_MAX), so number and suffix have room behind a prefix.
- * HOST: with its NUL. */
+/* The longest prefix is half of KEY_MAX, which leaves space for the number and a suffix.
+ * BENCHPLAN_HOST includes the NUL. */
 enum { BENCHPLAN_PREFIX_MAX = 512, BENCHPLAN_HOST = 256 };
 
 struct benchplan {
-    unsigned op;               /* enum bench_op */
-    char host[BENCHPLAN_HOST]; /* "host:port", as redirects to it would have it */
-    const char *base;          /* the path of the URL, base_len bytes, without '/' at its end */
+    unsigned op;               /* An enum bench_op. */
+    char host[BENCHPLAN_HOST]; /* The server, as "host:port". */
+    const char *base; /* The URL's path without a trailing '/'. Its length is `base_len`. */
     int base_len;
-    const char *prefix; /* of all keys, raw; begins with '/' */
+    /* The prefix of all keys, which begins with '/' and is not percent-encoded. */
+    const char *prefix;
     struct benchsize size;
-    bool any_size;        /* values that are read are as long as they are */
-    uint64_t keys;        /* how many there are: numbers 0 to keys-1; 0: no bound */
-    uint64_t count;       /* operations; 0: no bound */
-    uint64_t rate;        /* operations a second, of all clients; 0: closed loop */
-    uint64_t seed;        /* of values, and of the order of keys where it is random */
-    unsigned duration_ms; /* 0: no bound */
-    unsigned timeout_ms;  /* of an operation, from its true beginning on */
+    bool any_size;        /* Whether reads accept objects of any size. */
+    uint64_t keys;        /* The number of distinct keys, or 0 for no limit. */
+    uint64_t count;       /* The number of operations, or 0 for no limit. */
+    uint64_t rate;        /* Operations per second across all clients, or 0 for a closed loop. */
+    uint64_t seed;        /* The seed for object contents and for the random order of keys. */
+    unsigned duration_ms; /* The length of the run, or 0 for no limit. */
+    unsigned timeout_ms;  /* The timeout for an operation, measured from its actual start. */
     unsigned clients, threads;
-    unsigned page;            /* keys of a list */
-    unsigned random;          /* the order of keys; else 0 */
-    unsigned check;           /* enum bench_check */
-    unsigned char *sequence;  /* of which values are cut; benchplan_fill() */
-    struct shard_map *shards; /* --direct; NULL: all requests begin at `host` */
+    unsigned page;   /* The number of keys per page of a list. */
+    unsigned random; /* Nonzero if keys are chosen at random. */
+    unsigned check;  /* An enum bench_check. */
+    /* The random bytes from which object contents are taken; see benchplan_fill(). */
+    unsigned char *sequence;
+    /* The shard map for --direct, or NULL if all requests start at `host`. */
+    struct shard_map *shards;
 };
 
-/* Takes "http://host[:port][/path]" (the scheme may be left off) apart; `base` points into it.
- * False where it is none; *why (a constant) says what is wrong with it. */
+/* Parses "[http://]host[:port][/path]" into `host` and `base`, which points into `url`. Returns
+ * NULL on success, or an error message as a static string. */
 const char *benchplan_url(struct benchplan *plan, const char *url) MUST_CHECK;
 
-/* Makes the sequence that belongs to the seed; free() it. False: no memory. */
+/* Allocates `sequence` and fills it from the seed. The caller frees it. Returns false if memory
+ * runs out. */
 bool benchplan_fill(struct benchplan *plan) MUST_CHECK;
 
-/* Appends key number `index`, raw. */
+/* Appends the key with the given index, without percent-encoding. */
 void benchplan_key(const struct benchplan *plan, uint64_t index, struct buf *out);
 
-/* The next of a row of random numbers (splitmix64, public domain, by Sebastiano Vigna). */
+/* Returns the next pseudorandom number. This is Sebastiano Vigna's splitmix64, which is in the
+ * public domain. */
 uint64_t bench_random(uint64_t *state);
 
 enum { BENCHVALUE_FRONT = 8 };
 
-/* Which value. Made from the key. */
+/* Describes the expected contents of one object. */
 struct benchvalue {
     uint64_t hash;
     uint64_t size;
-    unsigned char front[BENCHVALUE_FRONT]; /* its first bytes */
+    unsigned char front[BENCHVALUE_FRONT]; /* The object's first bytes. */
 };
 
-/* The value of a key (`len` raw bytes); the same key, seed and sizes, the same value. */
+/* Computes the object for a key of `len` bytes. The same key, seed and sizes always give the same
+ * object. */
 void benchvalue_of(const struct benchplan *plan, const void *key, size_t len,
                    struct benchvalue *object);
 
-/* The bytes from `offset` on, `end` at most, that stand together in memory; they belong to plan and
- * value, and nobody may write there. offset < end. */
+/* Returns the longest contiguous part of the object that starts at `offset` and ends no later than
+ * `end`. `offset` must be less than `end`. The bytes belong to the plan or the object, and must not
+ * be modified. */
 struct iovec benchvalue_piece(const struct benchplan *plan, const struct benchvalue *object,
                               uint64_t offset, uint64_t end) MUST_CHECK;
 
-/* True where `data` is what stands at `offset` of the value. */
+/* Returns whether `data` matches the object's contents at `offset`. */
 bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *object,
                         uint64_t offset, const void *data, size_t len) MUST_CHECK;
 

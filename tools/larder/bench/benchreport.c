@@ -1,8 +1,9 @@
 /*
- * Two units, on purpose: people compare milliseconds with a disk or a network, scripts want
- * microseconds with three decimals. What the generator itself took is told in both, with a warning
- * where it came near to all that its threads have: then the figures are of the generator and not of
- * the server.
+ * Collects the statistics of `larder bench`, and formats its report. The text report shows
+ * latencies in milliseconds, and the JSON report in microseconds. Scripts parse both.
+ *
+ * Both reports include the generator's own CPU use. If the generator's threads are saturated, the
+ * results measure the generator and not the server, and the text report warns about that.
  */
 #include "tools/larder/bench/benchreport.h"
 
@@ -25,11 +26,11 @@ static const char *const faults[] = {
     BENCH_FAULTS(FAULT_TEXT)};
 static const char *const steps[BENCHTALLY_STEPS] = {"write", "read", "delete"};
 
-/* --- histograms --- */
+/* --- Histograms --- */
 
-/* A bucket's number is the value's highest bit (its octave) and the BENCHHIST_BITS bits below it;
- * below 2 * 2^BITS a bucket is one nanosecond. Both ways are shifts, so recording costs a few
- * instructions and no division. The scheme is that of HdrHistogram (Gil Tene). */
+/* The bucket is determined by the position of the duration's highest set bit (its octave) and the
+ * BENCHHIST_BITS bits below it, as in Gil Tene's HdrHistogram. This takes only shifts, and no
+ * division. */
 
 void benchhist_add(struct benchhist *hist, uint64_t ns)
 {
@@ -45,7 +46,7 @@ void benchhist_add(struct benchhist *hist, uint64_t ns)
         hist->max_ns = ns;
 }
 
-/* The largest value that falls into it. */
+/* Returns the longest duration that falls into the bucket. */
 static uint64_t bucket_max(size_t bucket)
 {
     if (bucket >> (BENCHHIST_BITS + 1) == 0)
@@ -55,8 +56,8 @@ static uint64_t bucket_max(size_t bucket)
     return ((within + 1) << octave) - 1;
 }
 
-/* The rank is rounded up: p50 of two values is the smaller one, p99.9 of ten the largest. The last
- * bucket has no upper end, so what falls into it is told by the largest. */
+/* The rank is rounded up, so p50 of two samples is the smaller one, and p99.9 of ten samples is the
+ * largest. The last bucket has no upper bound, so a quantile in it is reported as the maximum. */
 uint64_t benchhist_quantile(const struct benchhist *hist, double part)
 {
     double exact = part * (double)hist->count;
@@ -87,7 +88,7 @@ static void merge_hist(struct benchhist *to, const struct benchhist *from)
         to->buckets[i] += from->buckets[i];
 }
 
-/* --- tallies --- */
+/* --- Statistics --- */
 
 void benchtally_fail(struct benchtally *stats, enum bench_fault fault, int status,
                      const char *example)
@@ -122,15 +123,15 @@ void benchtally_merge(struct benchtally *to, const struct benchtally *from)
         to->statuses[i] += from->statuses[i];
 }
 
-/* --- what is told --- */
+/* --- The report --- */
 
-/* 0 where no time has passed. */
+/* Returns the rate per second, or 0 if no time has passed. */
 static double per_second(double amount, uint64_t elapsed_ns)
 {
     return elapsed_ns ? amount / ((double)elapsed_ns / 1e9) : 0;
 }
 
-/* A quantile in units of so many nanoseconds. */
+/* Returns a quantile in multiples of `unit` nanoseconds. */
 static double quantile_in(const struct benchhist *hist, double part, double unit)
 {
     return (double)benchhist_quantile(hist, part) / unit;
@@ -144,7 +145,7 @@ static void text_latency(struct buf *out, const char *title, const struct benchh
              (double)benchhist_mean(hist) / 1e6);
 }
 
-/* With an example of each kind: a number alone tells nobody what to look at. */
+/* Appends the error counts, with an example of each kind to show where to investigate. */
 static void text_faults(struct buf *out, const struct benchtally *stats)
 {
     buf_adds(out, "errors       ");
@@ -162,8 +163,7 @@ static void text_faults(struct buf *out, const struct benchtally *stats)
             buf_addf(out, "  answered %d: %" PRIu64 " times\n", i, stats->statuses[i]);
 }
 
-/* The order is that in which one reads: what was done, how fast, how late, what went wrong, and
- * whether to believe it. */
+/* Appends the report for people. */
 static void report_text(const struct benchplan *plan, const struct benchtally *stats,
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {
@@ -195,7 +195,8 @@ static void report_text(const struct benchplan *plan, const struct benchtally *s
              cores > 0.9 * plan->threads ? ": it is the bound itself; try --threads" : "");
 }
 
-/* Members are written with a comma behind each; the last one's goes with the end of its object. */
+/* Closes a JSON object. Every member is written with a trailing comma, so this removes the last
+ * one, and adds a comma after the object. */
 static void json_end(struct buf *out)
 {
     if (buf_ok(out) && out->data[out->len - 1] == ',')
@@ -213,7 +214,7 @@ static void json_latency(struct buf *out, const char *name, const struct benchhi
              quantile_in(hist, 0.999, 1e3), (double)hist->max_ns / 1e3);
 }
 
-/* Only what has happened, so an empty object means that all was well. */
+/* Appends the error counts and examples. Kinds of error that did not occur are omitted. */
 static void json_faults(struct buf *out, const struct benchtally *stats)
 {
     buf_adds(out, "\"faults\":{");
@@ -237,13 +238,16 @@ static void json_faults(struct buf *out, const struct benchtally *stats)
     json_end(out);
 }
 
-/* One object in one line; members stay, and new ones come at their place:
- * {"op","url","clients","threads","rate_wanted"|null,"interrupted","seconds","operations","errors",
- *  "missed","reconnects","per_second","bytes","mb_per_second","generator_cores",
- *  "latency_us":{"count","mean","p50","p90","p99","p999","max"},
- *  "steps_us":{"write":{as above},"read":…,"delete":…} (cycle only; good steps of operations that
- *  failed later are in them),
- *  "faults":{KIND:N,…}, "statuses":{"503":N,…}, "examples":{KIND:text,…}} */
+/*
+ * Appends the report as one line of JSON. Scripts depend on the members, so do not rename or remove
+ * any. "steps_us" appears only for a cycle.
+ *
+ *   {"op", "url", "clients", "threads", "rate_wanted", "interrupted", "seconds", "operations",
+ *    "errors", "missed", "reconnects", "per_second", "bytes", "mb_per_second", "generator_cores",
+ *    "latency_us": {"count", "mean", "p50", "p90", "p99", "p999", "max"},
+ *    "steps_us": {"write": {like latency_us}, "read": {…}, "delete": {…}},
+ *    "faults": {KIND: N, …}, "statuses": {"503": N, …}, "examples": {KIND: TEXT, …}}
+ */
 static void report_json(const struct benchplan *plan, const struct benchtally *stats,
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {

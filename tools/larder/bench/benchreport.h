@@ -1,4 +1,7 @@
-/* What a thread of `larder bench` counts, and what is told of all of it in the end. */
+/*
+ * Defines the statistics that each thread of `larder bench` collects, and the report that is
+ * printed at the end.
+ */
 #ifndef LARDER_TOOLS_BENCHREPORT_H
 #define LARDER_TOOLS_BENCHREPORT_H
 
@@ -10,19 +13,17 @@
 struct benchplan;
 struct buf;
 
-/*
- * A histogram of durations, log-linear as HdrHistogram's: every power of two is cut into 128 equal
- * buckets, so a quantile is at most 1/128 (0.8 %) above the true one; below 256 ns it is exact, as
- * are the largest value and the mean. Fixed memory: 37 KiB, however much is recorded. Durations
- * above 2 hours and 26 minutes count in the last bucket.
- */
+/* Durations are recorded in a log-linear histogram, as in HdrHistogram. Each power of two is
+ * divided into 128 equal buckets, so a quantile is at most 1/128 (0.8%) too high. The maximum, the
+ * mean and durations below 256 ns are exact. A histogram always takes 37 KiB. Durations above 2
+ * hours and 26 minutes go into the last bucket. */
 enum {
-    BENCHHIST_BITS = 7, /* of precision */
+    BENCHHIST_BITS = 7, /* The number of bits of precision. */
     BENCHHIST_OCTAVES = 36,
     BENCHHIST_BUCKETS = (BENCHHIST_OCTAVES + 1) << BENCHHIST_BITS
 };
 
-/* Zero it to make an empty one. */
+/* A zeroed struct is an empty histogram. */
 struct benchhist {
     uint64_t count;
     uint64_t sum_ns;
@@ -32,27 +33,27 @@ struct benchhist {
 
 void benchhist_add(struct benchhist *hist, uint64_t ns);
 
-/* The duration that the given part (0..1) of the recorded ones does not exceed: the upper end of
- * its bucket, never more than the largest. 0 for an empty histogram. */
+/* Returns the quantile for `part`, which is between 0 and 1. The result is the upper bound of a
+ * bucket, but never more than the maximum. Returns 0 if the histogram is empty. */
 uint64_t benchhist_quantile(const struct benchhist *hist, double part) MUST_CHECK;
 
-/* 0 for an empty one. */
+/* Returns the mean, or 0 if the histogram is empty. */
 uint64_t benchhist_mean(const struct benchhist *hist) MUST_CHECK;
 
-/*  Why an operation failed; each has one.
- *  X(name, member of the JSON output: keep them, others read them) */
+/* The reasons why an operation can fail, as X(enum name, name in the report). Scripts depend on the
+ * names in the report. */
 #define BENCH_FAULTS(X)                                                                            \
-    X(BENCH_CONNECT, "connect")     /* no connection */                                            \
-    X(BENCH_BROKEN, "broken")       /* it ended before the answer did */                           \
-    X(BENCH_TIMEOUT, "timeout")     /* no whole answer in time */                                  \
-    X(BENCH_MALFORMED, "malformed") /* what came is no HTTP */                                     \
-    X(BENCH_STATUS, "status")       /* another status than it should be */                         \
-    X(BENCH_LENGTH, "length")       /* a value of the wrong length */                              \
-    X(BENCH_BYTES, "bytes")         /* a value with wrong bytes */                                 \
-    X(BENCH_MD5, "md5")             /* a Content-MD5 that is not the value's */                    \
-    X(BENCH_REDIRECT, "redirect")   /* to nowhere, or without an end */                            \
-    X(BENCH_DISORDER, "list")       /* a list that is none, or in disorder */                      \
-    X(BENCH_LOCAL, "local")         /* this machine is short of memory or descriptors */
+    X(BENCH_CONNECT, "connect")     /* No connection could be made. */                             \
+    X(BENCH_BROKEN, "broken")       /* The connection closed too early. */                         \
+    X(BENCH_TIMEOUT, "timeout")     /* The operation timed out. */                                 \
+    X(BENCH_MALFORMED, "malformed") /* The response is not valid HTTP. */                          \
+    X(BENCH_STATUS, "status")       /* The HTTP status is unexpected. */                           \
+    X(BENCH_LENGTH, "length")       /* The object has the wrong length. */                         \
+    X(BENCH_BYTES, "bytes")         /* The object has the wrong contents. */                       \
+    X(BENCH_MD5, "md5")             /* The Content-MD5 header is wrong. */                         \
+    X(BENCH_REDIRECT, "redirect")   /* A redirect is invalid or loops. */                          \
+    X(BENCH_DISORDER, "list")       /* A list is invalid or not sorted. */                         \
+    X(BENCH_LOCAL, "local")         /* The generator ran out of resources. */
 
 enum bench_fault {
 #define BENCH_FAULT_ENUM(name, text) name,
@@ -61,34 +62,45 @@ enum bench_fault {
         BENCH_FAULT_COUNT
 };
 
-/* STATUSES: all that three digits can be. EXAMPLE: bytes of a text with its NUL. */
-enum { BENCHTALLY_STATUSES = 1000, BENCHTALLY_EXAMPLE = 256, BENCHTALLY_STEPS = 3 };
-
-/* One a thread, without locks. Zero it to make an empty one. */
-struct benchtally {
-    uint64_t operations;    /* that succeeded */
-    uint64_t errors;        /* operations that failed; operations + errors is all that ended */
-    uint64_t bytes;         /* of values, written and read */
-    uint64_t reconnects;    /* idle connections that a server had closed; no errors */
-    uint64_t missed;        /* open loop: never begun, since no client was free */
-    uint64_t cpu_ns;        /* that the generator took itself */
-    uint64_t last_ns;       /* when the last operation ended; of CLOCK_MONOTONIC */
-    struct benchhist whole; /* of those that succeeded; open loop: from when they were due */
-    struct benchhist steps[BENCHTALLY_STEPS];             /* of a cycle: write, read, delete */
-    uint64_t faults[BENCH_FAULT_COUNT];                   /* their sum is `errors` */
-    uint64_t statuses[BENCHTALLY_STATUSES];               /* of the faults STATUS */
-    char examples[BENCH_FAULT_COUNT][BENCHTALLY_EXAMPLE]; /* the first of each kind; "": none */
+enum {
+    BENCHTALLY_STATUSES = 1000, /* Enough for any three-digit HTTP status. */
+    BENCHTALLY_EXAMPLE = 256,   /* The size of an example, including its NUL. */
+    BENCHTALLY_STEPS = 3        /* The number of steps in a cycle. */
 };
 
-/* Counts a failed operation. `status` (three digits at most) counts for BENCH_STATUS; `example` is
- * kept where it is the first of its kind. */
+/* The statistics of one thread, which need no lock. A zeroed struct is empty. */
+struct benchtally {
+    uint64_t operations; /* The number of successful operations. */
+    uint64_t errors;     /* The number of failed operations. */
+    uint64_t bytes;      /* Body bytes written and read. */
+    /* Retries after a server closed an idle connection. These are not errors. */
+    uint64_t reconnects;
+    /* Operations in an open loop that never started, because no client was free. */
+    uint64_t missed;
+    uint64_t cpu_ns;  /* The generator's own CPU time. */
+    uint64_t last_ns; /* The time at which the last operation ended, on the clock of bench_now(). */
+    /* The latencies of successful operations. In an open loop, they are measured from the due
+     * time. */
+    struct benchhist whole;
+    /* The latencies of a cycle's write, read and delete steps. */
+    struct benchhist steps[BENCHTALLY_STEPS];
+    /* The number of errors of each kind. The sum is `errors`. */
+    uint64_t faults[BENCH_FAULT_COUNT];
+    /* The number of BENCH_STATUS errors for each HTTP status. */
+    uint64_t statuses[BENCHTALLY_STATUSES];
+    /* The message of the first error of each kind, or "". */
+    char examples[BENCH_FAULT_COUNT][BENCHTALLY_EXAMPLE];
+};
+
+/* Counts a failed operation. `status` is used only for BENCH_STATUS, and must be less than 1000.
+ * `example` is kept if this is the first error of its kind. */
 void benchtally_fail(struct benchtally *stats, enum bench_fault fault, int status,
                      const char *example);
 
-/* Adds all that `from` has. */
+/* Adds the statistics in `from` to `to`. */
 void benchtally_merge(struct benchtally *to, const struct benchtally *from);
 
-/* Appends what is told of a run that took so long: for people, or as a line of JSON. */
+/* Appends the report of a run, either as text or as one line of JSON. */
 void benchreport(const struct benchplan *plan, const struct benchtally *stats, uint64_t elapsed_ns,
                  bool interrupted, bool json, struct buf *out);
 

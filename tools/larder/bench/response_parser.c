@@ -1,7 +1,8 @@
 /*
- * feed → head complete → take_head: status line, then fields, which are cut apart in place → the
- * body by length, by chunks, or up to the end of the connection. Answers of 1xx are skipped: what
- * follows them is the answer (RFC 9110, 15.2).
+ * Parses HTTP responses incrementally; see response_parser.h. The head is buffered until it is
+ * complete, and is then split in place into names and values. The body is not buffered. Its end is
+ * determined by Content-Length, by chunked encoding, or by the end of the connection. Interim (1xx)
+ * responses are skipped (RFC 9110, 15.2).
  */
 #include "tools/larder/bench/response_parser.h"
 
@@ -30,9 +31,10 @@ void response_parser_spoil(struct response_parser *parser)
     parser->reusable = false;
 }
 
-/* --- The head --- */
+/* --- The status line and headers --- */
 
-/* "HTTP/1.1 204 No Content"; the reason is optional. Servers of HTTP/1.0 close after the answer. */
+/* Parses a line such as "HTTP/1.1 204 No Content", in which the reason phrase is optional. An
+ * HTTP/1.0 connection is not reused. */
 static bool parse_status_line(struct response_parser *parser, const char *line)
 {
     uint64_t status;
@@ -44,7 +46,8 @@ static bool parse_status_line(struct response_parser *parser, const char *line)
     return status >= 100 && status <= 599 && (line[12] == '\0' || line[12] == ' ');
 }
 
-/* Two lengths must be the same, or nobody knows where the next answer begins. */
+/* Parses Content-Length. Repeated headers must agree, or the end of the response would be
+ * ambiguous. */
 static bool parse_length(struct response_parser *parser, const char *value)
 {
     uint64_t length;
@@ -56,14 +59,15 @@ static bool parse_length(struct response_parser *parser, const char *value)
     return same;
 }
 
-/* Names know no case. Their lengths are compared first: most fields mean nothing here, and are told
- * by that alone. */
+/* Compares header names, ignoring case. Comparing the lengths first rules out most headers
+ * quickly. */
 static bool is_named(const char *name, size_t len, const char *wanted)
 {
     return len == strlen(wanted) && strcasecmp(name, wanted) == 0;
 }
 
-/* What the fields mean for the framing. */
+/* Applies a header that affects the framing or the reuse of the connection. Returns false if its
+ * value is invalid or unsupported. */
 static bool apply_header(struct response_parser *parser, const char *name, size_t len,
                          const char *value)
 {
@@ -78,13 +82,14 @@ static bool apply_header(struct response_parser *parser, const char *name, size_
     return true;
 }
 
-/* Cuts the line of `len` bytes (a NUL behind it) into name and value, and appends both to the front
- * of the head, `*used` bytes of which are taken: what is cut is never longer than what it was. */
+/* Parses a header line of `len` bytes, which is followed by a NUL. It stores "name\0value\0" at
+ * offset *used of the head, and advances *used. The result is never longer than the line, so it
+ * cannot overwrite lines that have not been parsed. */
 static bool parse_header(struct response_parser *parser, char *line, size_t len, size_t *used)
 {
     char *colon = memchr(line, ':', len);
     if (!colon || colon == line || colon[-1] == ' ' || colon[-1] == '\t')
-        return false; /* also a folded line, which no sound server sends (RFC 9112, 5.2) */
+        return false; /* This also rejects a folded line without a colon (RFC 9112, 5.2). */
     char *value = colon + 1;
     char *end = line + len;
     while (value < end && (*value == ' ' || *value == '\t'))
@@ -103,7 +108,8 @@ static bool parse_header(struct response_parser *parser, char *line, size_t len,
     return true;
 }
 
-/* The head is whole, with its empty line: so there is an LF behind every line. */
+/* Parses a complete head. It ends with an empty line, so the search for each line's LF always
+ * succeeds. */
 static bool parse_head(struct response_parser *parser)
 {
     char *at = parser->head.data;
@@ -114,7 +120,7 @@ static bool parse_head(struct response_parser *parser)
     for (bool first = true; at < end; first = false) {
         char *next = (char *)memchr(at, '\n', (size_t)(end - at)) + 1;
         char *stop = memchr(at, '\r', (size_t)(next - at));
-        if (!stop || stop + 2 != next) /* a bare CR or LF */
+        if (!stop || stop + 2 != next) /* The line has a bare CR or LF. */
             return false;
         *stop = '\0';
         if (first ? !parse_status_line(parser, at)
@@ -126,11 +132,11 @@ static bool parse_head(struct response_parser *parser)
     return parser->status != 0;
 }
 
-/* What follows the head (RFC 9112, 6.3). */
+/* Determines how the body is framed (RFC 9112, 6.3). */
 static void begin_body(struct response_parser *parser)
 {
     int status = parser->status;
-    if (status < 200) { /* an interim one */
+    if (status < 200) { /* Skip an interim response. */
         response_parser_begin(parser, parser->to_head);
         parser->begun = true;
         return;
@@ -141,7 +147,7 @@ static void begin_body(struct response_parser *parser)
     } else if (parser->chunked) {
         http_chunk_init(&parser->chunk);
         if (parser->has_length)
-            parser->reusable = false; /* smuggling, or a broken proxy */
+            parser->reusable = false; /* Having both indicates smuggling or a broken proxy. */
     } else if (!parser->has_length) {
         parser->reusable = false;
     } else if (parser->length == 0) {
@@ -149,8 +155,9 @@ static void begin_body(struct response_parser *parser)
     }
 }
 
-/* Adds to the head up to its end; how many bytes it took. Almost all heads come in one piece: then
- * the end is found before anything is copied, or the body behind it would be, too. */
+/* Appends data to the head, and parses the head once it is complete. Returns the number of bytes
+ * consumed. A head usually arrives in one piece. In that case, its end is located before copying,
+ * so that the body is not copied too. */
 static size_t feed_head(struct response_parser *parser, const char *data, size_t len)
 {
     size_t before = parser->head.len;
@@ -165,7 +172,7 @@ static size_t feed_head(struct response_parser *parser, const char *data, size_t
         return more;
     }
     if (before) {
-        size_t from = before < 3 ? 0 : before - 3; /* the end may have come in pieces */
+        size_t from = before < 3 ? 0 : before - 3; /* The empty line may span two reads. */
         end = memmem(parser->head.data + from, parser->head.len - from, "\r\n\r\n", 4);
         if (end)
             buf_truncate(&parser->head, (size_t)(end + 4 - parser->head.data));
@@ -182,7 +189,7 @@ static size_t feed_head(struct response_parser *parser, const char *data, size_t
 
 /* --- The body --- */
 
-/* The next bytes of the body: to the sink, or kept as far as there is room. */
+/* Passes the next part of the body to the callback. */
 static void deliver(struct response_parser *parser, const char *data, size_t len)
 {
     parser->on_body(parser->arg, parser->got, data, len);
@@ -233,7 +240,6 @@ size_t response_parser_feed(struct response_parser *parser, const char *data, si
     return used;
 }
 
-/* Not for chunks: between them stand bytes that have to be looked at. */
 uint64_t response_parser_left(const struct response_parser *parser)
 {
     bool known = parser->state == RESPONSE_BODY && parser->has_length && !parser->chunked;
@@ -258,7 +264,7 @@ void response_parser_end(struct response_parser *parser)
     parser->reusable = false;
 }
 
-/* --- Fields --- */
+/* --- Looking up headers --- */
 
 const char *response_parser_header(const struct response_parser *parser, const char *name)
 {

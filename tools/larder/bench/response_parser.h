@@ -1,7 +1,7 @@
 /*
- * The answer to a request of ours, read as its bytes arrive (RFC 9112, section 4): pure, no
- * sockets. Strict, since our peers are masters, volumes and proxies before them, which all write
- * CRLF: what cannot be understood ends the exchange, and the connection with it.
+ * Parses an HTTP/1.x response (RFC 9112) as its bytes arrive, for the clients of `larder bench`.
+ * The parser does no I/O. It is strict, and requires CRLF line endings, which larder's servers and
+ * common proxies all send. The "head" of a response is its status line and headers.
  */
 #ifndef LARDER_BENCH_RESPONSE_PARSER_H
 #define LARDER_BENCH_RESPONSE_PARSER_H
@@ -17,15 +17,16 @@
 enum { RESPONSE_HEAD_MAX = 16 * 1024 };
 
 enum response_parser_state {
-    RESPONSE_HEAD, /* more of the head is to come */
-    RESPONSE_BODY, /* more of the body is */
+    RESPONSE_HEAD, /* The head is not complete yet. */
+    RESPONSE_BODY, /* The body is not complete yet. */
     RESPONSE_DONE,
-    RESPONSE_BAD /* not HTTP, or memory was short: nothing can be said of what follows */
+    /* The response is malformed or truncated, or memory ran out. The connection must be closed. */
+    RESPONSE_BAD
 };
 
-/* All fields but `sink` are for reading only; `status`, `length` and the fields are valid from BODY
- * on, also where it breaks off later (else `status` is 0), `body` and `reusable` once it is DONE.
- */
+/* The caller sets `on_body` and `arg`, and only reads the other members. `status`, `length` and the
+ * headers are valid once the head is complete, even if the body is truncated later. `reusable` is
+ * valid in the state RESPONSE_DONE. */
 struct response_parser {
     /* Receives each part of the body with its offset. It may read the parser, whose headers are
      * complete by then, but must not change it. */
@@ -34,41 +35,43 @@ struct response_parser {
 
     enum response_parser_state state;
     int status;
-    uint64_t length; /* as announced; 0: not announced */
-    uint64_t got;    /* bytes of the body so far */
-    bool to_head;    /* it answers a HEAD: a length is told, no body follows */
-    bool reusable;   /* the connection may carry another request afterwards */
-    bool begun;      /* a byte of it has arrived */
-    bool cut;        /* BAD, since the connection ended too early */
-    /* the reader's own: */
-    bool has_length; /* else: chunked, or up to the end of the connection */
+    uint64_t length; /* The Content-Length, or 0 if there is none. */
+    uint64_t got;    /* The number of body bytes received so far. */
+    bool to_head;    /* Whether the request was a HEAD, whose response has a length but no body. */
+    bool reusable;   /* Whether the connection can be used for another request. */
+    bool begun;      /* Whether any byte of the response has arrived. */
+    bool cut;        /* Whether the state is RESPONSE_BAD because the connection ended early. */
+    /* The remaining members are private. */
+    bool has_length; /* Whether the response has a Content-Length header. */
     bool chunked;
-    struct buf head; /* as it came; once whole: "name\0value\0" for each field */
+    struct buf head; /* The raw head. After parsing, it holds "name\0value\0" for each header. */
     struct http_chunk chunk;
 };
 
-/* Prepares for the next answer; keeps the sink, and the memory of the one before. The struct was
- * zeroed before its first use. */
+/* Prepares for the next response, and keeps the callback and the allocated memory. Before the first
+ * call, all members except `on_body` and `arg` must be zero. */
 void response_parser_begin(struct response_parser *parser, bool to_head);
 
-/* Takes what has arrived and returns how many bytes belong to the answer: fewer than `len` only
- * where it is DONE or BAD. */
+/* Parses more data, and returns the number of bytes consumed. That is less than `len` only if the
+ * state has become RESPONSE_DONE or RESPONSE_BAD. */
 size_t response_parser_feed(struct response_parser *parser, const char *data, size_t len);
 
-/* Bytes of the body that are to come and have no framing between them; 0: not known. */
+/* Returns the number of body bytes that remain. Returns 0 if that is unknown, as for a chunked
+ * body. */
 uint64_t response_parser_left(const struct response_parser *parser) MUST_CHECK;
 
-/* `len` bytes of the body were thrown away unread: at most response_parser_left() of them. */
+/* Records that the caller has discarded `len` bytes of the body. `len` must not exceed
+ * response_parser_left(). */
 void response_parser_skip(struct response_parser *parser, size_t len);
 
-/* What its owner saw, as bytes behind its end, makes it BAD. */
+/* Marks the response as bad, for example because the caller found extra bytes after it. */
 void response_parser_spoil(struct response_parser *parser);
 
-/* The connection has ended: DONE where that is how the body ends, BAD where something is missing.
- */
+/* Records that the connection has ended. That completes a body which has neither a length nor
+ * chunks. Any other incomplete response becomes RESPONSE_BAD. */
 void response_parser_end(struct response_parser *parser);
 
-/* The value of the first field of that name, in any case of letters; NULL without one. */
+/* Returns the value of the first header with this name, ignoring case, or NULL if there is none. */
 const char *response_parser_header(const struct response_parser *parser, const char *name);
 
 void response_parser_free(struct response_parser *parser);

@@ -1,4 +1,7 @@
-/* Not /etc/mime.types: a file is to get the same type from every machine, also a bare one. */
+/*
+ * Maps file name extensions to media types. The table is built in, instead of being read from
+ * /etc/mime.types, so that a file gets the same type on every machine.
+ */
 #include "tools/larder/files/media_type.h"
 
 #include <string.h>

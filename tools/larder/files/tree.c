@@ -1,3 +1,8 @@
+/*
+ * Walks and creates local directory trees for recursive uploads and downloads; see tree.h.
+ * Directories are created one component at a time with mkdirat() and openat(), so that each
+ * component can be checked for a symbolic link.
+ */
 #include "tools/larder/files/tree.h"
 
 #include <dirent.h>
@@ -10,7 +15,9 @@
 #include <unistd.h>
 
 struct walk {
-    char path[PATH_MAX + NAME_MAX + 2]; /* opendir() refuses what is longer than PATH_MAX */
+    /* The current path. opendir() rejects paths longer than PATH_MAX, so one more name always
+     * fits. */
+    char path[PATH_MAX + NAME_MAX + 2];
     struct tree_entry entry;
     tree_visit *visit;
     void *arg;
@@ -67,7 +74,8 @@ void tree_walk(const char *top, tree_visit *visit, void *arg)
     (void)walk_directory(&walk);
 }
 
-/* Where it cannot be made, errno is of that and not of the open. */
+/* Creates a directory if it does not exist, and opens it. Returns -1 and sets errno if either step
+ * fails. */
 static int make_and_open(int dir, const char *name, int flags)
 {
     if (mkdirat(dir, name, 0777) != 0 && errno != EEXIST)
@@ -75,7 +83,8 @@ static int make_and_open(int dir, const char *name, int flags)
     return openat(dir, name, O_PATH | O_DIRECTORY | O_CLOEXEC | flags);
 }
 
-/* Goes from `top` through the parts of the path that begin before `end`. */
+/* Creates and opens each component of `path` that starts before `end`, beginning in the directory
+ * `top`. Returns the descriptor of the last one, or -1 with errno set. */
 static int descend(int top, const char *path, const char *end, int flags)
 {
     int dir = openat(top, *path == '/' ? "/" : ".", O_PATH | O_CLOEXEC);

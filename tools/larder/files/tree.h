@@ -1,4 +1,7 @@
-/* Directories on this machine. Below the one that was named no symbolic link is followed. */
+/*
+ * Walks and creates directory trees on the local machine. Symbolic links are never followed below
+ * the directory that the user named.
+ */
 #ifndef LARDER_TOOLS_TREE_H
 #define LARDER_TOOLS_TREE_H
 
@@ -8,30 +11,36 @@
 #include "common/base/attr.h"
 
 struct tree_entry {
-    const char *path;  /* begins with the directory that is walked */
-    const char *below; /* the rest of it */
-    int error;         /* an errno: it, or the directory of this path, cannot be read */
+    const char *path;  /* The entry's path, which begins with the directory being walked. */
+    const char *below; /* The part of `path` after that directory. */
+    int error;         /* An errno value if the file or directory at `path` cannot be read, or 0. */
     struct stat is;
 };
 
-/* False ends the walk. */
+/* Called for each entry. Returns false to end the walk. */
 typedef bool tree_visit(void *arg, const struct tree_entry *entry);
 
-/* Visits all below `top` that is no directory, in no order. Memory grows with the depth alone. */
+/* Visits everything below `top` except readable directories, in no particular order. Memory use
+ * depends only on the depth of the tree. */
 void tree_walk(const char *top, tree_visit *visit, void *arg);
 
-/* Opens a directory, and makes it as `mkdir -p` does. -1: errno. */
+/* Creates a directory and its parents, like `mkdir -p`. Returns its descriptor, or -1 with errno
+ * set. */
 int tree_make(const char *path) MUST_CHECK;
 
-/* Opens the directory that `path` lies in, below `top`, and makes what is missing of it. *name is
- * the last part of the path: "" behind a '/'. -1: errno, which is EINVAL for a path with "//", "."
- * or "..", and ENOTDIR where a file or a link is in the way. */
+/*
+ * Opens the parent directory of `path`, relative to `top`, and creates any missing directories.
+ * Sets *name to the last component, which is "" if the path ends in '/'.
+ *
+ * Returns a descriptor, or -1 with errno set. The error is EINVAL if tree_is_plain() rejects the
+ * path, and ENOTDIR if a file or a symbolic link is in the way.
+ */
 int tree_enter(int top, const char *path, const char **name) MUST_CHECK;
 
-/* What stands behind the last '/', or all of it. */
+/* Returns the part of the path after the last '/', or the entire path if it has none. */
 const char *tree_name(const char *path);
 
-/* Whether it is relative, and without ".", ".." and "//". */
+/* Returns whether the path is relative and has no ".", ".." or empty components. */
 bool tree_is_plain(const char *path);
 
 #endif
