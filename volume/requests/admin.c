@@ -81,10 +81,9 @@ void admin_scrub_start(struct service *service, struct http_request *req)
 /* The state of a health response while it is being built. */
 struct health_check {
     struct buf text;
-    struct subvolumes
-        /* Points to the disks if the request has `?owners`, and is NULL otherwise. Owners are
-         * optional because they would make the response too long for older masters. */
-            *owners;
+    /* Points to the disks if the request has `?owners`, and is NULL otherwise. Owners are
+     * optional because they would make the response too long for older masters. */
+    struct subvolumes *owners;
     unsigned shard;              /* The shard that sent the request. */
     unsigned count;              /* The number of disks added so far. */
     struct subvolume_report top; /* The report for DIR, the --dir directory. */

@@ -3,8 +3,7 @@
  * two hazards:
  *
  * - A PUT may replace the object at the same time. So owners_stop_changes() blocks all renames
- *   from
- *   the moment that the file's identity is checked until the file has been moved.
+ *   from the moment that the file's identity is checked until the file has been moved.
  * - The process may crash at any point. So the note is made durable first, then the file is moved,
  *   and then both directories are synced.
  */
