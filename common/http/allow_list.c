@@ -117,13 +117,13 @@ const char *allow_find_ambiguous(const struct http_head *head)
     static const char single[] =
         "If-Unmodified-Since Content-MD5 x-amz-content-sha256 "
         "x-amz-copy-source* x-amz-metadata-directive x-amz-mp-object-size ";
-    for (const struct http_header *at = head->fields; at < head->fields + head->header_count;
-         at++) {
-        bool empty = !at->value[strspn(at->value, ", \t")];
-        if ((empty && allow_list_has_header(never_empty, at)) ||
-            (allow_list_has_header(single, at) &&
-             strcmp(http_head_header(head, at->name), at->value) != 0))
-            return at->name;
+    for (const struct http_header *header = head->fields;
+         header < head->fields + head->header_count; header++) {
+        bool empty = !header->value[strspn(header->value, ", \t")];
+        if ((empty && allow_list_has_header(never_empty, header)) ||
+            (allow_list_has_header(single, header) &&
+             strcmp(http_head_header(head, header->name), header->value) != 0))
+            return header->name;
     }
     return ambiguous_parameter(head);
 }

@@ -56,7 +56,7 @@ struct conditions conditions_of(const struct http_head *head)
 
 /* Compares one entity tag at *at with the value's. A weak one ("W/") is the same only where a weak
  * comparison is asked for. Moves *at behind the tag, NULL where it is none. */
-static bool same_tag(const char **at, const char *etag, bool weak)
+static bool tag_matches(const char **at, const char *etag, bool weak)
 {
     bool is_weak = strncmp(*at, "W/", 2) == 0;
     const char *from = *at + (is_weak ? 2 : 0);
@@ -69,18 +69,18 @@ static bool same_tag(const char **at, const char *etag, bool weak)
 bool conditions_name(const char *list, const char *etag, bool weak)
 {
     while (list && *(list += strspn(list, " \t,")))
-        if (*list == '*' || same_tag(&list, etag, weak))
+        if (*list == '*' || tag_matches(&list, etag, weak))
             return true;
     return false;
 }
 
 /* A date or one tag. The date must be the very one: a value that is older than the client believes
  * is another value, too. */
-static bool is_same_value(const char *if_range, const char *etag, time_t modified)
+static bool if_range_matches(const char *if_range, const char *etag, time_t modified)
 {
     time_t date;
     if (*if_range == '"' || strncmp(if_range, "W/", 2) == 0)
-        return same_tag(&if_range, etag, false) && !if_range[strspn(if_range, " \t")];
+        return tag_matches(&if_range, etag, false) && !if_range[strspn(if_range, " \t")];
     return date_parse(if_range, &date) && date == modified;
 }
 
@@ -100,7 +100,7 @@ static bool read_number(const char **at, uint64_t *number)
 /* One range only is answered as a part. Several would need multipart/byteranges, which clients of
  * values do not use, and many small or overlapping ones are a known way to make a server work:
  * sending all of it once is allowed and bounded. 416 only where each of them is outside. */
-static int choose_part(const char *at, uint64_t size, uint64_t *offset, uint64_t *length)
+static int choose_range(const char *at, uint64_t size, uint64_t *offset, uint64_t *length)
 {
     unsigned inside = 0, outside = 0;
     uint64_t from = 0, bytes = 0;
@@ -154,7 +154,7 @@ int conditions_status(const struct conditions *conditions, const char *etag, tim
                                   : since && date_parse(since, &date) && modified <= date)
         return 304;
     if (!range || strncasecmp(range, "bytes=", 6) != 0 ||
-        (conditions->if_range && !is_same_value(conditions->if_range, etag, modified)))
+        (conditions->if_range && !if_range_matches(conditions->if_range, etag, modified)))
         return 200;
-    return choose_part(range + 6, size, offset, length);
+    return choose_range(range + 6, size, offset, length);
 }

@@ -57,7 +57,7 @@ static void batch_free(struct http_batch *batch)
 }
 
 /* Removes call number `i` from the batch and returns it, or NULL if it has already left. */
-static struct http_call *take(struct http_batch *batch, unsigned i)
+static struct http_call *take_call(struct http_batch *batch, unsigned i)
 {
     struct http_call *call = batch->calls[i];
     if (call) {
@@ -78,14 +78,14 @@ static void send_all_alone(struct http_batch *batch)
 {
     for (unsigned i = 0; i < batch->count; i++)
         if (batch->calls[i])
-            send_alone(take(batch, i));
+            send_alone(take_call(batch, i));
     batch_free(batch);
 }
 
 static void fail_all(struct http_batch *batch, enum status st, const char *why)
 {
     for (unsigned i = 0; i < batch->count; i++) {
-        struct http_call *call = take(batch, i);
+        struct http_call *call = take_call(batch, i);
         if (!call)
             continue;
         memcpy(call->why, why, strlen(why) + 1);
@@ -129,7 +129,7 @@ void http_batch_remove(struct http_call *call)
     struct http_batch *batch = call->batch;
     for (unsigned i = 0; i < batch->count; i++)
         if (batch->calls[i] == call)
-            (void)take(batch, i);
+            (void)take_call(batch, i);
     bool is_write = strncmp(call->request.data, "GET ", 4) != 0;
     if (!batch->carrier || (batch->remaining && !is_write))
         return;
@@ -187,7 +187,7 @@ static bool carrier_received(void *arg, const char *data, size_t len)
         return false;
     while ((result = http_batch_read_frame(input->data, input->len, &used, &frame)) ==
            HTTP_BATCH_FRAME) {
-        struct http_call *call = take(batch, frame.number);
+        struct http_call *call = take_call(batch, frame.number);
         if (call)
             respond(call, &frame);
     }
@@ -306,7 +306,7 @@ static void free_list(struct http_batch *first)
     for (struct http_batch *batch = first; batch; batch = next) {
         next = LIST_NEXT(batch, entry);
         for (unsigned i = 0; i < batch->count; i++)
-            (void)take(batch, i);
+            (void)take_call(batch, i);
         batch_free(batch);
     }
 }

@@ -54,7 +54,7 @@ static inline uint64_t earlier_deadline(uint64_t a_ms, uint64_t b_ms)
 
 /* Returns true, and records the reason, if the server demands TLS or rejects our signature. Such a
  * server has not looked at the request, so the caller is told that it is unreachable. */
-bool http_call_is_turned_away(struct http_call *call) MUST_CHECK;
+bool http_call_is_rejected(struct http_call *call) MUST_CHECK;
 /* Passes part of the response body to the caller's `write` function, or stores it if there is none.
  * An error means that the call must end with that status. */
 enum status http_call_deliver(struct http_call *call, const char *data, size_t len) MUST_CHECK;

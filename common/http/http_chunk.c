@@ -40,7 +40,7 @@ void http_chunk_init(struct http_chunk *chunk)
 }
 
 /* One digit more, or what ends them. No white space: "5 " has been read as 5 and as 0x50. */
-static int after_size(struct http_chunk *chunk, char c)
+static int read_size(struct http_chunk *chunk, char c)
 {
     int digit = hex_value(c);
     if (digit >= 0) {
@@ -58,7 +58,7 @@ static int after_size(struct http_chunk *chunk, char c)
 
 /* A byte of the trailer section. Nobody reads what the trailers say; they must only have the form
  * of fields, so that what follows a bad one is not taken for the next request. */
-static int after_trailer(struct http_chunk *chunk, char c)
+static int read_trailer(struct http_chunk *chunk, char c)
 {
     if (++chunk->extra > TRAILERS_MAX)
         return BROKEN;
@@ -78,11 +78,11 @@ static int after_trailer(struct http_chunk *chunk, char c)
 
 /* The state after a byte of framing. IN_DATA and ENDED are never asked about: http_chunk_next()
  * leaves the bytes there alone. */
-static int after(struct http_chunk *chunk, char c)
+static int next_state(struct http_chunk *chunk, char c)
 {
     switch (chunk->state) {
     case IN_SIZE:
-        return after_size(chunk, c);
+        return read_size(chunk, c);
     case IN_EXTENSION:
         if (c == '\r')
             return SIZE_LF;
@@ -99,7 +99,7 @@ static int after(struct http_chunk *chunk, char c)
     case TRAILER_START:
     case TRAILER_NAME:
     case TRAILER_VALUE:
-        return after_trailer(chunk, c);
+        return read_trailer(chunk, c);
     case TRAILER_LF:
         return c == '\n' ? TRAILER_START : BROKEN;
     case LAST_LF:
@@ -114,7 +114,7 @@ enum http_chunk_result http_chunk_next(struct http_chunk *chunk, const char *byt
 {
     size_t at = 0;
     while (at < len && chunk->state != IN_DATA && chunk->state != ENDED && chunk->state != BROKEN)
-        chunk->state = after(chunk, bytes[at++]);
+        chunk->state = next_state(chunk, bytes[at++]);
     *used = at;
     *data = bytes + at;
     *data_len = 0;

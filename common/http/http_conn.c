@@ -28,9 +28,10 @@
 #include "common/format/scheme.h"
 
 enum {
-    STEPS_A_TURN = 64,          /* so that one client's pipeline does not keep the others waiting */
-    HEAD_READ = HTTP_KEPT - 1,  /* bytes at once; a buffer has a NUL behind them */
-    ALL_READ = 16 * 1024 * 1024 /* what sinks that are full may leave to all connections together */
+    STEPS_PER_RUN = 64, /* so that one client's pipeline does not keep the others waiting */
+    HEAD_READ_MAX = HTTP_IDLE_BUFFER - 1, /* bytes at once; a buffer has a NUL behind them */
+    TOTAL_READ_MAX =
+        16 * 1024 * 1024 /* what sinks that are full may leave to all connections together */
 };
 
 static_assert((int)HTTP_READ_MAX >= (int)HTTP_TLS_RECEIVE_MAX,
@@ -42,15 +43,15 @@ static_assert((int)HTTP_READ_MAX >= (int)HTTP_TLS_RECEIVE_MAX,
 
 void http_conn_enter(struct http_conn *conn, enum http_phase phase)
 {
-    static const unsigned moves[] = {
+    static const unsigned allowed[] = {
         [HTTP_PHASE_HANDSHAKE] = BIT(HEAD) | BIT(CLOSED),
         [HTTP_PHASE_HEAD] = BIT(REQUEST) | BIT(CLOSED),
-        [HTTP_PHASE_REQUEST] = BIT(ANSWERED) | BIT(CLOSED),
-        [HTTP_PHASE_ANSWERED] = BIT(HEAD) | BIT(LINGER) | BIT(CLOSED),
+        [HTTP_PHASE_REQUEST] = BIT(RESPONDED) | BIT(CLOSED),
+        [HTTP_PHASE_RESPONDED] = BIT(HEAD) | BIT(LINGER) | BIT(CLOSED),
         [HTTP_PHASE_LINGER] = BIT(CLOSED),
         [HTTP_PHASE_CLOSED] = 0,
     };
-    assert(moves[conn->phase] >> phase & 1);
+    assert(allowed[conn->phase] >> phase & 1);
     conn->phase = phase;
     conn->since = loop_coarse_ms();
 }
@@ -58,13 +59,13 @@ void http_conn_enter(struct http_conn *conn, enum http_phase phase)
 /* On its turn it goes on until nothing is left to do, and needs no other. */
 void http_conn_wake(struct http_conn *conn)
 {
-    if (!conn->turning)
-        loop_later(conn->server->options.loop, &conn->turn);
+    if (!conn->running)
+        loop_later(conn->server->options.loop, &conn->wakeup);
 }
 
-static void end_tls(struct http_conn *conn, bool whole)
+static void end_tls(struct http_conn *conn, bool complete)
 {
-    http_tls_free(conn->tls, whole);
+    http_tls_free(conn->tls, complete);
     conn->tls = NULL;
 }
 
@@ -83,14 +84,14 @@ static void end_embedding(struct http_conn *conn, bool complete)
 /* The socket and all that hangs on it: of no use to a handler, which may take long. Where an answer
  * breaks off it ends with a reset (SO_LINGER with time 0): a client of HTTP/1.0 would take the end
  * of the connection for the end of the value. */
-static void shut(struct http_conn *conn)
+static void close_socket(struct http_conn *conn)
 {
-    const struct linger at_once = {.l_onoff = 1, .l_linger = 0};
-    bool breaks_off = (conn->phase == HTTP_PHASE_REQUEST && conn->request.started) ||
-                      !http_output_empty(&conn->out);
-    if (conn->socket >= 0 && breaks_off)
-        (void)setsockopt(conn->socket, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
-    end_tls(conn, !breaks_off);
+    const struct linger reset = {.l_onoff = 1, .l_linger = 0};
+    bool truncated = (conn->phase == HTTP_PHASE_REQUEST && conn->request.started) ||
+                     !http_output_empty(&conn->out);
+    if (conn->socket >= 0 && truncated)
+        (void)setsockopt(conn->socket, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+    end_tls(conn, !truncated);
     loop_watch_free(conn->readable);
     loop_watch_free(conn->writable);
     conn->readable = conn->writable = NULL;
@@ -105,99 +106,99 @@ static void shut(struct http_conn *conn)
 
 void http_conn_close(struct http_conn *conn)
 {
-    shut(conn);
+    close_socket(conn);
     http_conn_enter(conn, HTTP_PHASE_CLOSED);
     /* The descriptor is available again now, although the connection is freed only later. */
     if (!http_conn_is_embedded(conn))
         conn->server->stats.connections--;
-    loop_later(conn->server->options.loop, &conn->turn);
+    loop_later(conn->server->options.loop, &conn->wakeup);
 }
 
-void http_conn_lose(struct http_conn *conn)
+void http_conn_abort(struct http_conn *conn)
 {
     if (conn->phase != HTTP_PHASE_REQUEST) {
         http_conn_close(conn);
         return;
     }
-    shut(conn);
+    close_socket(conn);
     conn->len = 0;
-    buf_free(&conn->kept);
+    buf_free(&conn->backlog);
     http_conn_wake(conn);
 }
 
 void http_conn_free(struct http_conn *conn)
 {
-    loop_later_clear(conn->server->options.loop, &conn->turn);
+    loop_later_clear(conn->server->options.loop, &conn->wakeup);
     conn->embedding.done = NULL;
-    shut(conn);
+    close_socket(conn);
     TAILQ_REMOVE(&conn->server->conns, conn, entry);
     buf_free(&conn->embedding.response);
-    buf_free(&conn->kept);
+    buf_free(&conn->backlog);
     buf_free(&conn->request.bytes);
-    buf_free(&conn->request.fields);
+    buf_free(&conn->request.headers);
     free(conn);
 }
 
 /* --- Bytes come --- */
 
-void http_conn_take(struct http_conn *conn, size_t len)
+void http_conn_consume(struct http_conn *conn, size_t len)
 {
-    conn->at += len;
+    conn->input += len;
     conn->len -= len;
 }
 
 /* Moves what is left to the front of the connection's own memory, and adds what has come. */
-static void keep(struct http_conn *conn, const char *bytes, size_t len)
+static void save_input(struct http_conn *conn, const char *bytes, size_t len)
 {
     if (conn->len)
-        memmove(conn->kept.data, conn->at, conn->len);
-    buf_truncate(&conn->kept, conn->len);
-    buf_add(&conn->kept, bytes, len);
-    conn->at = conn->kept.data;
-    conn->len = conn->kept.len;
-    if (buf_ok(&conn->kept))
+        memmove(conn->backlog.data, conn->input, conn->len);
+    buf_truncate(&conn->backlog, conn->len);
+    buf_add(&conn->backlog, bytes, len);
+    conn->input = conn->backlog.data;
+    conn->len = conn->backlog.len;
+    if (buf_ok(&conn->backlog))
         return;
     log_event(LOG_ERROR, "http", "peer=%s error=\"no memory for a request\"", conn->peer);
-    http_conn_lose(conn);
+    http_conn_abort(conn);
 }
 
-static bool wants_bytes(const struct http_conn *conn)
+static bool wants_input(const struct http_conn *conn)
 {
     if (conn->phase == HTTP_PHASE_REQUEST)
-        return !conn->ended && conn->request.body == HTTP_BODY_WANTED;
-    if (conn->phase == HTTP_PHASE_ANSWERED)
-        return !conn->ended && conn->request.body != HTTP_BODY_OVER;
+        return !conn->eof && conn->request.body == HTTP_BODY_READING;
+    if (conn->phase == HTTP_PHASE_RESPONDED)
+        return !conn->eof && conn->request.body != HTTP_BODY_DONE;
     if (conn->phase == HTTP_PHASE_HANDSHAKE)
         return !conn->blocked;
-    return !conn->ended && conn->phase != HTTP_PHASE_CLOSED;
+    return !conn->eof && conn->phase != HTTP_PHASE_CLOSED;
 }
 
 /* How much may be read now; 0: what is here is to be handled first. */
-static size_t room(const struct http_conn *conn)
+static size_t read_limit(const struct http_conn *conn)
 {
     if (conn->phase == HTTP_PHASE_HEAD) {
-        size_t most = conn->len < HTTP_HEAD_MAX ? HTTP_HEAD_MAX - conn->len : 0;
-        return most < HEAD_READ ? most : HEAD_READ;
+        size_t limit = conn->len < HTTP_HEAD_MAX ? HTTP_HEAD_MAX - conn->len : 0;
+        return limit < HEAD_READ_MAX ? limit : HEAD_READ_MAX;
     }
     if (conn->len)
         return 0;
-    uint64_t share = ALL_READ / (conn->server->stats.connections + 1);
-    enum { LEAST = HTTP_READ_MAX / 4 };
-    return share < LEAST ? LEAST : share > HTTP_READ_MAX ? HTTP_READ_MAX : (size_t)share;
+    uint64_t share = TOTAL_READ_MAX / (conn->server->stats.connections + 1);
+    enum { READ_MIN = HTTP_READ_MAX / 4 };
+    return share < READ_MIN ? READ_MIN : share > HTTP_READ_MAX ? HTTP_READ_MAX : (size_t)share;
 }
 
 /* Reads once, into the server's buffer; with TLS a whole record, where there is any room. How many
  * bytes. */
 static size_t receive(struct http_conn *conn)
 {
-    size_t most = room(conn);
-    ssize_t got = !most       ? -1
+    size_t limit = read_limit(conn);
+    ssize_t got = !limit      ? -1
                   : conn->tls ? http_tls_receive(conn->tls, conn->server->bytes)
-                              : recv(conn->socket, conn->server->bytes, most, 0);
+                              : recv(conn->socket, conn->server->bytes, limit, 0);
     if (got == 0)
-        conn->ended = true;
-    else if (got < 0 && most && errno != EAGAIN && errno != EINTR)
-        http_conn_lose(conn);
+        conn->eof = true;
+    else if (got < 0 && limit && errno != EAGAIN && errno != EINTR)
+        http_conn_abort(conn);
     if (got <= 0)
         return 0;
     conn->server->stats.bytes_in += (uint64_t)got;
@@ -213,10 +214,10 @@ static void run(struct http_conn *conn);
 
 /* A head is handled when all that arrived in this turn has been read. A body is taken out of the
  * server's buffer at once; only what the sink leaves is kept. */
-static void bytes_came(void *arg, bool readable UNUSED, bool writable UNUSED)
+static void on_readable(void *arg, bool readable UNUSED, bool writable UNUSED)
 {
     struct http_conn *conn = arg;
-    if (!wants_bytes(conn)) {
+    if (!wants_input(conn)) {
         /* Only now: most requests are answered before anything more arrives. */
         loop_watch_free(conn->readable);
         conn->readable = NULL;
@@ -226,23 +227,23 @@ static void bytes_came(void *arg, bool readable UNUSED, bool writable UNUSED)
     size_t got = conn->phase == HTTP_PHASE_HANDSHAKE ? 0 : receive(conn);
     if (head) {
         if (got)
-            keep(conn, conn->server->bytes, got);
+            save_input(conn, conn->server->bytes, got);
         http_conn_wake(conn);
         return;
     }
     if (got) {
-        conn->at = conn->server->bytes;
+        conn->input = conn->server->bytes;
         conn->len = got;
     }
     run(conn);
     size_t left = conn->len;
     if (got && left) {
         conn->len = 0;
-        keep(conn, conn->at, left);
+        save_input(conn, conn->input, left);
     }
 }
 
-static void socket_drained(void *arg, bool readable UNUSED, bool writable UNUSED)
+static void on_writable(void *arg, bool readable UNUSED, bool writable UNUSED)
 {
     struct http_conn *conn = arg;
     conn->blocked = false;
@@ -250,18 +251,18 @@ static void socket_drained(void *arg, bool readable UNUSED, bool writable UNUSED
 }
 
 /* Sets the watches that its state asks for. False where that failed. */
-static bool watch(struct http_conn *conn)
+static bool update_watches(struct http_conn *conn)
 {
     struct loop *loop = conn->server->options.loop;
-    if (wants_bytes(conn) && !conn->readable)
-        conn->readable = loop_watch_new(loop, conn->socket, true, false, bytes_came, conn);
+    if (wants_input(conn) && !conn->readable)
+        conn->readable = loop_watch_new(loop, conn->socket, true, false, on_readable, conn);
     if (conn->blocked && !conn->writable)
-        conn->writable = loop_watch_new(loop, conn->socket, false, true, socket_drained, conn);
+        conn->writable = loop_watch_new(loop, conn->socket, false, true, on_writable, conn);
     if (!conn->blocked && conn->writable) {
         loop_watch_free(conn->writable);
         conn->writable = NULL;
     }
-    return (conn->readable || !wants_bytes(conn)) && (conn->writable || !conn->blocked);
+    return (conn->readable || !wants_input(conn)) && (conn->writable || !conn->blocked);
 }
 
 /* --- A request begins --- */
@@ -293,23 +294,23 @@ static bool is_over_limit(const struct http_conn *conn)
 
 /* With a head of `len` bytes, which is copied because what follows it moves; or with none, and the
  * reason why there will never be one. */
-static void begin(struct http_conn *conn, size_t len, enum status refusal)
+static void begin_request(struct http_conn *conn, size_t len, enum status refusal)
 {
     struct http_server *server = conn->server;
     struct http_request *req = &conn->request;
     buf_clear(&req->bytes);
-    buf_add(&req->bytes, conn->at, len);
+    buf_add(&req->bytes, conn->input, len);
     if (!buf_ok(&req->bytes)) {
         log_event(LOG_ERROR, "http", "peer=%s error=\"no memory for a request\"", conn->peer);
         http_conn_close(conn);
         return;
     }
-    http_conn_take(conn, len);
+    http_conn_consume(conn, len);
     conn->scanned = 0;
     enum status st = http_head_parse(&req->head, req->bytes.data, len);
     write_id(req->id, server->number, ++server->last_id);
-    buf_clear(&req->fields);
-    req->started = req->in_chunks = false;
+    buf_clear(&req->headers);
+    req->started = req->chunked_reply = false;
     req->drained = NULL;
     http_conn_enter(conn, HTTP_PHASE_REQUEST);
     req->started_ms = conn->since;
@@ -338,12 +339,12 @@ static void begin(struct http_conn *conn, size_t len, enum status refusal)
 
 void http_conn_refuse(struct http_conn *conn, enum status st)
 {
-    begin(conn, 0, st);
+    begin_request(conn, 0, st);
 }
 
 /* --- Steps --- */
 
-static bool shake_hands(struct http_conn *conn)
+static bool handshake(struct http_conn *conn)
 {
     enum http_handshake state = http_tls_handshake(conn->tls);
     conn->blocked = state == HTTP_HANDSHAKE_WRITES;
@@ -367,10 +368,10 @@ static bool shake_hands(struct http_conn *conn)
 static bool next_head(struct http_conn *conn)
 {
     enum status refusal = ST_OK;
-    size_t len = conn->len ? http_head_find(conn->at, conn->len, &conn->scanned, &refusal) : 0;
+    size_t len = conn->len ? http_head_find(conn->input, conn->len, &conn->scanned, &refusal) : 0;
     if (len || refusal)
-        begin(conn, len, refusal);
-    else if (conn->ended)
+        begin_request(conn, len, refusal);
+    else if (conn->eof)
         http_conn_close(conn); /* half a head is no request */
     else
         return false;
@@ -391,7 +392,7 @@ static bool serve(struct http_conn *conn)
     }
     if (alive)
         return http_body_step(req);
-    if (req->body != HTTP_BODY_WANTED && req->body != HTTP_BODY_FULL)
+    if (req->body != HTTP_BODY_READING && req->body != HTTP_BODY_FULL)
         return false;
     http_body_end(req, ST_CLOSED);
     return true;
@@ -404,7 +405,7 @@ static bool finish(struct http_conn *conn)
         return true;
     if (req->body == HTTP_BODY_BROKEN)
         conn->len = 0;
-    if (!http_output_empty(&conn->out) || req->body == HTTP_BODY_WANTED)
+    if (!http_output_empty(&conn->out) || req->body == HTTP_BODY_READING)
         return false;
     if (!req->closes && !conn->server->draining && !http_conn_is_embedded(conn)) {
         http_conn_enter(conn, HTTP_PHASE_HEAD);
@@ -412,8 +413,7 @@ static bool finish(struct http_conn *conn)
     }
     end_embedding(conn, true);
     end_tls(conn, true);
-    if (conn->ended || (req->body == HTTP_BODY_OVER && !conn->len) ||
-        shutdown(conn->socket, SHUT_WR))
+    if (conn->eof || (req->body == HTTP_BODY_DONE && !conn->len) || shutdown(conn->socket, SHUT_WR))
         http_conn_close(conn);
     else
         http_conn_enter(conn, HTTP_PHASE_LINGER);
@@ -423,21 +423,21 @@ static bool finish(struct http_conn *conn)
 static bool linger(struct http_conn *conn)
 {
     conn->len = 0;
-    if (conn->ended)
+    if (conn->eof)
         http_conn_close(conn);
-    return conn->ended;
+    return conn->eof;
 }
 
 static bool step(struct http_conn *conn)
 {
     switch (conn->phase) {
     case HTTP_PHASE_HANDSHAKE:
-        return shake_hands(conn);
+        return handshake(conn);
     case HTTP_PHASE_HEAD:
         return next_head(conn);
     case HTTP_PHASE_REQUEST:
         return serve(conn);
-    case HTTP_PHASE_ANSWERED:
+    case HTTP_PHASE_RESPONDED:
         return finish(conn);
     case HTTP_PHASE_LINGER:
         return linger(conn);
@@ -449,22 +449,22 @@ static bool step(struct http_conn *conn)
 static void run(struct http_conn *conn)
 {
     int steps = 0;
-    conn->turning = true;
-    while (steps < STEPS_A_TURN && step(conn))
+    conn->running = true;
+    while (steps < STEPS_PER_RUN && step(conn))
         steps++;
-    conn->turning = false;
-    if (steps == STEPS_A_TURN)
+    conn->running = false;
+    if (steps == STEPS_PER_RUN)
         http_conn_wake(conn);
-    if (!conn->len && conn->kept.cap > HTTP_KEPT)
-        buf_free(&conn->kept);
-    if (conn->socket >= 0 && !watch(conn)) {
+    if (!conn->len && conn->backlog.cap > HTTP_IDLE_BUFFER)
+        buf_free(&conn->backlog);
+    if (conn->socket >= 0 && !update_watches(conn)) {
         log_event(LOG_ERROR, "http", "peer=%s error=\"cannot watch the connection: %s\"",
                   conn->peer, strerror(errno));
-        http_conn_lose(conn);
+        http_conn_abort(conn);
     }
 }
 
-static void take_turn(void *arg)
+static void on_wakeup(void *arg)
 {
     struct http_conn *conn = arg;
     if (conn->phase == HTTP_PHASE_CLOSED)
@@ -479,7 +479,7 @@ static void add_to_server(struct http_conn *conn, struct http_server *server, in
 {
     conn->phase = conn->tls ? HTTP_PHASE_HANDSHAKE : HTTP_PHASE_HEAD;
     conn->server = server;
-    conn->turn = (struct loop_later){.fn = take_turn, .arg = conn};
+    conn->wakeup = (struct loop_later){.fn = on_wakeup, .arg = conn};
     conn->since = loop_coarse_ms();
     conn->socket = socket;
     conn->out.file = -1;
@@ -518,9 +518,9 @@ void http_request_embed(const struct http_request *outer, const char *bytes, siz
     conn->embedding = (struct http_embedding){done, arg, response_max, BUF_INIT};
     conn->reserve = outer->conn->reserve;
     memcpy(conn->peer, outer->conn->peer, sizeof conn->peer);
-    conn->at = bytes;
+    conn->input = bytes;
     conn->len = len;
-    conn->ended = true;
+    conn->eof = true;
     run(conn);
 }
 
@@ -535,7 +535,7 @@ void http_conn_drain(struct http_conn *conn)
         return;
     size_t got = receive(conn);
     if (got)
-        keep(conn, conn->server->bytes, got);
+        save_input(conn, conn->server->bytes, got);
     run(conn);
     if (conn->phase == HTTP_PHASE_HEAD && !conn->len)
         http_conn_close(conn);

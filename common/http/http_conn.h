@@ -28,8 +28,8 @@
 #include "common/http/http_tls.h"
 
 enum {
-    HTTP_ID_MAX = 31, /* bytes of a request's id; 8 + 1 + 16 are used */
-    HTTP_KEPT = 4096, /* of each buffer that stays with an idle connection */
+    HTTP_ID_MAX = 31,        /* bytes of a request's id; 8 + 1 + 16 are used */
+    HTTP_IDLE_BUFFER = 4096, /* of each buffer that stays with an idle connection */
     /* The larger what is read at once, the longer other connections of the loop wait. */
     HTTP_READ_MAX = 64 * 1024
 };
@@ -39,18 +39,18 @@ enum http_phase {
     HTTP_PHASE_HANDSHAKE, /* of TLS */
     HTTP_PHASE_HEAD,      /* waits for a head: idle, or part of it is there */
     HTTP_PHASE_REQUEST,   /* a request is with its handler; without a socket the client is gone */
-    HTTP_PHASE_ANSWERED,  /* the answer is complete, and leaves; the rest of the body is dropped */
+    HTTP_PHASE_RESPONDED, /* the answer is complete, and leaves; the rest of the body is dropped */
     HTTP_PHASE_LINGER,    /* we send no more; what still arrives is dropped */
     HTTP_PHASE_CLOSED     /* freed on its turn */
 };
 
 /* Where the body of the request is. */
 enum http_body {
-    HTTP_BODY_OVER,   /* there is none, or it has been read to its end */
-    HTTP_BODY_HELD,   /* announced; nobody has asked for it yet */
-    HTTP_BODY_WANTED, /* goes to the sink as it arrives; once answered it is dropped */
-    HTTP_BODY_FULL,   /* the sink has no room just now */
-    HTTP_BODY_BROKEN  /* where the next request begins will never be known */
+    HTTP_BODY_DONE,    /* there is none, or it has been read to its end */
+    HTTP_BODY_HELD,    /* announced; nobody has asked for it yet */
+    HTTP_BODY_READING, /* goes to the sink as it arrives; once answered it is dropped */
+    HTTP_BODY_FULL,    /* the sink has no room just now */
+    HTTP_BODY_BROKEN   /* where the next request begins will never be known */
 };
 
 /* What waits to leave: text, then a block of another's memory or a part of a file. */
@@ -61,8 +61,8 @@ struct http_output {
     int file;                         /* ours; -1: none */
     uint64_t offset;                  /* in the file */
     uint64_t left;                    /* of the block or the file */
-    void (*over)(void *arg, int err); /* told once, when block or file is done with; or NULL */
-    void *over_arg;
+    void (*done)(void *arg, int err); /* told once, when block or file is done with; or NULL */
+    void *done_arg;
 };
 
 /* Part of its connection, and used again for the next. A handler has it from its call to its
@@ -83,10 +83,10 @@ struct http_request {
     bool awaits_continue; /* the client waits for 100 Continue, which was not sent */
     unsigned pause_ms;    /* for which it may stand still */
 
-    struct buf fields; /* of the answer, as lines */
-    bool started;      /* the answer's head has been written */
-    bool in_chunks;    /* its pieces are chunks */
-    bool closes;       /* no other request comes after this one */
+    struct buf headers; /* of the answer, as lines */
+    bool started;       /* the answer's head has been written */
+    bool chunked_reply; /* its pieces are chunks */
+    bool closes;        /* no other request comes after this one */
     void (*drained)(void *arg, bool alive);
     void *drained_arg;
 };
@@ -103,22 +103,22 @@ struct http_embedding {
 struct http_conn {
     struct http_server *server;
     TAILQ_ENTRY(http_conn) entry;
-    struct loop_later turn;
-    bool turning; /* need not be woken */
+    struct loop_later wakeup;
+    bool running; /* need not be woken */
 
     enum http_phase phase;
     uint64_t since;                         /* loop_coarse_ms() when it last got on */
     int socket;                             /* -1 once the client is gone */
     struct http_tls *tls;                   /* NULL: the socket is read and written as it is */
     struct loop_watch *readable, *writable; /* NULL: the loop does not watch for that */
-    bool ended;                             /* the client sends no more; it may still read */
+    bool eof;                               /* the client sends no more; it may still read */
     bool blocked;                           /* the socket takes no more; `writable` tells when */
     bool reserve;                           /* beyond max_connections: for /admin/ only */
 
-    const char *at;  /* what has come and is not taken: in `kept`, but for the turn of a body */
-    size_t len;      /* of that */
-    size_t scanned;  /* of that, for the end of a head */
-    struct buf kept; /* a body that is taken as it comes needs no memory here */
+    const char *input;  /* what has come and is not taken: in `kept`, but for the turn of a body */
+    size_t len;         /* of that */
+    size_t scanned;     /* of that, for the end of a head */
+    struct buf backlog; /* a body that is taken as it comes needs no memory here */
 
     struct http_embedding embedding;
     struct http_output out;
@@ -131,16 +131,16 @@ struct http_server {
     struct http_server_options options;
     struct http_server_stats stats;
     TAILQ_HEAD(, http_conn) conns;
-    bool draining;              /* no connection outlives its answer any more */
-    int listening;              /* -1 once it drains */
-    struct loop_watch *waiting; /* NULL while there is nothing to accept with */
-    bool starved;               /* the log says so already */
+    bool draining;                   /* no connection outlives its answer any more */
+    int listener;                    /* -1 once it drains */
+    struct loop_watch *accept_watch; /* NULL while there is nothing to accept with */
+    bool accept_failing;             /* the log says so already */
     struct loop_timer *sweep;
     unsigned sweep_ms;
-    uint64_t last_id;  /* of a request */
-    unsigned number;   /* of this server in the process: makes the ids unique among its loops */
-    time_t usual_when; /* of `usual`: what all answers of that second have */
-    char usual[160];
+    uint64_t last_id;   /* of a request */
+    unsigned number;    /* of this server in the process: makes the ids unique among its loops */
+    time_t common_time; /* of `usual`: what all answers of that second have */
+    char common[160];
     char bytes[HTTP_READ_MAX]; /* what is being read */
 };
 
@@ -169,9 +169,9 @@ void http_conn_wake(struct http_conn *conn);
 /* Closes the socket; what has not left is dropped. Whoever is on the stack may still look at it. */
 void http_conn_close(struct http_conn *conn);
 /* The client is gone. A request under way stays until it is answered. */
-void http_conn_lose(struct http_conn *conn);
+void http_conn_abort(struct http_conn *conn);
 /* Bytes that have come are done with. */
-void http_conn_take(struct http_conn *conn, size_t len);
+void http_conn_consume(struct http_conn *conn, size_t len);
 /* Answers an error to what can never become a request. */
 void http_conn_refuse(struct http_conn *conn, enum status st);
 /* Handles what has arrived by now, and closes a connection where that is nothing. */

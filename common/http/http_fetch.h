@@ -32,7 +32,7 @@ void http_fetcher_resume(struct http_fetcher *fetcher);
 /* From now on, for all fetchers of the process: a call that is under way when `ended` begins to say
  * true ends with ST_CLOSED, a tenth of a second later at most. One that begins afterwards, to leave
  * things in order, is not touched. Before there are threads; `ended` is called by all of them. */
-void http_fetch_until(bool (*ended)(void));
+void http_fetch_until(bool (*stop)(void));
 /* Why the last call failed, for people: "no connection (Connection refused)"; "" where it did not.
  */
 const char *http_fetch_why(const struct http_fetcher *fetcher);

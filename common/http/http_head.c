@@ -151,14 +151,14 @@ size_t http_head_find(const char *bytes, size_t len, size_t *scanned, enum statu
 {
     size_t from_start = 0;
     size_t *at = scanned ? scanned : &from_start;
-    size_t within = len > HTTP_HEAD_MAX ? HTTP_HEAD_MAX : len;
-    size_t begin = leading_lines(bytes, within), end = 0;
+    size_t limit = len > HTTP_HEAD_MAX ? HTTP_HEAD_MAX : len;
+    size_t begin = leading_lines(bytes, limit), end = 0;
     if (*at < begin)
         *at = begin;
-    *refusal = begin > LEADING_MAX ? ST_BAD_REQUEST : check_start(bytes + begin, within - begin);
+    *refusal = begin > LEADING_MAX ? ST_BAD_REQUEST : check_start(bytes + begin, limit - begin);
     if (!*refusal)
-        *refusal = find_end(bytes, begin, within, at, &end);
-    if (!end && !*refusal && within == HTTP_HEAD_MAX)
+        *refusal = find_end(bytes, begin, limit, at, &end);
+    if (!end && !*refusal && limit == HTTP_HEAD_MAX)
         *refusal = ST_HEAD_TOO_LARGE;
     return end;
 }
@@ -287,7 +287,7 @@ static bool join_repeated(struct http_head *head, char *line, const char *value)
 }
 
 /* Cuts the line at its colon, and white space off the value. */
-static enum status parse_field(struct http_head *head, char *line, size_t len)
+static enum status parse_header(struct http_head *head, char *line, size_t len)
 {
     size_t name = 0;
     while (name < len && http_is_token_char(line[name]))
@@ -350,30 +350,30 @@ struct framing {
 };
 
 /* Names know no case. The first letter tells most fields that mean nothing here. */
-static bool is_named(const struct http_header *field, const char *name)
+static bool is_named(const struct http_header *header, const char *name)
 {
-    return (field->name[0] | 0x20) == (name[0] | 0x20) && strcasecmp(field->name, name) == 0;
+    return (header->name[0] | 0x20) == (name[0] | 0x20) && strcasecmp(header->name, name) == 0;
 }
 
 /* Takes one field into account; most are none of these. Only a length is refused at once: the
  * others may come twice, or in a combination that decides with which status. */
-static enum status note_field(struct http_head *head, struct framing *seen,
-                              const struct http_header *field)
+static enum status note_framing(struct http_head *head, struct framing *seen,
+                                const struct http_header *header)
 {
-    const char *value = field->value;
-    if (is_named(field, "Content-Length"))
+    const char *value = header->value;
+    if (is_named(header, "Content-Length"))
         return parse_length(head, value);
-    if (is_named(field, "Transfer-Encoding")) {
+    if (is_named(header, "Transfer-Encoding")) {
         seen->codings++;
         seen->unknown_codings += strcasecmp(value, "chunked") != 0;
-    } else if (is_named(field, "Host")) {
+    } else if (is_named(header, "Host")) {
         seen->hosts++;
         for (const char *c = value; *c; c++)
             seen->bad_host |= !is_host(*c);
-    } else if (is_named(field, "Connection")) {
+    } else if (is_named(header, "Connection")) {
         seen->close |= list_has(value, "close");
         seen->keep |= list_has(value, "keep-alive");
-    } else if (is_named(field, "Expect")) {
+    } else if (is_named(header, "Expect")) {
         head->expects_continue |= head->minor == 1 && !strcasecmp(value, "100-continue");
     }
     return ST_OK;
@@ -384,7 +384,7 @@ static enum status check_framing(struct http_head *head)
 {
     struct framing seen = {0};
     for (size_t i = 0; i < head->header_count; i++) {
-        enum status st = note_field(head, &seen, &head->fields[i]);
+        enum status st = note_framing(head, &seen, &head->fields[i]);
         if (st)
             return st;
     }
@@ -438,7 +438,7 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
             return first || lf + 1 != end ? ST_BAD_REQUEST : check_framing(head);
         lf[-1] = 0;
         enum status st =
-            first ? parse_request_line(head, line, line_len) : parse_field(head, line, line_len);
+            first ? parse_request_line(head, line, line_len) : parse_header(head, line, line_len);
         if (st)
             return st;
         first = false;

@@ -21,8 +21,8 @@
 #include "common/base/thread.h"
 
 enum {
-    NAMES = 256,       /* at once; the one that was wanted longest ago makes room */
-    THREADS = 64,      /* that ask; who is too many gets one when he asks again */
+    NAMES_MAX = 256,   /* at once; the one that was wanted longest ago makes room */
+    THREADS_MAX = 64,  /* that ask; who is too many gets one when he asks again */
     FRESH_MS = 60000,  /* a name that has moved is noticed then, */
     STALE_MS = 600000, /* and used while it is asked for anew for so long; then asked for first */
     FAILED_MS = 1000,  /* between two questions that fail */
@@ -34,23 +34,24 @@ struct name {
     char addresses[HTTP_NAMES_ADDRESSES];
     char preferred[ADDRESS_SIZE]; /* the address that last accepted a connection, or "" */
     int error;                    /* of the last question */
-    bool asking;                  /* a thread has it: it stays where it is */
+    bool resolving;               /* a thread has it: it stays where it is */
     uint64_t fresh_ms;            /* loop_now_ms() until which there is no need to ask again */
-    uint64_t wanted_ms;           /* when somebody last wanted it */
+    uint64_t used_ms;             /* when somebody last wanted it */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* over all of it */
-static struct name names[NAMES];
+static struct name names[NAMES_MAX];
 static unsigned threads;
 
 /* --- asking --- */
 
 /* Without those of one interface only ("fe80::1%eth0"), which nobody can be told. */
-static void add_address(char addresses[HTTP_NAMES_ADDRESSES], const struct addrinfo *of)
+static void add_address(char addresses[HTTP_NAMES_ADDRESSES], const struct addrinfo *info)
 {
     char address[ADDRESS_SIZE];
     size_t len = strlen(addresses);
-    if (getnameinfo(of->ai_addr, of->ai_addrlen, address, sizeof address, NULL, 0, NI_NUMERICHOST))
+    if (getnameinfo(info->ai_addr, info->ai_addrlen, address, sizeof address, NULL, 0,
+                    NI_NUMERICHOST))
         return;
     if (!strchr(address, '%') && len + strlen(address) + 2 < HTTP_NAMES_ADDRESSES)
         (void)snprintf(addresses + len, HTTP_NAMES_ADDRESSES - len, "%s%s", len ? "," : "",
@@ -70,7 +71,7 @@ static void put_preferred_first(struct name *name)
     memcpy(mempcpy(name->addresses, name->preferred, len), list, before);
 }
 
-static void *ask(void *arg)
+static void *resolve_thread(void *arg)
 {
     struct name *name = arg; /* its host does not change while `asking` */
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
@@ -91,20 +92,20 @@ static void *ask(void *arg)
     put_preferred_first(name);
     name->error = error;
     name->fresh_ms = loop_now_ms() + (error ? FAILED_MS : FRESH_MS);
-    name->asking = false;
+    name->resolving = false;
     threads--;
     (void)pthread_mutex_unlock(&lock);
     return NULL;
 }
 
 /* With the lock held. Without a thread for it, who asks again tries again. */
-static void begin_to_ask(struct name *name)
+static void start_lookup(struct name *name)
 {
     pthread_t thread;
-    if (threads == THREADS || !thread_start(&thread, ask, name))
+    if (threads == THREADS_MAX || !thread_start(&thread, resolve_thread, name))
         return;
     (void)pthread_detach(thread);
-    name->asking = true;
+    name->resolving = true;
     threads++;
 }
 
@@ -114,11 +115,11 @@ static void begin_to_ask(struct name *name)
 static struct name *find_name(const char *host)
 {
     struct name *oldest = NULL;
-    for (size_t i = 0; i < NAMES; i++) {
+    for (size_t i = 0; i < NAMES_MAX; i++) {
         struct name *name = &names[i];
         if (strcmp(name->host, host) == 0)
             return name;
-        if (!name->asking && (!oldest || name->wanted_ms < oldest->wanted_ms))
+        if (!name->resolving && (!oldest || name->used_ms < oldest->used_ms))
             oldest = name;
     }
     if (oldest) {
@@ -138,9 +139,9 @@ enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRE
     (void)pthread_mutex_lock(&lock);
     struct name *name = find_name(host);
     if (name) {
-        name->wanted_ms = now;
-        if (now >= name->fresh_ms && !name->asking)
-            begin_to_ask(name);
+        name->used_ms = now;
+        if (now >= name->fresh_ms && !name->resolving)
+            start_lookup(name);
         if (name->addresses[0] && now < name->fresh_ms + STALE_MS)
             found = HTTP_NAME_KNOWN;
         else if (now < name->fresh_ms)

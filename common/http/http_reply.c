@@ -22,7 +22,7 @@
 #include "common/http/http_conn.h"
 
 enum {
-    FILE_PIECE = 1024 * 1024,      /* of one sendfile */
+    SENDFILE_MAX = 1024 * 1024,    /* of one sendfile */
     FLUSH_BUDGET = 4 * 1024 * 1024 /* so that one fast client does not keep the loop to itself */
 };
 
@@ -38,7 +38,7 @@ void http_reply_header(struct http_request *req, const char *name, const char *v
     }
     size_t name_len = strlen(name);
     size_t value_len = strlen(value);
-    char *at = buf_extend(&req->fields, name_len + 2 + value_len + 2);
+    char *at = buf_extend(&req->headers, name_len + 2 + value_len + 2);
     if (!at)
         return;
     at = mempcpy(mempcpy(at, name, name_len), ": ", 2);
@@ -53,15 +53,15 @@ void http_reply_headerf(struct http_request *req, const char *name, const char *
     if (vasprintf(&text, format, values) >= 0)
         http_reply_header(req, name, text);
     else
-        req->fields.failed = true; /* an answer without the field would be another answer */
+        req->headers.failed = true; /* an answer without the field would be another answer */
     va_end(values);
     free(text);
 }
 
 /* True where the handler has added a field itself, and a default would be a second one. */
-static bool has_field(const struct http_request *req, const char *line_start)
+static bool has_header(const struct http_request *req, const char *line_start)
 {
-    const char *text = buf_text(&req->fields);
+    const char *text = buf_text(&req->headers);
     const char *at = strstr(text, line_start);
     return at && (at == text || at[-1] == '\n');
 }
@@ -70,18 +70,18 @@ static bool has_field(const struct http_request *req, const char *line_start)
 
 /* What every answer begins with behind its status line, up to the request's id. Made once a second;
  * time() costs a fifth of what a clock with milliseconds does. */
-static const char *usual_lines(struct http_server *server)
+static const char *common_headers(struct http_server *server)
 {
     time_t now = time(NULL);
-    if (now == server->usual_when)
-        return server->usual;
+    if (now == server->common_time)
+        return server->common;
     char date[DATE_SIZE];
     date_format(now, date);
-    (void)snprintf(server->usual, sizeof server->usual,
+    (void)snprintf(server->common, sizeof server->common,
                    "Server: %.40s/%s\r\nDate: %s\r\nLarder-Request-Id: ", server->options.name,
                    LARDER_VERSION, date);
-    server->usual_when = now;
-    return server->usual;
+    server->common_time = now;
+    return server->common;
 }
 
 /* Answers that end with their head, whatever it says (RFC 9112, 6.3). */
@@ -94,7 +94,7 @@ static bool is_bodiless(int status)
  * client of HTTP/1.0 until the connection is closed. `whole`: nothing more of the request's body is
  * wanted. False where no bytes are to be sent: the client is gone, or has not asked for them. Hot:
  * a redirect is little more than this, so no formats. */
-static bool start(struct http_request *req, int status, int64_t length, bool whole)
+static bool begin_response(struct http_request *req, int status, int64_t length, bool complete)
 {
     struct http_server *server = req->conn->server;
     struct buf *out = &req->conn->out.text;
@@ -102,9 +102,9 @@ static bool start(struct http_request *req, int status, int64_t length, bool who
     req->started = true;
     if (!http_conn_is_open(req->conn))
         return false;
-    req->in_chunks = length < 0 && req->head.minor > 0;
-    req->closes |= server->draining || (length < 0 && !req->in_chunks);
-    if (whole)
+    req->chunked_reply = length < 0 && req->head.minor > 0;
+    req->closes |= server->draining || (length < 0 && !req->chunked_reply);
+    if (complete)
         http_body_abandon(req); /* whether the connection goes on is to be in the head */
     if (server->options.answering)
         server->options.answering(req, server->options.arg);
@@ -114,18 +114,18 @@ static bool start(struct http_request *req, int status, int64_t length, bool who
     buf_adds(out, status_reason(status));
     buf_adds(out, "\r\n");
     if (!http_conn_is_embedded(req->conn)) { /* The outer response has these headers. */
-        buf_adds(out, usual_lines(server));
+        buf_adds(out, common_headers(server));
         buf_adds(out, req->id);
         buf_adds(out, "\r\n");
     }
-    buf_add(out, req->fields.data, req->fields.len);
-    out->failed |= !buf_ok(&req->fields);
+    buf_add(out, req->headers.data, req->headers.len);
+    out->failed |= !buf_ok(&req->headers);
     if (length >= 0 && !is_bodiless(status)) {
         buf_adds(out, "Content-Length: ");
         buf_add_number(out, (uint64_t)length);
         buf_adds(out, "\r\n");
     }
-    if (req->in_chunks)
+    if (req->chunked_reply)
         buf_adds(out, "Transfer-Encoding: chunked\r\n");
     if (req->closes)
         buf_adds(out, "Connection: close\r\n");
@@ -137,12 +137,12 @@ static bool start(struct http_request *req, int status, int64_t length, bool who
 }
 
 /* The answer is complete, or will never be: then the connection is cut. */
-static void finish(struct http_request *req, bool whole)
+static void finish(struct http_request *req, bool complete)
 {
     struct http_conn *conn = req->conn;
     req->drained = NULL;
-    if (whole && http_conn_is_open(conn)) {
-        http_conn_enter(conn, HTTP_PHASE_ANSWERED);
+    if (complete && http_conn_is_open(conn)) {
+        http_conn_enter(conn, HTTP_PHASE_RESPONDED);
         http_conn_wake(conn);
         return;
     }
@@ -154,7 +154,7 @@ static void finish(struct http_request *req, bool whole)
 
 void http_reply(struct http_request *req, int status, const void *body, size_t len)
 {
-    if (start(req, status, (int64_t)len, true))
+    if (begin_response(req, status, (int64_t)len, true))
         buf_add(&req->conn->out.text, body, len);
     finish(req, true);
 }
@@ -162,9 +162,9 @@ void http_reply(struct http_request *req, int status, const void *body, size_t l
 void http_reply_status(struct http_request *req, enum status st, const char *detail)
 {
     int status = status_http(st);
-    if (status == 503 && !has_field(req, "Retry-After: "))
+    if (status == 503 && !has_header(req, "Retry-After: "))
         http_reply_header(req, "Retry-After", "1");
-    if (status == 405 && !has_field(req, "Allow: "))
+    if (status == 405 && !has_header(req, "Allow: "))
         http_reply_header(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK");
     if (st == ST_NOT_FOUND || is_bodiless(status)) {
         http_reply(req, status, NULL, 0);
@@ -181,57 +181,57 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
 /* The file or the block is done with. `err`: why its rest cannot be read, or 0. */
 static void end_body(struct http_output *out, int err)
 {
-    void (*over)(void *arg, int err) = out->over;
+    void (*done)(void *arg, int err) = out->done;
     if (out->file >= 0)
         (void)close(out->file);
     out->file = -1;
     out->block = NULL;
     out->left = 0;
-    out->over = NULL;
-    if (over)
-        over(out->over_arg, err);
+    out->done = NULL;
+    if (done)
+        done(out->done_arg, err);
 }
 
 /* Sends a response whose body is the file or block that the caller has put into the output. */
 static void reply_with_body(struct http_request *req, int status, uint64_t length,
-                            void (*over)(void *arg, int err), void *arg)
+                            void (*done)(void *arg, int err), void *arg)
 {
     struct http_output *out = &req->conn->out;
-    bool sends = start(req, status, (int64_t)length, true);
+    bool sends = begin_response(req, status, (int64_t)length, true);
     out->left = length;
-    out->over = over;
-    out->over_arg = arg;
+    out->done = done;
+    out->done_arg = arg;
     if (!sends || !out->left)
         end_body(out, 0);
     finish(req, true);
 }
 
 void http_reply_file(struct http_request *req, int status, int fd, uint64_t offset, uint64_t length,
-                     void (*over)(void *arg, int err), void *arg)
+                     void (*done)(void *arg, int err), void *arg)
 {
     req->conn->out.file = fd;
     req->conn->out.offset = offset;
-    reply_with_body(req, status, length, over, arg);
+    reply_with_body(req, status, length, done, arg);
 }
 
 void http_reply_block(struct http_request *req, int status, const char *block, size_t length,
-                      void (*over)(void *arg, int err), void *arg)
+                      void (*done)(void *arg, int err), void *arg)
 {
     req->conn->out.block = block;
-    reply_with_body(req, status, length, over, arg);
+    reply_with_body(req, status, length, done, arg);
 }
 
 /* --- Answers in pieces --- */
 
 void http_reply_start(struct http_request *req, int status)
 {
-    (void)start(req, status, -1, false);
+    (void)begin_response(req, status, -1, false);
     http_conn_wake(req->conn);
 }
 
 void http_reply_start_length(struct http_request *req, int status, uint64_t length)
 {
-    (void)start(req, status, (int64_t)length, false);
+    (void)begin_response(req, status, (int64_t)length, false);
     http_conn_wake(req->conn);
 }
 
@@ -244,10 +244,10 @@ void http_reply_piece(struct http_request *req, const void *data, size_t len,
     struct buf *out = &req->conn->out.text;
     /* A chunk of no bytes would be the last. */
     if (len && http_conn_is_open(req->conn) && req->head.method != HTTP_HEAD) {
-        if (req->in_chunks)
+        if (req->chunked_reply)
             buf_addf(out, "%zx\r\n", len);
         buf_add(out, data, len);
-        if (req->in_chunks)
+        if (req->chunked_reply)
             buf_adds(out, "\r\n");
     }
     http_conn_wake(req->conn);
@@ -257,7 +257,7 @@ size_t http_reply_piece_now(struct http_request *req, const void *data, size_t l
                             void (*drained)(void *arg, bool alive), void *arg)
 {
     struct http_conn *conn = req->conn;
-    assert(len && !req->in_chunks && req->head.method != HTTP_HEAD);
+    assert(len && !req->chunked_reply && req->head.method != HTTP_HEAD);
     conn->out.block = data;
     conn->out.left = len;
     if (http_conn_is_open(conn))
@@ -278,13 +278,13 @@ size_t http_reply_piece_now(struct http_request *req, const void *data, size_t l
     return sent;
 }
 
-void http_reply_end(struct http_request *req, bool whole)
+void http_reply_end(struct http_request *req, bool complete)
 {
     assert(req->started);
     http_body_abandon(req);
-    if (whole && req->in_chunks && req->head.method != HTTP_HEAD)
+    if (complete && req->chunked_reply && req->head.method != HTTP_HEAD)
         buf_adds(&req->conn->out.text, "0\r\n\r\n");
-    finish(req, whole);
+    finish(req, complete);
 }
 
 /* --- They leave --- */
@@ -323,7 +323,8 @@ static ssize_t send_some(struct http_output *out, int socket)
     size_t text = out->text.len - out->sent;
     if (out->file >= 0 && !text) {
         off_t at = (off_t)out->offset;
-        return sendfile(socket, out->file, &at, out->left < FILE_PIECE ? out->left : FILE_PIECE);
+        return sendfile(socket, out->file, &at,
+                        out->left < SENDFILE_MAX ? out->left : SENDFILE_MAX);
     }
     if (!out->block)
         return send(socket, out->text.data + out->sent, text,
@@ -335,7 +336,7 @@ static ssize_t send_some(struct http_output *out, int socket)
     return sendmsg(socket, &message, MSG_NOSIGNAL);
 }
 
-static void count(struct http_output *out, size_t sent)
+static void advance(struct http_output *out, size_t sent)
 {
     size_t text = out->text.len - out->sent;
     text = text < sent ? text : sent;
@@ -350,7 +351,7 @@ static void count(struct http_output *out, size_t sent)
 
 /* A client that goes away is no event; a file that cannot be read is, and one that became shorter
  * (`err` 0). Its watcher is told of errors that a socket does not have. */
-static void failed(struct http_conn *conn, int err)
+static void send_failed(struct http_conn *conn, int err)
 {
     struct http_output *out = &conn->out;
     if (err != EPIPE && err != ECONNRESET && err != ETIMEDOUT && err != ENOTCONN)
@@ -361,7 +362,7 @@ static void failed(struct http_conn *conn, int err)
     if (!err || err == EIO || err == EUCLEAN || err == EBADMSG || err == ENODATA ||
         err == EREMOTEIO)
         end_body(out, err ? err : EIO);
-    http_conn_lose(conn);
+    http_conn_abort(conn);
 }
 
 /* The output of an embedded request goes into its response buffer. Reading a file can wait for the
@@ -374,10 +375,10 @@ static void flush_embedded(struct http_conn *conn)
     buf_clear(&out->text);
     size_t len = (size_t)out->left;
     bool fits =
-        !conn->request.in_chunks && response->len + out->left <= conn->embedding.response_max;
+        !conn->request.chunked_reply && response->len + out->left <= conn->embedding.response_max;
     char *to = fits ? buf_extend(response, len) : NULL;
     if (!to) {
-        http_conn_lose(conn);
+        http_conn_abort(conn);
         return;
     }
     ssize_t got = out->file >= 0 ? pread(out->file, to, len, (off_t)out->offset) : (ssize_t)len;
@@ -386,7 +387,7 @@ static void flush_embedded(struct http_conn *conn)
     if (got == (ssize_t)len)
         end_body(out, 0);
     else
-        failed(conn, got < 0 ? errno : 0);
+        send_failed(conn, got < 0 ? errno : 0);
 }
 
 bool http_output_flush(struct http_conn *conn)
@@ -395,7 +396,7 @@ bool http_output_flush(struct http_conn *conn)
     if (!buf_ok(&out->text)) {
         log_event(LOG_ERROR, "http", "request=%s error=\"no memory for the answer\"",
                   conn->request.id);
-        http_conn_lose(conn);
+        http_conn_abort(conn);
         return true;
     }
     if (conn->blocked || http_output_empty(out))
@@ -405,7 +406,7 @@ bool http_output_flush(struct http_conn *conn)
         return true;
     }
     conn->since = loop_coarse_ms();
-    for (size_t all = 0; !http_output_empty(out) && all < FLUSH_BUDGET;) {
+    for (size_t total = 0; !http_output_empty(out) && total < FLUSH_BUDGET;) {
         ssize_t sent = conn->tls && !http_tls_in_kernel(conn->tls) ? send_encrypted(out, conn->tls)
                                                                    : send_some(out, conn->socket);
         if (sent < 0 && errno == EINTR)
@@ -413,18 +414,18 @@ bool http_output_flush(struct http_conn *conn)
         if (sent < 0 && errno == EAGAIN)
             break;
         if (sent <= 0) {
-            failed(conn, sent ? errno : 0);
+            send_failed(conn, sent ? errno : 0);
             return true;
         }
         conn->server->stats.bytes_out += (uint64_t)sent;
-        all += (size_t)sent;
-        count(out, (size_t)sent);
+        total += (size_t)sent;
+        advance(out, (size_t)sent);
     }
     conn->blocked = !http_output_empty(out);
     if (out->sent == out->text.len) { /* its memory is for the next answer, unless it is much */
         out->sent = 0;
         buf_clear(&out->text);
-        if (out->text.cap > HTTP_KEPT)
+        if (out->text.cap > HTTP_IDLE_BUFFER)
             buf_free(&out->text);
     }
     return true;

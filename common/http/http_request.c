@@ -107,7 +107,7 @@ bool http_request_is_embedded(const struct http_request *req)
 
 void http_body_begin(struct http_request *req)
 {
-    req->body = http_head_has_body(&req->head) ? HTTP_BODY_HELD : HTTP_BODY_OVER;
+    req->body = http_head_has_body(&req->head) ? HTTP_BODY_HELD : HTTP_BODY_DONE;
     req->left = req->head.length;
     http_chunk_init(&req->chunk);
     req->dropped = 0;
@@ -122,7 +122,7 @@ void http_request_read_body(struct http_request *req, const struct http_body_sin
 {
     req->sink = sink;
     req->sink_arg = arg;
-    req->body = HTTP_BODY_WANTED;
+    req->body = HTTP_BODY_READING;
     /* A client that has got the beginning of the answer would take it for a part of that. */
     if (req->awaits_continue && !req->started && req->conn->socket >= 0)
         buf_adds(&req->conn->out.text, "HTTP/1.1 100 Continue\r\n\r\n");
@@ -142,58 +142,58 @@ void http_request_resume_body(struct http_request *req)
 {
     if (req->body != HTTP_BODY_FULL)
         return;
-    req->body = HTTP_BODY_WANTED;
+    req->body = HTTP_BODY_READING;
     req->conn->since = loop_coarse_ms();
     http_conn_wake(req->conn);
 }
 
 /* What is there of the body, and not a byte of what follows it: that is the next request. */
-static enum http_chunk_result next(struct http_request *req, const char **data, size_t *len)
+static enum http_chunk_result next_piece(struct http_request *req, const char **data, size_t *len)
 {
     struct http_conn *conn = req->conn;
     if (req->head.chunked) {
         size_t used;
         enum http_chunk_result result =
-            http_chunk_next(&req->chunk, conn->at, conn->len, &used, data, len);
-        http_conn_take(conn, used);
+            http_chunk_next(&req->chunk, conn->input, conn->len, &used, data, len);
+        http_conn_consume(conn, used);
         return result;
     }
-    *data = conn->at;
+    *data = conn->input;
     *len = conn->len < req->left ? conn->len : (size_t)req->left;
     return !req->left ? HTTP_CHUNK_END : *len ? HTTP_CHUNK_DATA : HTTP_CHUNK_MORE;
 }
 
 /* Gives them to the sink, or drops them. */
-static void pass_on(struct http_request *req, const char *data, size_t len)
+static void deliver(struct http_request *req, const char *data, size_t len)
 {
-    size_t took = len;
+    size_t taken = len;
     if (req->conn->phase == HTTP_PHASE_REQUEST) {
-        took = req->sink->data(req->sink_arg, data, len);
-        assert(took <= len);
-        if (took < len && req->conn->phase == HTTP_PHASE_REQUEST)
+        taken = req->sink->data(req->sink_arg, data, len);
+        assert(taken <= len);
+        if (taken < len && req->conn->phase == HTTP_PHASE_REQUEST)
             req->body = HTTP_BODY_FULL;
     } else if ((req->dropped += len) > DROP_MAX) {
         http_body_end(req, ST_TOO_LARGE);
     }
-    http_conn_take(req->conn, took);
+    http_conn_consume(req->conn, taken);
     if (req->head.chunked)
-        http_chunk_took(&req->chunk, took);
+        http_chunk_took(&req->chunk, taken);
     else
-        req->left -= took;
+        req->left -= taken;
 }
 
 bool http_body_step(struct http_request *req)
 {
     bool moved = false;
-    while (req->body == HTTP_BODY_WANTED) {
+    while (req->body == HTTP_BODY_READING) {
         const char *data;
         size_t len;
-        enum http_chunk_result result = next(req, &data, &len);
-        if (result == HTTP_CHUNK_MORE && !req->conn->ended)
+        enum http_chunk_result result = next_piece(req, &data, &len);
+        if (result == HTTP_CHUNK_MORE && !req->conn->eof)
             return moved;
         moved = true;
         if (result == HTTP_CHUNK_DATA)
-            pass_on(req, data, len);
+            deliver(req, data, len);
         else if (result == HTTP_CHUNK_END && req->head.chunked && req->chunk.has_digest)
             http_body_end(req, ST_CHECKSUM); /* It came too late to be verified. */
         else
@@ -207,7 +207,7 @@ bool http_body_step(struct http_request *req)
 /* Nothing of the request is touched after the sink has heard it. */
 void http_body_end(struct http_request *req, enum status st)
 {
-    req->body = st ? HTTP_BODY_BROKEN : HTTP_BODY_OVER;
+    req->body = st ? HTTP_BODY_BROKEN : HTTP_BODY_DONE;
     if (req->conn->phase == HTTP_PHASE_REQUEST)
         req->sink->end(req->sink_arg, st);
     else if (st)
@@ -219,8 +219,8 @@ void http_body_end(struct http_request *req, enum status st)
 void http_body_abandon(struct http_request *req)
 {
     req->closes |= req->awaits_continue;
-    if (req->body == HTTP_BODY_OVER)
+    if (req->body == HTTP_BODY_DONE)
         return;
     req->closes |= req->body == HTTP_BODY_BROKEN || (!req->head.chunked && req->left > DROP_MAX);
-    req->body = req->closes ? HTTP_BODY_BROKEN : HTTP_BODY_WANTED;
+    req->body = req->closes ? HTTP_BODY_BROKEN : HTTP_BODY_READING;
 }

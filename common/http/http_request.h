@@ -117,11 +117,11 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
  * file that failed (EIO where it turns out to be shorter), else 0; the client's connection is cut
  * then, as Content-Length has left. */
 void http_reply_file(struct http_request *req, int status, int fd, uint64_t offset, uint64_t length,
-                     void (*over)(void *arg, int err), void *arg);
+                     void (*done)(void *arg, int err), void *arg);
 
 /* The same with the caller's memory, which is not copied: it must stay until over(arg, 0). */
 void http_reply_block(struct http_request *req, int status, const char *block, size_t length,
-                      void (*over)(void *arg, int err), void *arg);
+                      void (*done)(void *arg, int err), void *arg);
 
 /* Answers in pieces: start, any number of pieces, end. `drained` is called when a piece has left
  * (not before the call returns), with false where the client is gone: then go straight to the end.
@@ -139,6 +139,6 @@ void http_reply_piece(struct http_request *req, const void *data, size_t len,
 size_t http_reply_piece_now(struct http_request *req, const void *data, size_t len,
                             void (*drained)(void *arg, bool alive), void *arg) MUST_CHECK;
 /* `whole` false: the answer broke off; the connection is cut so that the client notices. */
-void http_reply_end(struct http_request *req, bool whole);
+void http_reply_end(struct http_request *req, bool complete);
 
 #endif

@@ -19,57 +19,57 @@
 #include "common/http/http_listen.h"
 
 enum {
-    LINGER_MS = 5000,    /* how long a client may go on sending after our side is closed */
-    REST_MS = 30 * 1000, /* how long the rest of a body that nobody wants may stand still */
-    SPARED_MS = 1000,    /* idle for less, a connection is likely to be used again at once */
+    LINGER_MS = 5000,       /* how long a client may go on sending after our side is closed */
+    DISCARD_MS = 30 * 1000, /* how long the rest of a body that nobody wants may stand still */
+    MIN_IDLE_MS = 1000,     /* idle for less, a connection is likely to be used again at once */
     SWEEP_MIN_MS = 10,
     SWEEP_MAX_MS = 1000,
-    ACCEPTS_A_TURN = 64, /* then those that were accepted before have their turn */
-    RETRY_MS = 100 /* without descriptors or memory: accepting again at once would only spin */
+    ACCEPT_BATCH = 64, /* then those that were accepted before have their turn */
+    RETRY_MS = 100     /* without descriptors or memory: accepting again at once would only spin */
 };
 
 /* --- Deadlines --- */
 
 /* For how long the client of a request under way has sent nothing of its body, or taken nothing of
  * its answer, though it is his turn; 0 where it is not. */
-static uint64_t pause_of(const struct http_conn *conn, uint64_t now)
+static uint64_t paused_ms(const struct http_conn *conn, uint64_t now)
 {
-    bool asked = conn->phase == HTTP_PHASE_REQUEST && conn->request.body == HTTP_BODY_WANTED;
-    return conn->blocked || (asked && conn->socket >= 0) ? now - conn->since : 0;
+    bool reading = conn->phase == HTTP_PHASE_REQUEST && conn->request.body == HTTP_BODY_READING;
+    return conn->blocked || (reading && conn->socket >= 0) ? now - conn->since : 0;
 }
 
-static void end_pause(struct http_conn *conn, const char *why)
+static void abort_paused(struct http_conn *conn, const char *why)
 {
     log_event(LOG_INFO, "http", "request=%s peer=%s error=\"%s\"", conn->request.id, conn->peer,
               why);
     if (conn->blocked)
-        http_conn_lose(conn);
+        http_conn_abort(conn);
     else
         http_body_end(&conn->request, ST_TIMEOUT);
 }
 
 /* Ends what has taken too long. A client that began a head is told why. One that did not is not: it
  * may be about to send one, and would take this for its answer. */
-static void look_at(struct http_conn *conn)
+static void check_timeouts(struct http_conn *conn)
 {
     const struct http_server_options *limits = &conn->server->options;
     uint64_t now = loop_coarse_ms(); /* anew for each: a handler may have woken others meanwhile */
     uint64_t since = now - conn->since;
-    uint64_t pause = pause_of(conn, now);
+    uint64_t pause = paused_ms(conn, now);
     if (conn->phase == HTTP_PHASE_HANDSHAKE) {
         if (since >= limits->head_timeout_ms)
             http_conn_close(conn);
     } else if (pause) {
         if (conn->blocked && pause >= limits->write_timeout_ms)
-            end_pause(conn, "the client takes no more");
+            abort_paused(conn, "the client takes no more");
         else if (!conn->blocked && pause >= conn->request.pause_ms)
-            end_pause(conn, "the client sends no more");
+            abort_paused(conn, "the client sends no more");
     } else if (conn->phase == HTTP_PHASE_HEAD && conn->len) {
         if (since >= limits->head_timeout_ms)
             http_conn_refuse(conn, ST_TIMEOUT);
     } else if ((conn->phase == HTTP_PHASE_HEAD && since >= limits->idle_timeout_ms) ||
-               (conn->phase == HTTP_PHASE_ANSWERED && !conn->blocked &&
-                (since >= REST_MS || since >= limits->body_timeout_ms)) ||
+               (conn->phase == HTTP_PHASE_RESPONDED && !conn->blocked &&
+                (since >= DISCARD_MS || since >= limits->body_timeout_ms)) ||
                (conn->phase == HTTP_PHASE_LINGER && since >= LINGER_MS)) {
         http_conn_close(conn);
     }
@@ -84,12 +84,12 @@ static void sweep(void *arg)
     struct http_server *server = arg;
     struct http_conn *conn;
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry))
-        look_at(conn);
-    if (!server->waiting && !server->draining)
-        server->waiting = loop_watch_new(server->options.loop, server->listening, true, false,
-                                         accept_some, server);
+        check_timeouts(conn);
+    if (!server->accept_watch && !server->draining)
+        server->accept_watch = loop_watch_new(server->options.loop, server->listener, true, false,
+                                              accept_some, server);
     loop_timer_set(server->sweep,
-                   server->waiting || server->draining ? server->sweep_ms : RETRY_MS);
+                   server->accept_watch || server->draining ? server->sweep_ms : RETRY_MS);
 }
 
 /* --- Room --- */
@@ -105,18 +105,18 @@ static bool is_idle(const struct http_conn *conn)
  * for the longest time is closed. (What it has sent by now is still read: then it is not idle, and
  * another turn may find one that is.) Without one the request ends whose client has paused for the
  * longest time, if that is long. True where a descriptor is free by that. */
-static bool make_room(struct http_server *server)
+static bool evict_connection(struct http_server *server)
 {
     uint64_t now = loop_coarse_ms();
-    uint64_t idle = SPARED_MS;
+    uint64_t idle = MIN_IDLE_MS;
     uint64_t pause = server->options.yield_ms;
     struct http_conn *conn, *idlest = NULL, *longest = NULL;
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry)) {
         if (is_idle(conn) && now - conn->since > idle) {
             idle = now - conn->since;
             idlest = conn;
-        } else if (pause_of(conn, now) >= pause) {
-            pause = pause_of(conn, now);
+        } else if (paused_ms(conn, now) >= pause) {
+            pause = paused_ms(conn, now);
             longest = conn;
         }
     }
@@ -125,7 +125,7 @@ static bool make_room(struct http_server *server)
     else if (idlest)
         http_conn_drain(idlest);
     else if (longest)
-        end_pause(longest, "its client stands still, and others need the connection");
+        abort_paused(longest, "its client stands still, and others need the connection");
     conn = idlest ? idlest : longest;
     return conn && conn->socket < 0;
 }
@@ -144,17 +144,17 @@ static void write_peer(char *text, size_t size, const struct sockaddr_in6 *addre
 
 /* Up to max_connections everybody is served; the next admin_reserve may still ask for /admin/, so
  * that a server which is overrun can be looked at; nobody after that. */
-static void let_in(struct http_server *server, int socket, const struct sockaddr_in6 *address)
+static void admit(struct http_server *server, int socket, const struct sockaddr_in6 *address)
 {
     static const char busy[] = "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\n"
                                "Retry-After: 1\r\nContent-Length: 0\r\n\r\n";
-    uint64_t most = server->options.max_connections;
+    uint64_t limit = server->options.max_connections;
     char peer[64];
     write_peer(peer, sizeof peer, address);
-    if (server->stats.connections >= most)
-        (void)make_room(server);
-    if (server->stats.connections < most + server->options.admin_reserve) {
-        if (http_conn_new(server, socket, peer, server->stats.connections >= most)) {
+    if (server->stats.connections >= limit)
+        (void)evict_connection(server);
+    if (server->stats.connections < limit + server->options.admin_reserve) {
+        if (http_conn_new(server, socket, peer, server->stats.connections >= limit)) {
             server->stats.accepted++;
             return;
         }
@@ -170,7 +170,7 @@ static void let_in(struct http_server *server, int socket, const struct sockaddr
 static int next_socket(struct http_server *server, struct sockaddr_in6 *address)
 {
     socklen_t len = sizeof *address; /* an IPv4 one is shorter */
-    return accept4(server->listening, (struct sockaddr *)address, &len,
+    return accept4(server->listener, (struct sockaddr *)address, &len,
                    SOCK_NONBLOCK | SOCK_CLOEXEC);
 }
 
@@ -181,29 +181,29 @@ static bool accept_one(struct http_server *server)
 {
     struct sockaddr_in6 address = {0};
     int fd = next_socket(server, &address);
-    if (fd < 0 && (errno == EMFILE || errno == ENFILE) && make_room(server))
+    if (fd < 0 && (errno == EMFILE || errno == ENFILE) && evict_connection(server))
         fd = next_socket(server, &address);
     if (fd >= 0) {
-        server->starved = false;
-        let_in(server, fd, &address);
+        server->accept_failing = false;
+        admit(server, fd, &address);
         return true;
     }
     if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM)
         return errno != EAGAIN;
-    if (!server->starved) /* once, and not ten times a second for as long as it lasts */
+    if (!server->accept_failing) /* once, and not ten times a second for as long as it lasts */
         log_event(LOG_WARN, "http",
                   "port=%u error=\"cannot accept connections, which wait until it can: %s\"",
                   server->options.port, strerror(errno));
-    server->starved = true;
-    loop_watch_free(server->waiting);
-    server->waiting = NULL;
+    server->accept_failing = true;
+    loop_watch_free(server->accept_watch);
+    server->accept_watch = NULL;
     loop_timer_set(server->sweep, RETRY_MS);
     return false;
 }
 
 static void accept_some(void *arg, bool readable UNUSED, bool writable UNUSED)
 {
-    for (int i = 0; i < ACCEPTS_A_TURN && accept_one(arg); i++)
+    for (int i = 0; i < ACCEPT_BATCH && accept_one(arg); i++)
         continue;
 }
 
@@ -214,7 +214,7 @@ static void set_limits(struct http_server *server)
 {
     struct http_server_options *options = &server->options;
     const struct {
-        unsigned *ms, usual;
+        unsigned *ms, default_ms;
     } limits[] = {{&options->head_timeout_ms, 10 * 1000},
                   {&options->body_timeout_ms, 10 * 60 * 1000},
                   {&options->idle_timeout_ms, 75 * 1000},
@@ -223,7 +223,7 @@ static void set_limits(struct http_server *server)
     server->sweep_ms = SWEEP_MAX_MS;
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
         if (!*limits[i].ms)
-            *limits[i].ms = limits[i].usual;
+            *limits[i].ms = limits[i].default_ms;
         if (*limits[i].ms / 4 < server->sweep_ms)
             server->sweep_ms = *limits[i].ms / 4;
     }
@@ -243,19 +243,19 @@ enum status http_server_start(struct http_server **started,
     TAILQ_INIT(&server->conns);
     server->number = atomic_fetch_add(&servers, 1) + 1;
     server->sweep = loop_timer_new(options->loop, sweep, server);
-    server->listening = -1;
+    server->listener = -1;
     if (server->sweep)
-        server->listening =
+        server->listener =
             http_listen(options->listen, options->port, options->exclusive, &server->options.port);
-    if (server->listening >= 0)
-        server->waiting =
-            loop_watch_new(options->loop, server->listening, true, false, accept_some, server);
-    if (server->waiting) {
+    if (server->listener >= 0)
+        server->accept_watch =
+            loop_watch_new(options->loop, server->listener, true, false, accept_some, server);
+    if (server->accept_watch) {
         loop_timer_set(server->sweep, server->sweep_ms);
         *started = server;
         return ST_OK;
     }
-    enum status st = server->sweep && server->listening < 0 ? ST_IO : ST_NO_MEMORY;
+    enum status st = server->sweep && server->listener < 0 ? ST_IO : ST_NO_MEMORY;
     http_server_free(server);
     return st;
 }
@@ -291,10 +291,10 @@ void http_server_drain(struct http_server *server)
     for (int i = 0; i < SOMAXCONN && accept_one(server); i++)
         continue;
     server->draining = true;
-    loop_watch_free(server->waiting);
-    server->waiting = NULL;
-    (void)close(server->listening);
-    server->listening = -1;
+    loop_watch_free(server->accept_watch);
+    server->accept_watch = NULL;
+    (void)close(server->listener);
+    server->listener = -1;
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry))
         http_conn_drain(conn);
 }
@@ -303,8 +303,8 @@ bool http_server_idle(const struct http_server *server)
 {
     const struct http_conn *conn;
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry))
-        if (conn->phase == HTTP_PHASE_REQUEST || conn->phase == HTTP_PHASE_ANSWERED ||
-            conn->turn.set) /* a head that has just been read */
+        if (conn->phase == HTTP_PHASE_REQUEST || conn->phase == HTTP_PHASE_RESPONDED ||
+            conn->wakeup.set) /* a head that has just been read */
             return false;
     return true;
 }
@@ -313,9 +313,9 @@ void http_server_free(struct http_server *server)
 {
     if (!server)
         return;
-    loop_watch_free(server->waiting);
-    if (server->listening >= 0)
-        (void)close(server->listening);
+    loop_watch_free(server->accept_watch);
+    if (server->listener >= 0)
+        (void)close(server->listener);
     while (!TAILQ_EMPTY(&server->conns))
         http_conn_free(TAILQ_FIRST(&server->conns));
     loop_timer_free(server->sweep);

@@ -10,10 +10,10 @@ static struct http_signer *signers;
 
 void http_signing_add(struct http_signer *signer)
 {
-    struct http_signer **at = &signers;
-    while (*at && *at != signer)
-        at = &(*at)->next;
-    *at = signer;
+    struct http_signer **link = &signers;
+    while (*link && *link != signer)
+        link = &(*link)->next;
+    *link = signer;
 }
 
 /* A head that no server of ours would take stays as it is. */

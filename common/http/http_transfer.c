@@ -50,7 +50,7 @@ enum {
     RESOLVE_TIMEOUT_MS = 10 * 1000, /* a resolver repeats its query after 5 seconds */
     CONNECT_TIMEOUT_MS = 1000,
     SETUP_TIMEOUT_MS = 10 * 1000, /* for a TLS handshake, or for a proxy to connect */
-    REPRIEVES = 1000, /* passes of the loop in which libcurl may catch up after a deadline */
+    EXTENSIONS_MAX = 1000, /* passes of the loop in which libcurl may catch up after a deadline */
     SPARE_TRANSFERS = 256
 };
 
@@ -74,7 +74,7 @@ struct progress {
     int socket_error;                   /* errno, if this process could not create a socket */
     bool evicted;                       /* an idle connection was already closed for this call */
     unsigned attempts;                  /* how often the request has begun to leave */
-    unsigned reprieves;                 /* how often a timeout was put off */
+    unsigned extensions;                /* how often a timeout was put off */
     uint64_t unread;                    /* bytes that `read` has yet to provide */
     size_t buffer_size;                 /* how much libcurl reads from the socket at once */
     curl_off_t sent;                    /* bytes of the body that had left at the last timeout */
@@ -287,7 +287,7 @@ static bool evict_idle_connection(struct http_transfer *transfer)
 }
 
 /* Handles libcurl's result, or a timeout of ours. */
-static void ended(struct http_transfer *transfer, CURLcode code)
+static void handle_result(struct http_transfer *transfer, CURLcode code)
 {
     struct progress *now = &transfer->now;
     struct http_call *call = transfer->call;
@@ -385,10 +385,10 @@ static void timer_fired(void *arg)
     now->sent = sent;
     uint64_t due = next_deadline(transfer);
     if (!due || loop_now_ms() < due ||
-        (has_unseen_progress(transfer) && now->reprieves++ < REPRIEVES))
+        (has_unseen_progress(transfer) && now->extensions++ < EXTENSIONS_MAX))
         set_timer(transfer);
     else
-        ended(transfer, CURLE_OPERATION_TIMEDOUT);
+        handle_result(transfer, CURLE_OPERATION_TIMEDOUT);
 }
 
 /* --- libcurl's callbacks for one transfer --- */
@@ -544,7 +544,7 @@ static void deliver(struct http_transfer *transfer)
     enum status st = transfer->now.failure;
     bool is_from_proxy = call->response.status == 407 && is_forwarded(transfer);
     if (!st && !is_from_proxy) {
-        transfer->now.held = call->spec.pause_after_write && !http_call_is_turned_away(call);
+        transfer->now.held = call->spec.pause_after_write && !http_call_is_rejected(call);
         st = http_call_deliver(call, transfer->received.data, transfer->received.len);
     }
     drop_received(transfer);
@@ -564,7 +564,7 @@ static void collect(struct http_transfers *all)
     while (!LIST_EMPTY(&all->receiving))
         deliver(LIST_FIRST(&all->receiving));
     for (CURLMsg *message; (message = curl_multi_info_read(all->multi, &remaining));)
-        ended(transfer_of(message->easy_handle), message->data.result);
+        handle_result(transfer_of(message->easy_handle), message->data.result);
 }
 
 static void run(struct http_transfers *all, curl_socket_t fd, int events)
