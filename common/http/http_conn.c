@@ -158,7 +158,7 @@ static void save_input(struct http_conn *conn, const char *bytes, size_t len)
     conn->len = conn->backlog.len;
     if (buf_ok(&conn->backlog))
         return;
-    log_event(LOG_ERROR, "http", "peer=%s error=\"no memory for a request\"", conn->peer);
+    log_event(LOG_ERROR, "http", "peer=%s error=\"out of memory for a request\"", conn->peer);
     http_conn_abort(conn);
 }
 
@@ -301,7 +301,7 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
     buf_clear(&req->bytes);
     buf_add(&req->bytes, conn->input, len);
     if (!buf_ok(&req->bytes)) {
-        log_event(LOG_ERROR, "http", "peer=%s error=\"no memory for a request\"", conn->peer);
+        log_event(LOG_ERROR, "http", "peer=%s error=\"out of memory for a request\"", conn->peer);
         http_conn_close(conn);
         return;
     }
@@ -325,7 +325,7 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
         if (plain)
             http_reply_header(req, HTTP_TLS_HEADER, "required");
         const char *why = st == ST_BAD_REQUEST ? http_malformed_why(&req->head) : NULL;
-        http_reply_status(req, st, plain ? "this port speaks TLS only: use https://" : why);
+        http_reply_status(req, st, plain ? "this port speaks TLS only; use https://" : why);
         return;
     }
     server->stats.requests++;

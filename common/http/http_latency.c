@@ -13,7 +13,7 @@
 /* The clock is the coarse one, so finer bounds would mean nothing. The sum is right on average: a
  * short request meets a tick as often as it is long. */
 static const unsigned bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 10000, 60000};
-_Static_assert(sizeof bounds_ms / sizeof *bounds_ms == HTTP_LATENCY_BOUNDS, "one a bucket");
+_Static_assert(sizeof bounds_ms / sizeof *bounds_ms == HTTP_LATENCY_BOUNDS, "one bound per bucket");
 
 static const char *const kind_names[HTTP_KINDS] = {
     [HTTP_KIND_GET] = "get",     [HTTP_KIND_HEAD] = "head",   [HTTP_KIND_LIST] = "list",

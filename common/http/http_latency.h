@@ -26,7 +26,7 @@ enum http_kind {
 };
 
 enum { HTTP_LATENCY_BOUNDS = 11 };
-#define HTTP_LATENCY_HELP "From the head of a request to the beginning of its answer."
+#define HTTP_LATENCY_HELP "Time from the request headers to the start of the response."
 
 /* In cache lines of its own. */
 struct http_latency {

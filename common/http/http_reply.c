@@ -32,8 +32,8 @@ void http_reply_header(struct http_request *req, const char *name, const char *v
 {
     /* Values come from keys and clients: none may begin a line of its own. */
     if (strpbrk(value, "\r\n")) {
-        log_event(LOG_ERROR, "http",
-                  "request=%s error=\"a line break in %s: the field is left out\"", req->id, name);
+        log_event(LOG_ERROR, "http", "request=%s error=\"omitted %s: its value has a line break\"",
+                  req->id, name);
         return;
     }
     size_t name_len = strlen(name);
@@ -356,9 +356,9 @@ static void send_failed(struct http_conn *conn, int err)
     struct http_output *out = &conn->out;
     if (err != EPIPE && err != ECONNRESET && err != ETIMEDOUT && err != ENOTCONN)
         log_event(LOG_WARN, "http",
-                  "request=%s peer=%s error=\"the answer is cut off, %llu bytes are left: %s\"",
+                  "request=%s peer=%s error=\"response aborted with %llu bytes unsent: %s\"",
                   conn->request.id, conn->peer, (unsigned long long)out->left,
-                  err ? strerror(err) : "the file became shorter while it was sent");
+                  err ? strerror(err) : "the file shrank while it was being sent");
     if (!err || err == EIO || err == EUCLEAN || err == EBADMSG || err == ENODATA ||
         err == EREMOTEIO)
         end_body(out, err ? err : EIO);
@@ -394,7 +394,7 @@ bool http_output_flush(struct http_conn *conn)
 {
     struct http_output *out = &conn->out;
     if (!buf_ok(&out->text)) {
-        log_event(LOG_ERROR, "http", "request=%s error=\"no memory for the answer\"",
+        log_event(LOG_ERROR, "http", "request=%s error=\"out of memory for a response\"",
                   conn->request.id);
         http_conn_abort(conn);
         return true;

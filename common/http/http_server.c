@@ -61,9 +61,9 @@ static void check_timeouts(struct http_conn *conn)
             http_conn_close(conn);
     } else if (pause) {
         if (conn->blocked && pause >= limits->write_timeout_ms)
-            abort_paused(conn, "the client takes no more");
+            abort_paused(conn, "the client stopped reading the response");
         else if (!conn->blocked && pause >= conn->request.pause_ms)
-            abort_paused(conn, "the client sends no more");
+            abort_paused(conn, "the client stopped sending the body");
     } else if (conn->phase == HTTP_PHASE_HEAD && conn->len) {
         if (since >= limits->head_timeout_ms)
             http_conn_refuse(conn, ST_TIMEOUT);
@@ -125,7 +125,7 @@ static bool evict_connection(struct http_server *server)
     else if (idlest)
         http_conn_drain(idlest);
     else if (longest)
-        abort_paused(longest, "its client stands still, and others need the connection");
+        abort_paused(longest, "closed a stalled connection to make way for a new one");
     conn = idlest ? idlest : longest;
     return conn && conn->socket < 0;
 }
@@ -158,7 +158,7 @@ static void admit(struct http_server *server, int socket, const struct sockaddr_
             server->stats.accepted++;
             return;
         }
-        log_event(LOG_ERROR, "http", "peer=%s error=\"no memory for a connection\"", peer);
+        log_event(LOG_ERROR, "http", "peer=%s error=\"out of memory for a connection\"", peer);
     }
     server->stats.refused++;
     /* Says why before it closes, as far as that goes without waiting. */
@@ -192,7 +192,7 @@ static bool accept_one(struct http_server *server)
         return errno != EAGAIN;
     if (!server->accept_failing) /* once, and not ten times a second for as long as it lasts */
         log_event(LOG_WARN, "http",
-                  "port=%u error=\"cannot accept connections, which wait until it can: %s\"",
+                  "port=%u error=\"cannot accept connections, so they stay queued: %s\"",
                   server->options.port, strerror(errno));
     server->accept_failing = true;
     loop_watch_free(server->accept_watch);

@@ -259,7 +259,7 @@ static void explain(struct http_transfer *transfer, CURLcode code)
     if (transfer->now.stage == HANDSHAKING) {
         (void)curl_easy_getinfo(transfer->easy, CURLINFO_SSL_VERIFYRESULT, &number);
         (void)snprintf(call->why, sizeof call->why, HTTP_TLS_FAULT "%.190s",
-                       code == CURLE_OPERATION_TIMEDOUT ? "it does not answer the handshake in time"
+                       code == CURLE_OPERATION_TIMEDOUT ? "the handshake timed out"
                        : code == CURLE_PEER_FAILED_VERIFICATION && number
                            ? http_tls_certificate_fault(number)
                            : http_tls_handshake_fault(detail));
