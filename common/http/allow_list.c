@@ -1,9 +1,14 @@
+/*
+ * Checks the query parameters and headers of a request against allow lists. allow_list.h describes
+ * the syntax of a list.
+ */
 #include "common/http/allow_list.h"
 
 #include <string.h>
 #include <strings.h>
 
-/* Names of a single character, such as "v" and "_", count as cache busters too. */
+/* Clients add these parameters to bypass caches. Names of a single character, such as "v" and "_",
+ * count as cache busters too. */
 static const char cache_busters[] =
     "cb ts rand random timestamp nocache no-cache cachebust cachebuster cacheBust cacheBuster ";
 
@@ -61,8 +66,9 @@ bool allow_is_amz(const char *name, size_t len)
     return len >= strlen("x-amz-") && !strncasecmp(name, "x-amz-", strlen("x-amz-"));
 }
 
-/* S3 reserves such names for its users' logs, and the AWS SDKs add "x-id". A name with an escape
- * could be an x-amz- name in disguise. */
+/* Returns whether a parameter is only a label, such as the "x-id" that the AWS SDKs add. S3
+ * reserves names that start with "x-" for its users' logs. A name with a percent escape is not a
+ * label, because it could decode to an x-amz- name. */
 static bool is_label(const char *name, size_t len)
 {
     return len > 2 && !strncasecmp(name, "x-", 2) && !allow_is_amz(name, len) &&
@@ -90,7 +96,9 @@ bool allow_header(const char *list, const struct http_header *header)
            allow_list_has_header(list, header);
 }
 
-/* The operations themselves refuse an empty uploadId, partNumber or from. */
+/* Returns the name of a parameter that has two different values, or "versionId" if that parameter
+ * is empty. Returns NULL otherwise. The operations themselves refuse an empty "uploadId",
+ * "partNumber" or "from". */
 static const char *ambiguous_parameter(const struct http_head *head)
 {
     static const char *const targets[] = {"versionId", "uploadId", "partNumber", "from"};

@@ -1,7 +1,9 @@
 /*
- * Entity tags are compared as RFC 9110 says: If-Match and If-Range strongly, If-None-Match weakly
- * (13.1). The value's own tag is always a strong one. A list that is broken is read up to where it
- * breaks: what was named before counts.
+ * Evaluates the conditional headers and the Range header of a request.
+ *
+ * Entity tags are compared as RFC 9110, 13.1 requires: strongly for If-Match and If-Range, and
+ * weakly for If-None-Match. The tag of an object is always strong. In a malformed list of tags,
+ * only the tags before the error count.
  */
 #include "common/http/conditions.h"
 
@@ -14,7 +16,8 @@
 
 /* --- Dates --- */
 
-/* The program never calls setlocale(), so these are the English names that HTTP wants. */
+/* The programs never call setlocale(), so strftime() writes the English names that HTTP
+ * requires. */
 void date_format(time_t when, char text[DATE_SIZE])
 {
     struct tm tm;
@@ -30,9 +33,9 @@ bool date_parse(const char *text, time_t *when)
         "%a %b %e %H:%M:%S %Y",      /* asctime() */
     };
     for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
-        struct tm tm = {0}; /* strptime() sets only what the form names, */
+        struct tm tm = {0}; /* strptime() sets only the members that the format names. */
         const char *end = strptime(text, forms[i], &tm);
-        if (end && !*end) { /* and stops where it is satisfied */
+        if (end && !*end) { /* strptime() ignores any text after the date. */
             *when = timegm(&tm);
             return true;
         }
@@ -54,8 +57,8 @@ struct conditions conditions_of(const struct http_head *head)
     };
 }
 
-/* Compares one entity tag at *at with the value's. A weak one ("W/") is the same only where a weak
- * comparison is asked for. Moves *at behind the tag, NULL where it is none. */
+/* Returns whether the entity tag at *at equals `etag`. A weak tag ("W/") can match only if `weak`
+ * is set. Advances *at past the tag, or sets it to NULL if there is no valid tag. */
 static bool tag_matches(const char **at, const char *etag, bool weak)
 {
     bool is_weak = strncmp(*at, "W/", 2) == 0;
@@ -74,8 +77,8 @@ bool conditions_name(const char *list, const char *etag, bool weak)
     return false;
 }
 
-/* A date or one tag. The date must be the very one: a value that is older than the client believes
- * is another value, too. */
+/* Returns whether If-Range, which is a date or a single tag, matches the object. A date must match
+ * exactly, because an older object is a different object too. */
 static bool if_range_matches(const char *if_range, const char *etag, time_t modified)
 {
     time_t date;
@@ -86,7 +89,8 @@ static bool if_range_matches(const char *if_range, const char *etag, time_t modi
 
 /* --- Ranges --- */
 
-/* A number that is too large becomes the largest there is. False without digits. */
+/* Reads a decimal number and advances *at past it. A number that is too large becomes UINT64_MAX.
+ * Returns false if there are no digits. */
 static bool read_number(const char **at, uint64_t *number)
 {
     char *end;
@@ -97,9 +101,14 @@ static bool read_number(const char **at, uint64_t *number)
     return true;
 }
 
-/* One range only is answered as a part. Several would need multipart/byteranges, which clients of
- * values do not use, and many small or overlapping ones are a known way to make a server work:
- * sending all of it once is allowed and bounded. 416 only where each of them is outside. */
+/*
+ * Evaluates a list of ranges. Returns 206 and sets *offset and *length if the list has exactly one
+ * range and that range is satisfiable. Returns 416 if no range is satisfiable, and 200 otherwise.
+ *
+ * Several ranges would need a multipart/byteranges response, which object store clients do not use.
+ * Many small or overlapping ranges are also a known way to overload a server. Sending the whole
+ * object instead is allowed, and its cost is bounded.
+ */
 static int choose_range(const char *at, uint64_t size, uint64_t *offset, uint64_t *length)
 {
     unsigned inside = 0, outside = 0;
@@ -111,11 +120,12 @@ static int choose_range(const char *at, uint64_t size, uint64_t *offset, uint64_
             return 200;
         bool has_last = read_number(&at, &last);
         at += strspn(at, " \t");
-        /* Backwards makes all of the header invalid (RFC 9110, 14.1.2). */
+        /* One malformed or reversed range makes the whole header invalid (RFC 9110, 14.1.2). */
         if ((*at && *at != ',') || (!has_first && !has_last) || last < first)
             return 200;
-        if (!has_first) { /* "-500": the last bytes */
-            /* An empty object satisfies this (RFC 9110, 14.1.2), but 206 cannot describe it. */
+        if (!has_first) { /* "-500" means the last 500 bytes. */
+            /* An empty object satisfies a suffix range (RFC 9110, 14.1.2), but a 206 response
+             * cannot describe zero bytes. */
             if (last && !size)
                 return 200;
             first = last < size ? size - last : 0;
@@ -138,8 +148,9 @@ static int choose_range(const char *at, uint64_t size, uint64_t *offset, uint64_
     return 206;
 }
 
-/* In the order of RFC 9110, 13.2.2. A tag makes a date mean nothing: dates have seconds only, and
- * two values may have the same. */
+/* The conditions are checked in the order of RFC 9110, 13.2.2. A condition on a tag overrides the
+ * corresponding condition on a date, because two versions of an object can be written in the same
+ * second. */
 int conditions_status(const struct conditions *conditions, const char *etag, time_t modified,
                       uint64_t size, uint64_t *offset, uint64_t *length)
 {

@@ -1,5 +1,7 @@
-/* What a GET or HEAD asks for of a value that it names: conditional requests and ranges (RFC 9110,
- * sections 13 and 14), and HTTP's dates. Pure functions. */
+/*
+ * Conditional requests and ranges for GET and HEAD (RFC 9110, sections 13 and 14), and the date
+ * format of HTTP. These functions keep no state and do no I/O.
+ */
 #ifndef LARDER_COMMON_CONDITIONS_H
 #define LARDER_COMMON_CONDITIONS_H
 
@@ -9,7 +11,8 @@
 
 #include "common/base/attr.h"
 
-/* The headers as sent; NULL where they were not. The strings are the request's. */
+/* The relevant headers of a request. A member is NULL if its header was not sent. The strings
+ * belong to the request. */
 struct conditions {
     const char *if_match, *if_none_match, *if_modified_since, *if_unmodified_since, *if_range;
     const char *range;
@@ -18,21 +21,22 @@ struct conditions {
 struct http_head;
 struct conditions conditions_of(const struct http_head *head);
 
-/* The status of the answer: 200; 206 with the part's *offset and *length; 304, 412, 416. `etag` is
- * the value's, with its quotes. What cannot be understood counts as not sent: that costs bytes, and
- * never the right answer. */
+/* Returns the status of the response: 200, 206, 304, 412 or 416. For 206, it stores the range to
+ * send in *offset and *length. `etag` is the object's tag, including its quotes. A malformed date
+ * or range is ignored, so the client may get more bytes than it needs. */
 int conditions_status(const struct conditions *conditions, const char *etag, time_t modified,
                       uint64_t size, uint64_t *offset, uint64_t *length) MUST_CHECK;
 
-/* True where a list of entity tags, or '*', names the value. */
+/* Returns whether a list of entity tags contains `etag` or "*". Weak tags match only if `weak` is
+ * set. */
 bool conditions_name(const char *list, const char *etag, bool weak) MUST_CHECK;
 
 enum { DATE_SIZE = 40 };
-/* "Wed, 21 Oct 2015 07:28:00 GMT" (IMF-fixdate); the beginning of 1970 where the time has no such
- * form. */
+/* Formats a time like "Wed, 21 Oct 2015 07:28:00 GMT" (IMF-fixdate). A time that cannot be
+ * formatted becomes 1 January 1970. */
 void date_format(time_t when, char text[DATE_SIZE]);
-/* Reads any of the three forms that a server must accept (RFC 9110, 5.6.7). The day of the week is
- * not compared with the date. */
+/* Parses any of the three date formats that a server must accept (RFC 9110, 5.6.7), and returns
+ * false for other text. It does not check that the day of the week fits the date. */
 bool date_parse(const char *text, time_t *when) MUST_CHECK;
 
 #endif

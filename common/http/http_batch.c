@@ -1,10 +1,10 @@
 /*
  * Sends several small calls to one server as a single request, because libcurl's cost per request
- * is a large part of the work for a small object. larder-protocol(7), 'Batches', describes the
- * format.
+ * is a large part of the work for a small object. That single request is called the carrier.
+ * larder-protocol(7), 'Batches', describes its format.
  *
  *   http_batch_add    a call joins the batch that is filling for its server
- *   depart            at the end of the event loop's pass, the batch is sent in a carrier request
+ *   depart            at the end of the event loop's iteration, the carrier is sent
  *   carrier_received  each call is finished as soon as its own response arrives
  *   carrier_done      the calls that got no response fail, or are sent again alone
  *
@@ -23,19 +23,20 @@ enum { GRACE_MS = 1000 };
 
 struct http_batch {
     struct http_client *client;
-    LIST_ENTRY(http_batch) entry;                     /* in client->filling or client->closed */
-    struct http_call *calls[HTTP_BATCH_REQUESTS_MAX]; /* NULL once a call has left the batch */
-    unsigned count;                                   /* of used slots in `calls` */
-    unsigned remaining;                               /* of calls that have not left */
-    size_t bytes;                                     /* an upper bound for the carrier's body */
+    LIST_ENTRY(http_batch) entry; /* The link in client->filling or client->closed. */
+    struct http_call *calls[HTTP_BATCH_REQUESTS_MAX]; /* A slot is NULL once its call has left. */
+    unsigned count;                                   /* The number of slots used in `calls`. */
+    unsigned remaining;                               /* The number of calls still in the batch. */
+    size_t bytes;                                     /* An upper bound for the carrier's body. */
     struct loop_later departure;
-    /* These are set on departure. */
+    /* The remaining members, except `url`, are set when the batch is sent. */
     struct http_call *carrier;
     struct loop_timer *timer;
     uint64_t departed_ms;
-    uint64_t review_ms; /* when to decide whether to abort the carrier; 0 if there is no reason */
-    struct buf body;    /* of the carrier */
-    struct buf input;   /* the start of a response frame that is still incomplete */
+    /* When to decide whether to abort the carrier, or 0 if no decision is due. */
+    uint64_t review_ms;
+    struct buf body;  /* The body of the carrier. */
+    struct buf input; /* The start of a response frame that is still incomplete. */
     char url[];
 };
 
@@ -120,10 +121,10 @@ static void review_in(struct http_batch *batch, unsigned ms)
     set_timer(batch);
 }
 
-/* A write that was given up must not reach the server much later, when the master has undone it.
- * Resetting the connection ensures that, but would fail the other calls too. So the carrier is
- * aborted only if it is still stuck in this machine's kernel after a grace period, and it is never
- * sent again. */
+/* A cancelled write must not reach the server much later, after the master has undone it. Resetting
+ * the connection would prevent that, but would also fail the other calls. So the carrier is aborted
+ * only if it is still stuck in this machine's kernel after a grace period. It is also never sent
+ * again. */
 void http_batch_remove(struct http_call *call)
 {
     struct http_batch *batch = call->batch;
@@ -149,7 +150,7 @@ static void timer_fired(void *arg)
             http_call_finish(call, ST_PEER_TIMEOUT);
         }
     }
-    /* The clock is read again, because the last timeout above asks for an immediate review. */
+    /* The clock is read again, because a timeout above may have requested an immediate review. */
     if (batch->review_ms && loop_now_ms() >= batch->review_ms) {
         batch->review_ms = 0;
         if (!batch->remaining || !http_transfer_has_reached_server(batch->carrier->transfer)) {
@@ -162,7 +163,8 @@ static void timer_fired(void *arg)
 
 /* --- Responses --- */
 
-/* An empty frame means that the server could not fit the response into the batch. */
+/* Finishes a call with the response in `frame`. An empty frame means that the response did not fit
+ * into the batch, so the call is sent again alone. */
 static void respond(struct http_call *call, struct http_batch_frame *frame)
 {
     if (!frame->len)
@@ -214,7 +216,8 @@ static void carrier_done(void *arg, struct http_call *carrier, enum status st)
 
 /* --- Sending --- */
 
-/* The bodies are copied, because a caller may cancel and free its own while libcurl is sending. */
+/* Builds and sends the carrier. Returns false if memory runs out. The bodies are copied, because a
+ * caller may cancel its call and free the body while libcurl is sending. */
 static bool start_carrier(struct http_batch *batch)
 {
     unsigned count = 0;
@@ -244,7 +247,7 @@ static bool start_carrier(struct http_batch *batch)
     if (!batch->timer || !buf_ok(&batch->body) ||
         !(batch->carrier = http_call_start(batch->client, &spec)))
         return false;
-    batch->carrier->repeatable = true; /* as is each request in it */
+    batch->carrier->repeatable = true; /* Every request in a batch is repeatable. */
     set_timer(batch);
     return true;
 }
@@ -263,7 +266,7 @@ static void depart(void *arg)
         send_all_alone(batch);
 }
 
-/* Returns the batch for that URL that has space for another `bytes`, or NULL without memory. */
+/* Returns a batch for the URL that has space for another `bytes`, or NULL if memory runs out. */
 static struct http_batch *batch_for(struct http_client *client, const char *url, size_t bytes)
 {
     struct http_batch *batch = LIST_FIRST(&client->filling);

@@ -1,3 +1,4 @@
+/* Writes and parses the frames of a batch. http_batch_format.h describes the format. */
 #include "common/http/http_batch_format.h"
 
 #include <stdlib.h>

@@ -18,15 +18,15 @@ struct http_response;
 
 enum {
     HTTP_BATCH_REQUESTS_MAX = 64,
-    HTTP_BATCH_BYTES_MAX = 256 * 1024, /* of the body of a batch request */
-    HTTP_BATCH_OBJECT_MAX = 16 * 1024, /* larger objects are not worth batching */
-    HTTP_BATCH_FRAME_MAX = 32 * 1024,  /* of one request or response, including its headers */
+    HTTP_BATCH_BYTES_MAX = 256 * 1024, /* The limit for the body of a batch request. */
+    HTTP_BATCH_OBJECT_MAX = 16 * 1024, /* Larger objects are not worth batching. */
+    HTTP_BATCH_FRAME_MAX = 32 * 1024,  /* The limit for one request or response, with headers. */
     HTTP_BATCH_LINE_MAX = sizeof "63 32768\n" - 1
 };
 
 struct http_batch_frame {
-    unsigned number;  /* of the request, below HTTP_BATCH_REQUESTS_MAX */
-    const char *data; /* points into the input */
+    unsigned number;  /* The request's position, below HTTP_BATCH_REQUESTS_MAX. */
+    const char *data; /* Points into the input. */
     size_t len;
 };
 

@@ -26,22 +26,25 @@ enum { HTTP_ORIGIN_SIZE = HTTP_NAMES_HOST + 24 };
 struct http_call {
     struct http_client *client;
     LIST_ENTRY(http_call) entry;
-    struct http_call_spec spec;    /* of its pointers, only `body` and `arg` are still valid */
-    char origin[HTTP_ORIGIN_SIZE]; /* "scheme://host:port"; empty if the URL is invalid */
-    struct buf request;            /* the request line and the signed headers */
-    bool repeatable;               /* it may be sent again if a reused connection was closed */
-    uint64_t deadline_ms;          /* on the clock of loop_now_ms(); 0 if it has none yet */
-    struct http_batch *batch;      /* At most one of these two is set. */
+    /* The caller's spec. Its `method`, `url`, `headers` and `batch_url` are valid only during
+     * http_call_start(). */
+    struct http_call_spec spec;
+    char origin[HTTP_ORIGIN_SIZE]; /* "scheme://host:port", or "" if the URL is invalid. */
+    struct buf request;            /* The request line and the signed headers. */
+    bool repeatable;               /* The request may be resent if a reused connection closes. */
+    uint64_t deadline_ms;     /* The deadline in loop_now_ms() time, or 0 if there is none yet. */
+    struct http_batch *batch; /* At most one of `batch` and `transfer` is set. */
     struct http_transfer *transfer;
     struct http_response response;
-    char why[200]; /* see http_call_why() */
+    char why[200]; /* See http_call_why(). */
 };
 
 struct http_client {
     struct loop *loop;
     struct http_transfers *transfers;
     LIST_HEAD(, http_call) calls;
-    LIST_HEAD(, http_batch) filling, closed; /* batches that accept more calls, and all others */
+    /* The batches that still accept calls, and all other batches. */
+    LIST_HEAD(, http_batch) filling, closed;
 };
 
 /* Returns the earlier of two deadlines, in which 0 means that there is no deadline. */
@@ -52,8 +55,8 @@ static inline uint64_t earlier_deadline(uint64_t a_ms, uint64_t b_ms)
 
 /* --- http_client.c --- */
 
-/* Returns true, and records the reason, if the server demands TLS or rejects our signature. Such a
- * server has not looked at the request, so the caller is told that it is unreachable. */
+/* Returns true, and records the reason, if the server requires TLS or rejects our signature. Such a
+ * server has not processed the request, so the call ends with ST_UNAVAILABLE. */
 bool http_call_is_rejected(struct http_call *call) MUST_CHECK;
 /* Passes part of the response body to the caller's `write` function, or stores it if there is none.
  * An error means that the call must end with that status. */
@@ -64,8 +67,8 @@ void http_call_finish(struct http_call *call, enum status st);
 
 /* --- http_batch.c --- */
 
-/* Adds the call to a batch for that URL, which later ends it or starts its transfer, but never
- * before returning. Returns false if the call cannot travel in a batch. */
+/* Adds the call to a batch for the URL. The batch later finishes the call or starts a transfer for
+ * it. Returns false if the call cannot be sent in a batch. */
 bool http_batch_add(struct http_call *call, const char *url) MUST_CHECK;
 /* Takes the call out of its batch. The request may still reach the server. */
 void http_batch_remove(struct http_call *call);
@@ -74,13 +77,13 @@ void http_batches_free(struct http_client *client);
 
 /* --- http_transfer.c --- */
 
-/* Returns NULL if memory runs out. */
+/* Creates the libcurl state of a client. Returns NULL if memory runs out. */
 struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle) MUST_CHECK;
-/* All transfers must have ended. NULL is allowed. */
+/* Frees the libcurl state. All transfers must have ended. `all` may be NULL. */
 void http_transfers_free(struct http_transfers *all);
 
-/* Starts sending the call, and later ends it with http_call_finish(), but never before returning.
- * Returns false if memory runs out. */
+/* Starts sending the call, and later ends it with http_call_finish(). Returns false if memory runs
+ * out. */
 bool http_transfer_start(struct http_call *call) MUST_CHECK;
 void http_transfer_resume(struct http_transfer *transfer);
 /* Returns true if the server's machine has acknowledged the whole request. */

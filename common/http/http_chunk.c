@@ -1,8 +1,10 @@
 /*
- * A machine of states that takes framing byte by byte and leaves data alone: the caller takes those
- * in one piece, and is told only where they begin. Whatever RFC 9112 leaves to a lenient reader
- * (white space, bare LF, sizes of any length) is refused, because another reader before us may have
- * seen another end of the body in it.
+ * Decodes a chunked request body. A state machine reads the framing (sizes, line ends and trailers)
+ * byte by byte. It does not touch the data, which the caller reads in place.
+ *
+ * White space, bare LFs and overlong sizes are refused, although a lenient parser may accept them.
+ * A proxy in front of this server could interpret them differently, and so disagree about where the
+ * body ends.
  */
 #include "common/http/http_chunk.h"
 
@@ -12,26 +14,26 @@
 #include "common/http/http_head.h"
 
 enum {
-    DIGITS_MAX = 16,        /* of 64 bits, so leading zeros do not go on for ever either */
-    EXTENSION_MAX = 256,    /* bytes a chunk; nobody sends any, but RFC 9112 (7.1.1) allows them */
-    TRAILERS_MAX = 8 * 1024 /* bytes of all together */
+    DIGITS_MAX = 16,        /* Enough for 64 bits. This also limits leading zeros. */
+    EXTENSION_MAX = 256,    /* Bytes per chunk. Extensions are rare, but RFC 9112 allows them. */
+    TRAILERS_MAX = 8 * 1024 /* Bytes of all trailers together. */
 };
 
-/* What the next byte belongs to. */
+/* The states of the decoder. Each one names what the next byte belongs to. */
 enum {
     IN_SIZE,
-    IN_EXTENSION, /* behind the size: ";name=value", skipped */
+    IN_EXTENSION, /* ";name=value" after the size, which is skipped. */
     SIZE_LF,
-    IN_DATA, /* not framing: http_chunk_next() stops here, http_chunk_took() goes on */
-    DATA_CR, /* the CRLF that every chunk ends with */
+    IN_DATA, /* The data of a chunk. Only http_chunk_took() leaves this state. */
+    DATA_CR, /* The CRLF after the data. */
     DATA_LF,
-    TRAILER_START, /* a trailer, or the empty line that ends it all */
+    TRAILER_START, /* A trailer, or the empty line that ends the body. */
     TRAILER_NAME,
     TRAILER_VALUE,
     TRAILER_LF,
-    LAST_LF, /* of the empty line */
+    LAST_LF, /* The LF of that empty line. */
     ENDED,
-    BROKEN /* for good: where the next chunk begins is not known any more */
+    BROKEN /* A permanent error: the start of the next chunk is unknown. */
 };
 
 void http_chunk_init(struct http_chunk *chunk)
@@ -39,12 +41,13 @@ void http_chunk_init(struct http_chunk *chunk)
     *chunk = (struct http_chunk){.state = IN_SIZE};
 }
 
-/* One digit more, or what ends them. No white space: "5 " has been read as 5 and as 0x50. */
+/* Handles a byte of the chunk size, or the byte that ends it. White space is refused, because some
+ * parsers read "5 " as 5 and others as 0x50. */
 static int read_size(struct http_chunk *chunk, char c)
 {
     int digit = hex_value(c);
     if (digit >= 0) {
-        /* Below 2^63: it must fit a signed length anywhere else. */
+        /* The size must stay below 2^63, so that it fits into a signed length. */
         if (chunk->digits == DIGITS_MAX || chunk->left >= (uint64_t)1 << 59)
             return BROKEN;
         chunk->left = chunk->left << 4 | (unsigned)digit;
@@ -56,8 +59,8 @@ static int read_size(struct http_chunk *chunk, char c)
     return c == '\r' ? SIZE_LF : c == ';' ? IN_EXTENSION : BROKEN;
 }
 
-/* A byte of the trailer section. Nobody reads what the trailers say; they must only have the form
- * of fields, so that what follows a bad one is not taken for the next request. */
+/* Handles a byte of the trailer section. Trailers are discarded, but they must have the syntax of
+ * headers. Otherwise, the bytes after a malformed one could be mistaken for the next request. */
 static int read_trailer(struct http_chunk *chunk, char c)
 {
     if (++chunk->extra > TRAILERS_MAX)
@@ -76,8 +79,7 @@ static int read_trailer(struct http_chunk *chunk, char c)
     return c == ':' ? TRAILER_VALUE : BROKEN;
 }
 
-/* The state after a byte of framing. IN_DATA and ENDED are never asked about: http_chunk_next()
- * leaves the bytes there alone. */
+/* Returns the state that follows a byte of framing. It is never called in IN_DATA or ENDED. */
 static int next_state(struct http_chunk *chunk, char c)
 {
     switch (chunk->state) {
@@ -124,12 +126,11 @@ enum http_chunk_result http_chunk_next(struct http_chunk *chunk, const char *byt
         return HTTP_CHUNK_END;
     if (chunk->state != IN_DATA || at == len)
         return HTTP_CHUNK_MORE;
-    /* A chunk may end before the input does; what follows it is framing again. */
+    /* If the chunk ends before the input does, the rest of the input is framing again. */
     *data_len = len - at < chunk->left ? len - at : (size_t)chunk->left;
     return HTTP_CHUNK_DATA;
 }
 
-/* Nothing may be left of a chunk before its CRLF is looked for, so the state moves only here. */
 void http_chunk_took(struct http_chunk *chunk, size_t len)
 {
     chunk->left -= len;

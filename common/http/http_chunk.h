@@ -1,7 +1,7 @@
 /*
- * Decoder of the chunked transfer coding (RFC 9112, section 7.1), strict: CRLF only, sizes of at
- * most 16 hex digits and below 2^63, chunk extensions skipped up to 256 bytes, trailers read and
- * dropped up to 8 KiB. Pure: no sockets, no memory of its own.
+ * A strict decoder for the chunked transfer coding (RFC 9112, section 7.1). Lines must end with
+ * CRLF. A size has at most 16 hex digits and is below 2^63. The decoder skips up to 256 bytes of
+ * extensions per chunk, and up to 8 KiB of trailers. It does no I/O and allocates no memory.
  */
 #ifndef LARDER_COMMON_HTTP_CHUNK_H
 #define LARDER_COMMON_HTTP_CHUNK_H
@@ -12,38 +12,42 @@
 
 #include "common/base/attr.h"
 
-/* Belongs to the caller, who only keeps it from call to call and reads only `has_digest`. */
+/* The state of the decoder. The caller stores it between calls, and may read only `has_digest`. */
 struct http_chunk {
-    int state;       /* http_chunk.c has the names */
-    uint64_t left;   /* bytes of the chunk that are still to come */
-    unsigned digits; /* of the size, so far */
-    unsigned extra;  /* bytes of extension and trailers, so far */
-    char name[6];    /* the last bytes of a trailer's name, in lower case */
-    bool has_digest; /* a trailer such as Content-Digest was dropped */
+    int state;       /* One of the states in http_chunk.c. */
+    uint64_t left;   /* The bytes of the current chunk that are still to come. */
+    unsigned digits; /* The digits of the size that have been read. */
+    unsigned extra;  /* The bytes of extensions or trailers that have been read. */
+    char name[6];    /* The last bytes of a trailer's name, in lower case. */
+    bool has_digest; /* A trailer such as Content-Digest was discarded. */
 };
 
 enum http_chunk_result {
-    HTTP_CHUNK_MORE, /* all of the input was framing; give it more */
-    HTTP_CHUNK_DATA, /* *data, *data_len are bytes of the body */
-    HTTP_CHUNK_END,  /* the body is complete */
-    HTTP_CHUNK_BAD   /* framing error: close the connection */
+    HTTP_CHUNK_MORE, /* All of the input was framing, and more input is needed. */
+    HTTP_CHUNK_DATA, /* *data and *data_len describe bytes of the body. */
+    HTTP_CHUNK_END,  /* The body is complete. */
+    HTTP_CHUNK_BAD   /* The framing is invalid, so the connection must be closed. */
 };
 
-/* At the first byte of a body. */
+/* Prepares the decoder for the first byte of a body. */
 void http_chunk_init(struct http_chunk *chunk);
 
 /*
- * Looks at `len` bytes. *used is how many of them are done with: drop them before the next call.
- * With HTTP_CHUNK_DATA they are the framing before the data only: *data points to the data that
- * follow it, and the caller tells by http_chunk_took() how many it has taken (and drops those too).
- * So a sink that is full takes part of them, and the rest is offered again. After HTTP_CHUNK_END
- * what follows *used belongs to the next request; after HTTP_CHUNK_BAD every further call says the
- * same.
+ * Decodes the framing at the start of `bytes`, and stores its length in *used. The caller must drop
+ * those bytes before the next call.
+ *
+ * After HTTP_CHUNK_DATA, *data points to the data that follows the framing. The caller may consume
+ * all or part of it. It reports the amount with http_chunk_took() and drops those bytes too; the
+ * next call returns the rest again.
+ *
+ * After HTTP_CHUNK_END, the remaining bytes belong to the next request. After HTTP_CHUNK_BAD, every
+ * further call returns HTTP_CHUNK_BAD.
  */
 enum http_chunk_result http_chunk_next(struct http_chunk *chunk, const char *bytes, size_t len,
                                        size_t *used, const char **data,
                                        size_t *data_len) MUST_CHECK;
-/* `len` is at most the *data_len of the call before. */
+/* Records that the caller has consumed `len` bytes of data. `len` must not exceed the *data_len
+ * from the last call of http_chunk_next(). */
 void http_chunk_took(struct http_chunk *chunk, size_t len);
 
 #endif

@@ -1,17 +1,21 @@
 /*
- * What a connection does on its turn. The path of a request:
+ * The state machine of a server connection. It reads from the socket and takes each request through
+ * these steps, one for each phase in enum http_phase:
  *
- *   shake_hands    with TLS, before the first
- *   next_head      its head is complete: parsed, and handed to the handler (or refused)
- *   serve          its body goes to the sink, pieces of its answer leave
- *   finish         the answer leaves, and what nobody wanted of the body is dropped
- *   next_head      the next one; or
- *   linger         our side is closed: what still arrives is dropped until the client closes its
- * own, because a close would answer that with a reset, and lose it the answer
+ *   handshake  performs the TLS handshake, if the server uses TLS
+ *   next_head  parses a complete head, and passes the request to the handler or refuses it
+ *   serve      passes the body to the handler's sink, and sends a streamed response
+ *   finish     sends the rest of the response, and discards the unread part of the body
+ *   linger     discards input until the client closes the connection
  *
- * Each does what can be done now and returns whether that was anything, so the stack does not grow
- * with the number of pipelined requests. Where the client is gone, a handler's request lives on
- * until it is answered, and hears of it from its sink or `drained`.
+ * After finish(), a persistent connection returns to next_head(). Any other connection is closed,
+ * but it lingers first if the client may still be sending. Closing a socket with unread input
+ * causes a TCP reset, which can make the client lose the response.
+ *
+ * Each step does what is possible without blocking, and returns whether it made progress. run()
+ * calls the steps in a loop, so the stack does not grow with the number of pipelined requests. If
+ * the client disconnects, its request stays valid until the handler responds. The handler is
+ * notified through its sink or its `drained` callback.
  */
 #include "common/http/http_conn.h"
 
@@ -28,16 +32,20 @@
 #include "common/format/scheme.h"
 
 enum {
-    STEPS_PER_RUN = 64, /* so that one client's pipeline does not keep the others waiting */
-    HEAD_READ_MAX = HTTP_IDLE_BUFFER - 1, /* bytes at once; a buffer has a NUL behind them */
+    /* This keeps one client's pipelined requests from delaying the other connections. */
+    STEPS_PER_RUN = 64,
+    /* The size of one read of a head. It leaves space for the NUL that ends a buffer. */
+    HEAD_READ_MAX = HTTP_IDLE_BUFFER - 1,
     TOTAL_READ_MAX =
-        16 * 1024 * 1024 /* what sinks that are full may leave to all connections together */
+        /* The target for the body data that all connections together hold while their sinks are
+         * full. */
+    16 * 1024 * 1024
 };
 
 static_assert((int)HTTP_READ_MAX >= (int)HTTP_TLS_RECEIVE_MAX,
               "the read buffer must fit a TLS read");
 
-/* --- Its life --- */
+/* --- Changing phase and closing --- */
 
 #define BIT(phase) (1U << HTTP_PHASE_##phase)
 
@@ -56,7 +64,8 @@ void http_conn_enter(struct http_conn *conn, enum http_phase phase)
     conn->since = loop_coarse_ms();
 }
 
-/* On its turn it goes on until nothing is left to do, and needs no other. */
+/* A connection that is inside run() needs no wakeup, because run() continues until nothing is left
+ * to do. */
 void http_conn_wake(struct http_conn *conn)
 {
     if (!conn->running)
@@ -69,7 +78,7 @@ static void end_tls(struct http_conn *conn, bool complete)
     conn->tls = NULL;
 }
 
-/* Hands over the response of an embedded request, or reports that there is none. */
+/* Passes the response of an embedded request to its callback, or reports that there is none. */
 static void end_embedding(struct http_conn *conn, bool complete)
 {
     struct http_embedding *embedding = &conn->embedding;
@@ -77,13 +86,17 @@ static void end_embedding(struct http_conn *conn, bool complete)
     if (!done)
         return;
     embedding->done = NULL;
-    conn->len = 0; /* The input may be freed by `done`. */
+    conn->len = 0; /* `done` may free the input. */
     done(embedding->arg, embedding->response.data, complete ? embedding->response.len : 0);
 }
 
-/* The socket and all that hangs on it: of no use to a handler, which may take long. Where an answer
- * breaks off it ends with a reset (SO_LINGER with time 0): a client of HTTP/1.0 would take the end
- * of the connection for the end of the value. */
+/*
+ * Closes the socket and releases everything that depends on it. This does not wait for the handler,
+ * which may take a long time to respond.
+ *
+ * If a response is incomplete, the connection ends with a TCP reset (SO_LINGER with a time of 0).
+ * Otherwise, an HTTP/1.0 client would mistake the end of the connection for the end of the object.
+ */
 static void close_socket(struct http_conn *conn)
 {
     const struct linger reset = {.l_onoff = 1, .l_linger = 0};
@@ -96,7 +109,8 @@ static void close_socket(struct http_conn *conn)
     loop_watch_free(conn->writable);
     conn->readable = conn->writable = NULL;
     conn->blocked = false;
-    /* After the watches: a descriptor that is closed first may be another connection's by then. */
+    /* The watches must be freed first, because another connection may reuse the descriptor as soon
+     * as it is closed. */
     if (conn->socket >= 0)
         (void)close(conn->socket);
     conn->socket = -1;
@@ -139,7 +153,7 @@ void http_conn_free(struct http_conn *conn)
     free(conn);
 }
 
-/* --- Bytes come --- */
+/* --- Reading input --- */
 
 void http_conn_consume(struct http_conn *conn, size_t len)
 {
@@ -147,7 +161,8 @@ void http_conn_consume(struct http_conn *conn, size_t len)
     conn->len -= len;
 }
 
-/* Moves what is left to the front of the connection's own memory, and adds what has come. */
+/* Moves the unconsumed input to the front of the connection's own buffer, and appends `bytes`.
+ * Aborts the connection if memory runs out. */
 static void save_input(struct http_conn *conn, const char *bytes, size_t len)
 {
     if (conn->len)
@@ -173,7 +188,7 @@ static bool wants_input(const struct http_conn *conn)
     return !conn->eof && conn->phase != HTTP_PHASE_CLOSED;
 }
 
-/* How much may be read now; 0: what is here is to be handled first. */
+/* Returns how many bytes may be read now, or 0 if the existing input must be handled first. */
 static size_t read_limit(const struct http_conn *conn)
 {
     if (conn->phase == HTTP_PHASE_HEAD) {
@@ -187,8 +202,8 @@ static size_t read_limit(const struct http_conn *conn)
     return share < READ_MIN ? READ_MIN : share > HTTP_READ_MAX ? HTTP_READ_MAX : (size_t)share;
 }
 
-/* Reads once, into the server's buffer; with TLS a whole record, where there is any room. How many
- * bytes. */
+/* Reads once into the server's buffer, and returns the number of bytes. A TLS read returns whole
+ * records, so it may exceed a nonzero read_limit(). */
 static size_t receive(struct http_conn *conn)
 {
     size_t limit = read_limit(conn);
@@ -202,23 +217,26 @@ static size_t receive(struct http_conn *conn)
     if (got <= 0)
         return 0;
     conn->server->stats.bytes_in += (uint64_t)got;
-    /* Neither a head nor what nobody wants gets more time by more bytes. */
+    /* A head must be complete within a fixed time after its first byte, and discarded input does
+     * not extend a timeout either. */
     if (conn->phase == HTTP_PHASE_REQUEST || (conn->phase == HTTP_PHASE_HEAD && !conn->len))
         conn->since = loop_coarse_ms();
     return (size_t)got;
 }
 
-/* --- Watching --- */
+/* --- Watching the socket --- */
 
 static void run(struct http_conn *conn);
 
-/* A head is handled when all that arrived in this turn has been read. A body is taken out of the
- * server's buffer at once; only what the sink leaves is kept. */
+/* Reads from the socket. A head is saved, and is handled after the event loop has read from all
+ * other ready sockets. A body goes straight from the server's buffer to the sink, and only the
+ * bytes that the sink leaves are saved. */
 static void on_readable(void *arg, bool readable UNUSED, bool writable UNUSED)
 {
     struct http_conn *conn = arg;
     if (!wants_input(conn)) {
-        /* Only now: most requests are answered before anything more arrives. */
+        /* The watch is removed only when it fires, which saves system calls: most responses are
+         * sent before more input arrives. */
         loop_watch_free(conn->readable);
         conn->readable = NULL;
         return;
@@ -250,7 +268,8 @@ static void on_writable(void *arg, bool readable UNUSED, bool writable UNUSED)
     run(conn);
 }
 
-/* Sets the watches that its state asks for. False where that failed. */
+/* Creates and removes watches to match the state of the connection. Returns false if a watch cannot
+ * be created. */
 static bool update_watches(struct http_conn *conn)
 {
     struct loop *loop = conn->server->options.loop;
@@ -265,9 +284,10 @@ static bool update_watches(struct http_conn *conn)
     return (conn->readable || !wants_input(conn)) && (conn->writable || !conn->blocked);
 }
 
-/* --- A request begins --- */
+/* --- Starting a request --- */
 
-/* "SERVER-COUNT", both in hex. No format: each request has one, and most need little else. */
+/* Writes the request ID "SERVER-COUNT", with both numbers in hex. This runs for every request, so
+ * it avoids snprintf(). */
 static void write_id(char id[HTTP_ID_MAX + 1], unsigned server, uint64_t count)
 {
     static const char digits[] = "0123456789abcdef";
@@ -284,7 +304,8 @@ static void write_id(char id[HTTP_ID_MAX + 1], unsigned server, uint64_t count)
     memcpy(id, at, (size_t)(text + sizeof text - at));
 }
 
-/* Beyond the limit only those who look after the server are served. */
+/* Returns whether the request must be refused because there are too many connections. Connections
+ * beyond the limit serve only /admin/. */
 static bool is_over_limit(const struct http_conn *conn)
 {
     return conn->reserve &&
@@ -292,8 +313,9 @@ static bool is_over_limit(const struct http_conn *conn)
            !key_is_admin(conn->request.head.path, conn->request.head.path_len);
 }
 
-/* With a head of `len` bytes, which is copied because what follows it moves; or with none, and the
- * reason why there will never be one. */
+/* Starts a request whose head is the next `len` bytes of input. The head is copied, because the
+ * input buffer is reused. If there will never be a valid head, `len` is 0 and `refusal` is the
+ * error to send. */
 static void begin_request(struct http_conn *conn, size_t len, enum status refusal)
 {
     struct http_server *server = conn->server;
@@ -372,7 +394,7 @@ static bool next_head(struct http_conn *conn)
     if (len || refusal)
         begin_request(conn, len, refusal);
     else if (conn->eof)
-        http_conn_close(conn); /* half a head is no request */
+        http_conn_close(conn); /* An incomplete head gets no response. */
     else
         return false;
     return true;
@@ -524,7 +546,8 @@ void http_request_embed(const struct http_request *outer, const char *bytes, siz
     run(conn);
 }
 
-/* What has arrived was sent before the client could know. */
+/* The client cannot know that the server is closing the connection, so a request that has already
+ * arrived is still served. */
 void http_conn_drain(struct http_conn *conn)
 {
     if (conn->phase == HTTP_PHASE_HANDSHAKE)

@@ -1,16 +1,17 @@
 /*
- * One connection of the HTTP server, and the request that it is at. Internal to the server, which
- * is made of
+ * The internals of the HTTP server: a connection and its current request. The server consists of
+ * these files:
  *
- *   http_listen.c    the socket that listens
- *   http_server.c    who is let in, who has taken too long, the end
- *   http_conn.c      bytes come; what a connection does on its turn, from one head to the next
- *   http_request.c   what a handler may ask of a request; its body, on the way to the sink
- *   http_reply.c     answers are written, and leave
+ *   http_listen.c    opens the listening socket
+ *   http_server.c    accepts connections, enforces timeouts and shuts down
+ *   http_conn.c      reads input and runs the state machine of a connection
+ *   http_request.c   gives handlers access to a request, and passes its body to the sink
+ *   http_reply.c     writes and sends responses
  *
- * Handlers, sinks and `drained` are called on a connection's turn, or by its deadline. What they
- * call in return only notes what is wanted and wakes the connection: none is entered from within
- * itself, and a connection never goes away under its feet.
+ * Handlers, sinks and `drained` callbacks are called from the connection's state machine, or when a
+ * timeout expires. The functions that they call only record what is to be done and schedule a
+ * wakeup. So no callback is re-entered, and a connection is never freed while one of its callbacks
+ * runs.
  */
 #ifndef LARDER_COMMON_HTTP_CONN_H
 #define LARDER_COMMON_HTTP_CONN_H
@@ -28,97 +29,102 @@
 #include "common/http/http_tls.h"
 
 enum {
-    HTTP_ID_MAX = 31,        /* bytes of a request's id; 8 + 1 + 16 are used */
-    HTTP_IDLE_BUFFER = 4096, /* of each buffer that stays with an idle connection */
-    /* The larger what is read at once, the longer other connections of the loop wait. */
+    HTTP_ID_MAX = 31, /* The maximum length of a request ID. At most 8 + 1 + 16 bytes are used. */
+    /* An idle connection frees its input and output buffers if they are larger than this. */
+    HTTP_IDLE_BUFFER = 4096,
+    /* The size of the largest read. Larger reads would delay the other connections on the loop. */
     HTTP_READ_MAX = 64 * 1024
 };
 
-/* Where a connection is; http_conn.c has the table of moves. */
+/* The phase of a connection. http_conn_enter() lists the allowed transitions. */
 enum http_phase {
-    HTTP_PHASE_HANDSHAKE, /* of TLS */
-    HTTP_PHASE_HEAD,      /* waits for a head: idle, or part of it is there */
-    HTTP_PHASE_REQUEST,   /* a request is with its handler; without a socket the client is gone */
-    HTTP_PHASE_RESPONDED, /* the answer is complete, and leaves; the rest of the body is dropped */
-    HTTP_PHASE_LINGER,    /* we send no more; what still arrives is dropped */
-    HTTP_PHASE_CLOSED     /* freed on its turn */
+    HTTP_PHASE_HANDSHAKE, /* The TLS handshake is in progress. */
+    HTTP_PHASE_HEAD,      /* The connection is idle, or part of a head has arrived. */
+    HTTP_PHASE_REQUEST,   /* The handler has the request, even if the client is gone. */
+    HTTP_PHASE_RESPONDED, /* The complete response is being sent; the body is discarded. */
+    HTTP_PHASE_LINGER,    /* Nothing more is sent, and all input is discarded. */
+    HTTP_PHASE_CLOSED     /* The connection is freed at its next wakeup. */
 };
 
-/* Where the body of the request is. */
+/* The state of a request body. */
 enum http_body {
-    HTTP_BODY_DONE,    /* there is none, or it has been read to its end */
-    HTTP_BODY_HELD,    /* announced; nobody has asked for it yet */
-    HTTP_BODY_READING, /* goes to the sink as it arrives; once answered it is dropped */
-    HTTP_BODY_FULL,    /* the sink has no room just now */
-    HTTP_BODY_BROKEN   /* where the next request begins will never be known */
+    HTTP_BODY_DONE,    /* There is no body, or all of it has been read. */
+    HTTP_BODY_HELD,    /* The handler has not asked for the body yet. */
+    HTTP_BODY_READING, /* The body goes to the sink, or is discarded after the response. */
+    HTTP_BODY_FULL,    /* The sink is full. */
+    HTTP_BODY_BROKEN   /* The body is incomplete, so no request can follow it. */
 };
 
-/* What waits to leave: text, then a block of another's memory or a part of a file. */
+/* The output that is waiting to be sent. It consists of `text`, optionally followed by either a
+ * block of the caller's memory or a part of a file. */
 struct http_output {
     struct buf text;
-    size_t sent;                      /* of the text */
-    const char *block;                /* what is left of it; NULL: none */
-    int file;                         /* ours; -1: none */
-    uint64_t offset;                  /* in the file */
-    uint64_t left;                    /* of the block or the file */
-    void (*done)(void *arg, int err); /* told once, when block or file is done with; or NULL */
+    size_t sent;                      /* The bytes of `text` that have been sent. */
+    const char *block;                /* The unsent part of the block, or NULL. */
+    int file;                         /* A descriptor that the output owns, or -1. */
+    uint64_t offset;                  /* The position of the next byte in the file. */
+    uint64_t left;                    /* The unsent bytes of the block or file. */
+    void (*done)(void *arg, int err); /* Called when the block or file is released. May be NULL. */
     void *done_arg;
 };
 
-/* Part of its connection, and used again for the next. A handler has it from its call to its
- * answer. */
+/* A request is part of its connection, and the struct is reused for the next request. The handler
+ * may use it until the response is complete. */
 struct http_request {
     struct http_conn *conn;
-    struct buf bytes;      /* the head, as it was sent */
-    struct http_head head; /* points into them */
+    struct buf bytes;      /* A copy of the head, which the parser modifies. */
+    struct http_head head; /* Points into `bytes`. */
     char id[HTTP_ID_MAX + 1];
     uint64_t started_ms;
 
     enum http_body body;
-    uint64_t left;           /* bytes of a body of known length that have not been taken */
-    struct http_chunk chunk; /* of a chunked one */
-    uint64_t dropped;        /* bytes of it, after the answer */
+    uint64_t left;           /* The unread bytes of a body of known length. */
+    struct http_chunk chunk; /* The decoder for a chunked body. */
+    uint64_t dropped;        /* The bytes of the body that were discarded after the response. */
     const struct http_body_sink *sink;
     void *sink_arg;
-    bool awaits_continue; /* the client waits for 100 Continue, which was not sent */
-    unsigned pause_ms;    /* for which it may stand still */
+    bool awaits_continue; /* The client is waiting for 100 Continue. */
+    unsigned pause_ms;    /* The idle timeout for the body. */
 
-    struct buf headers; /* of the answer, as lines */
-    bool started;       /* the answer's head has been written */
-    bool chunked_reply; /* its pieces are chunks */
-    bool closes;        /* no other request comes after this one */
+    struct buf headers; /* The response headers, as lines. */
+    bool started;       /* The head of the response has been written. */
+    bool chunked_reply; /* The response uses chunked encoding. */
+    bool closes;        /* The connection closes after this request. */
     void (*drained)(void *arg, bool alive);
     void *drained_arg;
 };
 
-/* What stands in for the socket of an embedded request; see http_request_embed(). */
+/* The replacement for the socket in an embedded request; see http_request_embed(). */
 struct http_embedding {
-    http_embedded_done *done; /* NULL after it was called */
+    http_embedded_done *done; /* NULL once it has been called. */
     void *arg;
-    size_t response_max; /* 0 for an ordinary connection */
+    size_t response_max; /* 0 for an ordinary connection. */
     struct buf response;
 };
 
-/* Owned by the server's list, from http_conn_new() to the turn after http_conn_close(). */
+/* A connection belongs to the server's list from its creation until the wakeup after
+ * http_conn_close(). */
 struct http_conn {
     struct http_server *server;
     TAILQ_ENTRY(http_conn) entry;
     struct loop_later wakeup;
-    bool running; /* need not be woken */
+    bool running; /* The state machine is running, so no wakeup is needed. */
 
     enum http_phase phase;
-    uint64_t since;                         /* loop_coarse_ms() when it last got on */
-    int socket;                             /* -1 once the client is gone */
-    struct http_tls *tls;                   /* NULL: the socket is read and written as it is */
-    struct loop_watch *readable, *writable; /* NULL: the loop does not watch for that */
-    bool eof;                               /* the client sends no more; it may still read */
-    bool blocked;                           /* the socket takes no more; `writable` tells when */
-    bool reserve;                           /* beyond max_connections: for /admin/ only */
+    uint64_t since;                         /* The loop_coarse_ms() of the last progress. */
+    int socket;                             /* -1 if it is closed or the request is embedded. */
+    struct http_tls *tls;                   /* NULL without TLS. */
+    struct loop_watch *readable, *writable; /* NULL if the event is not being watched. */
+    bool eof;     /* The client has finished sending, but may still read. */
+    bool blocked; /* Sending must wait until `writable` fires. */
+    bool reserve; /* The connection exceeds max_connections, and serves only /admin/. */
 
-    const char *input;  /* what has come and is not taken: in `kept`, but for the turn of a body */
-    size_t len;         /* of that */
-    size_t scanned;     /* of that, for the end of a head */
-    struct buf backlog; /* a body that is taken as it comes needs no memory here */
+    /* The unconsumed input. It is in `backlog`, except while a body is passed on directly from the
+     * server's buffer, or if the request is embedded. */
+    const char *input;
+    size_t len;         /* The length of `input`. */
+    size_t scanned;     /* How much of `input` has been searched for the end of the head. */
+    struct buf backlog; /* The input that could not be consumed at once. */
 
     struct http_embedding embedding;
     struct http_output out;
@@ -126,22 +132,23 @@ struct http_conn {
     char peer[64]; /* "address:port" */
 };
 
-/* All but the stats belongs to the loop's thread: nothing here is locked. */
+/* Only the loop's thread uses a server, so nothing is locked. Other threads may read `stats`. */
 struct http_server {
     struct http_server_options options;
     struct http_server_stats stats;
     TAILQ_HEAD(, http_conn) conns;
-    bool draining;                   /* no connection outlives its answer any more */
-    int listener;                    /* -1 once it drains */
-    struct loop_watch *accept_watch; /* NULL while there is nothing to accept with */
-    bool accept_failing;             /* the log says so already */
+    bool draining;                   /* Every connection closes after its current response. */
+    int listener;                    /* The listening socket, or -1 once the server is draining. */
+    struct loop_watch *accept_watch; /* NULL while accepting is suspended. */
+    bool accept_failing;             /* A failure to accept has been logged and still persists. */
     struct loop_timer *sweep;
     unsigned sweep_ms;
-    uint64_t last_id;   /* of a request */
-    unsigned number;    /* of this server in the process: makes the ids unique among its loops */
-    time_t common_time; /* of `usual`: what all answers of that second have */
+    uint64_t last_id; /* The counter for request IDs. */
+    unsigned number;  /* Distinguishes the request IDs of the servers in one process. */
+    /* The second for which `common` holds the headers that every response has. */
+    time_t common_time;
     char common[160];
-    char bytes[HTTP_READ_MAX]; /* what is being read */
+    char bytes[HTTP_READ_MAX]; /* The read buffer that all connections share. */
 };
 
 static inline bool http_conn_is_embedded(const struct http_conn *conn)
@@ -157,45 +164,49 @@ static inline bool http_conn_is_open(const struct http_conn *conn)
 
 /* --- http_conn.c --- */
 
-/* Takes over the socket, and begins to watch it. False without memory: it is the caller's still. */
+/* Creates a connection that takes ownership of the socket. Returns false if memory runs out, and
+ * the caller must then close the socket. */
 bool http_conn_new(struct http_server *server, int socket, const char *peer,
                    bool reserve) MUST_CHECK;
-/* Frees it at once, whatever it is at: for the end of the server. */
+/* Frees the connection immediately, in any phase. */
 void http_conn_free(struct http_conn *conn);
-/* Moves on; asserts that the table allows it. */
+/* Changes the phase, and asserts that the transition is allowed. */
 void http_conn_enter(struct http_conn *conn, enum http_phase phase);
-/* Has the connection look at what is to be done, when whoever calls has returned. */
+/* Schedules the state machine to run after the current callback has returned. */
 void http_conn_wake(struct http_conn *conn);
-/* Closes the socket; what has not left is dropped. Whoever is on the stack may still look at it. */
+/* Closes the socket and discards unsent output. The struct stays valid until the next wakeup. */
 void http_conn_close(struct http_conn *conn);
-/* The client is gone. A request under way stays until it is answered. */
+/* Closes the socket, for example because the client is gone. If the handler has a request, that
+ * request stays valid until the handler responds. */
 void http_conn_abort(struct http_conn *conn);
-/* Bytes that have come are done with. */
+/* Drops the first `len` bytes of the input. */
 void http_conn_consume(struct http_conn *conn, size_t len);
-/* Answers an error to what can never become a request. */
+/* Sends an error response to input that cannot become a valid request. */
 void http_conn_refuse(struct http_conn *conn, enum status st);
-/* Handles what has arrived by now, and closes a connection where that is nothing. */
+/* Closes an idle connection, unless it turns out that a request has begun to arrive on it. */
 void http_conn_drain(struct http_conn *conn);
 
 /* --- http_request.c --- */
 
-/* Sets up the body that the head announces: nothing of it is read before the handler asks. */
+/* Initializes the state of the body from the head. Nothing is read until the handler asks for
+ * it. */
 void http_body_begin(struct http_request *req);
-/* Hands on, or drops, what has arrived. True where anything has happened. */
+/* Passes the input to the sink, or discards it after the response. Returns whether it made
+ * progress. */
 bool http_body_step(struct http_request *req);
-/* No more of it comes: tells the sink. */
+/* Ends the body with the given status. The sink is notified unless the response is complete. */
 void http_body_end(struct http_request *req, enum status st);
-/* The request is being answered: decides whether what is still to come is dropped, or the
- * connection given up. */
+/* Stops passing the body to the sink. Decides whether to discard the rest of the body or to close
+ * the connection after the response. */
 void http_body_abandon(struct http_request *req);
 
 /* --- http_reply.c --- */
 
-/* True where nothing waits to leave, and nothing was lost for want of memory. */
+/* Returns true if nothing is waiting to be sent, and no output was lost for lack of memory. */
 bool http_output_empty(const struct http_output *out);
-/* Sends what the socket takes. True where anything has happened. */
+/* Sends as much as the socket accepts. Returns false if the output is empty or already blocked. */
 bool http_output_flush(struct http_conn *conn);
-/* Forgets what has not left. */
+/* Discards the unsent output. */
 void http_output_drop(struct http_output *out);
 
 #endif

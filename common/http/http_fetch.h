@@ -1,6 +1,7 @@
 /*
- * A blocking HTTP client, for tools and threads: a loop of its own under http_client.h. One fetcher
- * a thread, one call at a time; its connections are kept from call to call.
+ * A blocking HTTP client for tools and worker threads. A fetcher runs the client of http_client.h
+ * on a private event loop. It belongs to one thread, makes one call at a time, and keeps its
+ * connections open between calls.
  */
 #ifndef LARDER_COMMON_HTTP_FETCH_H
 #define LARDER_COMMON_HTTP_FETCH_H
@@ -14,36 +15,43 @@
 
 struct http_fetcher;
 
-/* NULL: no memory or descriptors. */
+/* Creates a fetcher. Returns NULL if memory or file descriptors run out. */
 struct http_fetcher *http_fetcher_new(void) MUST_CHECK;
-/* Closes its connections. NULL is fine. */
+/* Closes the connections and frees the fetcher. `fetcher` may be NULL. */
 void http_fetcher_free(struct http_fetcher *fetcher);
 
-/* Runs the call to its end; the result is that of `done` (http_client.h), or ST_NO_MEMORY where it
- * could not be started or its headers not kept. `done`, `pause_after_write` and pauses are not used
- * (a `read` that wants to pause breaks off); without `write` the body is kept whole, however long.
- * Without a timeout_ms or stall_ms in `spec` it may wait for ever. The answer stays until the next
- * fetch. */
+/*
+ * Makes a call and waits for it to end. Returns the status that `done` would receive (see
+ * http_client.h), or ST_NO_MEMORY if the call cannot be started. The response stays available until
+ * the next call.
+ *
+ * `done` and `pause_after_write` are ignored, and HTTP_READ_PAUSE aborts the call. Without `write`,
+ * the whole body is stored, however long it is. Without `timeout_ms` or `stall_ms`, the call may
+ * block forever.
+ */
 enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec *spec) MUST_CHECK;
-/* From any thread: the call that is under way ends now with ST_CLOSED, and so does each that is
- * begun before http_fetcher_resume(), which is for the fetcher's own thread. */
+/* Ends the call in progress with ST_CLOSED. Any thread may call this function. Later calls fail in
+ * the same way, until the fetcher's own thread calls http_fetcher_resume(). */
 void http_fetcher_interrupt(struct http_fetcher *fetcher);
 void http_fetcher_resume(struct http_fetcher *fetcher);
-/* From now on, for all fetchers of the process: a call that is under way when `ended` begins to say
- * true ends with ST_CLOSED, a tenth of a second later at most. One that begins afterwards, to leave
- * things in order, is not touched. Before there are threads; `ended` is called by all of them. */
+/* Sets a function that all fetchers of the process poll during a call. If `stop` changes to true,
+ * the calls in progress end with ST_CLOSED within 100 ms. Calls that start after that are not
+ * affected, so that the process can clean up. Set the function before starting threads. It must be
+ * thread-safe. */
 void http_fetch_until(bool (*stop)(void));
-/* Why the last call failed, for people: "no connection (Connection refused)"; "" where it did not.
- */
+/* Returns a message that says why the last call failed, such as "no connection (Connection
+ * refused)". Returns "" if the call succeeded. The larder command classifies failures by parts of
+ * this text. */
 const char *http_fetch_why(const struct http_fetcher *fetcher);
-/* The HTTP status; 0 where no answer came. Valid from the first `write` on, too. */
+/* Returns the HTTP status, or 0 if there was no response. It may also be called from `write`. */
 int http_fetch_status(const struct http_fetcher *fetcher);
-/* A header of the answer, in any case of letters; NULL without it. The first of several. */
+/* Returns the first response header with that name in any letter case, or NULL. */
 const char *http_fetch_header(const struct http_fetcher *fetcher, const char *name);
 /* Calls `fn` for each header of the response. */
 void http_fetch_each_header(const struct http_fetcher *fetcher,
                             void (*fn)(void *arg, const char *name, const char *value), void *arg);
-/* The body, with a NUL behind it; "" where `write` took it. Belongs to the fetcher. */
+/* Returns the NUL-terminated body, which belongs to the fetcher. If the call had a `write`
+ * function, only the first 4 KiB of an error response are stored, and other bodies are empty. */
 const char *http_fetch_body(const struct http_fetcher *fetcher, size_t *len);
 
 #endif

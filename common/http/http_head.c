@@ -1,10 +1,10 @@
 /*
- * Heads, in two passes: the first looks for the end, again and again while bytes arrive, and looks
- * at each byte once; the second, on the whole head, takes it apart in place.
+ * Parses the head of a request in two passes. http_head_find() runs whenever input arrives, and
+ * searches for the end of the head. http_head_parse() then splits the complete head in place.
  *
- * Strictness is the point. A server behind a proxy that reads a request in another way than the
- * proxy has done takes part of one client's request for another's; so nothing is repaired or
- * guessed here, and what has more than one reading is refused.
+ * The parser is strict in order to prevent request smuggling. If a proxy and the server behind it
+ * disagree about where a request ends, part of one client's request can become part of another's.
+ * So the parser refuses all ambiguous input, and never repairs it.
  */
 #include "common/http/http_head.h"
 
@@ -14,11 +14,13 @@
 #include "common/base/text.h"
 
 enum {
-    METHOD_MAX = 32, /* longer than any method that anyone has registered */
-    LEADING_MAX = 8  /* bytes of empty lines before a request: old clients send one after a body */
+    METHOD_MAX = 32, /* Longer than any registered method. */
+    /* The bytes of empty lines allowed before a request. Old clients send an empty line after a
+     * body. */
+    LEADING_MAX = 8
 };
 
-/* UNLINK and REBALANCE are minikeyvalue's. */
+/* UNLINK and REBALANCE come from minikeyvalue. */
 static const char *const method_names[HTTP_OTHER] = {
     [HTTP_GET] = "GET",
     [HTTP_HEAD] = "HEAD",
@@ -30,39 +32,37 @@ static const char *const method_names[HTTP_OTHER] = {
     [HTTP_OPTIONS] = "OPTIONS",
 };
 
-/* --- Classes of bytes --- */
+/* --- Character classes --- */
 
-/* None of them asks the locale, as <ctype.h> would. */
+/* These functions avoid <ctype.h>, which depends on the locale. */
 static bool is_alnum(char c)
 {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
-/* RFC 9110's tchar: what methods and names of fields are made of. The '-' is looked at first, as
- * hardly any name has another of these. */
+/* '-' is tested separately, because it is the only punctuation in most names. */
 bool http_is_token_char(char c)
 {
     return is_alnum(c) || c == '-' || (c && strchr("!#$%&'*+.^_`|~", c));
 }
 
-/* Bytes of a target: anything visible, and what is not ASCII. '#' begins a fragment, which a client
- * must not send; letting it through would make it part of a key here and not elsewhere. */
+/* Returns whether a byte may appear in a request target. Visible and non-ASCII bytes are allowed,
+ * except '#'. Clients must not send a fragment, and other software would not treat it as part of
+ * the key. */
 static bool is_target(char c)
 {
     unsigned char byte = (unsigned char)c;
     return byte > ' ' && byte != 0x7f && byte != '#';
 }
 
-/* Bytes of a field's value (RFC 9110, 5.5): what is not ASCII passes, other control bytes do
- * not. */
 bool http_is_value_char(char c)
 {
     unsigned char byte = (unsigned char)c;
     return byte == '\t' || (byte >= ' ' && byte != 0x7f);
 }
 
-/* Bytes of a Host: it goes into the Location of an answer, so nothing that could end the authority
- * there, or hide another in it. */
+/* Returns whether a byte may appear in the Host header. The value is used in the Location of a
+ * redirect, so it must not be able to end the authority or to hide a different host in it. */
 static bool is_host(char c)
 {
     unsigned char byte = (unsigned char)c;
@@ -70,10 +70,9 @@ static bool is_host(char c)
            (c && strchr("_~!$&'()*+,;=[]%", c));
 }
 
-/* --- Finding the end --- */
+/* --- Finding the end of the head --- */
 
-/* How many bytes of empty lines stand before the request; -1 where they are too many. Half of such
- * a line is left for the next call. */
+/* Returns the number of bytes in the complete empty lines before the request. */
 static size_t leading_lines(const char *bytes, size_t len)
 {
     size_t at = 0;
@@ -82,10 +81,9 @@ static size_t leading_lines(const char *bytes, size_t len)
     return at;
 }
 
-/* Looks at the beginning of a request line, as much of it as there is: what can never become one is
- * refused now, and not when a head that goes on for ever has timed out. (TLS on this port, for one:
- * its first byte is no token.) It begins anew at every call; HTTP_HEAD_MAX bounds what that can
- * cost. */
+/* Checks the start of a request line, which may be incomplete. Input that cannot become a request,
+ * such as a TLS handshake, is thus refused at once instead of timing out. Each call starts from the
+ * beginning, but HTTP_HEAD_MAX bounds the cost. */
 static enum status check_start(const char *line, size_t len)
 {
     size_t method = 0;
@@ -94,21 +92,20 @@ static enum status check_start(const char *line, size_t len)
     if (method > METHOD_MAX)
         return ST_BAD_REQUEST;
     if (method == len || (method == 0 && line[0] == '\r' && len == 1))
-        return ST_OK; /* not enough to tell */
+        return ST_OK; /* There is not enough input to decide. */
     if (method == 0 || line[method] != ' ')
         return ST_BAD_REQUEST;
 
     const char *target = line + method + 1;
     size_t rest = len - method - 1;
-    /* One byte more than allowed is enough to see that it is too long. */
     size_t longest = rest > HTTP_URI_MAX + 1 ? HTTP_URI_MAX + 1 : rest;
     if (longest > HTTP_URI_MAX && !memchr(target, ' ', longest) && !memchr(target, '\n', longest))
         return ST_URI_TOO_LONG;
     return ST_OK;
 }
 
-/* A complete request line (its LF at `len`) must have a version: HTTP/0.9 has no fields that would
- * end, so waiting for them would only hold the connection. */
+/* Returns whether a complete request line has an HTTP version. An HTTP/0.9 request has no version
+ * and no headers, so waiting for the end of its head would only hold the connection. */
 static bool has_version(const char *line, size_t len)
 {
     const char *version = memrchr(line, ' ', len);
@@ -116,8 +113,9 @@ static bool has_version(const char *line, size_t len)
            memcmp(version + 1, "HTTP/", 5) == 0;
 }
 
-/* Goes on from *at, line by line; each byte is looked at once, whatever pieces it comes in.
- * The length of the head, or 0. */
+/* Searches for the empty line that ends the head. It starts at *at and advances *at, so the next
+ * call does not search the same bytes. Sets *end to the length of the head if the head is complete.
+ * Returns ST_BAD_REQUEST for a NUL, a bare LF or a request line without a version. */
 static enum status find_end(const char *bytes, size_t begin, size_t len, size_t *at, size_t *end)
 {
     while (*at < len) {
@@ -132,12 +130,13 @@ static enum status find_end(const char *bytes, size_t begin, size_t len, size_t 
         if (stop == begin || bytes[stop - 1] != '\r')
             return ST_BAD_REQUEST;
         *at = stop + 1;
-        /* This LF ends an empty line: CRLF right behind the LF of the line before. */
+        /* The line is empty if its CRLF directly follows the LF of the previous line. */
         if (stop >= begin + 3 && bytes[stop - 2] == '\n') {
             *end = stop + 1;
             return ST_OK;
         }
-        /* The first line is over: it is judged now, since no other may ever come. */
+        /* The request line is checked as soon as it is complete, because no other line may
+         * follow. */
         if (memchr(bytes + begin, '\n', stop + 1 - begin) == lf &&
             !has_version(bytes + begin, stop - begin))
             return ST_BAD_REQUEST;
@@ -145,8 +144,8 @@ static enum status find_end(const char *bytes, size_t begin, size_t len, size_t 
     return ST_OK;
 }
 
-/* Beyond HTTP_HEAD_MAX nothing is looked at: what has no end by then is too large, even if the rest
- * of a pipeline has arrived behind it. */
+/* Only the first HTTP_HEAD_MAX bytes are searched. A head that does not end within them is too
+ * large, even if its end has already arrived. */
 size_t http_head_find(const char *bytes, size_t len, size_t *scanned, enum status *refusal)
 {
     size_t from_start = 0;
@@ -165,7 +164,8 @@ size_t http_head_find(const char *bytes, size_t len, size_t *scanned, enum statu
 
 /* --- The request line --- */
 
-/* Any token passes: whether it is allowed is for the handler to say, who knows the path. */
+/* Returns HTTP_OTHER for an unknown method. The handler decides whether to allow it, because that
+ * depends on the path. */
 static enum http_method find_method(const char *name)
 {
     for (enum http_method method = HTTP_GET; method < HTTP_OTHER; method++)
@@ -174,7 +174,8 @@ static enum http_method find_method(const char *name)
     return HTTP_OTHER;
 }
 
-/* 1.2 would mean 1.1 to a lenient server; nobody sends it, so it is refused with the others. */
+/* Accepts only HTTP/1.0 and HTTP/1.1. A lenient server would treat HTTP/1.2 as 1.1, but no client
+ * sends it. */
 static enum status parse_version(struct http_head *head, const char *text)
 {
     if (strcmp(text, "HTTP/1.1") == 0)
@@ -189,8 +190,8 @@ static enum status parse_version(struct http_head *head, const char *text)
     return ST_OK;
 }
 
-/* Cuts "http://authority" off an absolute-form target (RFC 9112, 3.2.2), which proxies send and
- * servers must accept; NULL where it is not that either. */
+/* Returns the part after "http://authority" of an absolute-form target, which servers must accept
+ * (RFC 9112, 3.2.2). Returns NULL if the target does not have that form. */
 static char *cut_authority(char *target)
 {
     size_t scheme = strncasecmp(target, "http://", 7) == 0    ? 7
@@ -203,14 +204,14 @@ static char *cut_authority(char *target)
     return len ? authority + len : NULL;
 }
 
-/* `target` is NUL-terminated and has no forbidden bytes. The authority of an absolute form is not
- * compared with Host: there is one server here, whatever it is called. */
+/* Splits a target into its path and query. `target` must be NUL-terminated and free of forbidden
+ * bytes. The authority of an absolute-form target is not compared with Host. */
 static enum status parse_target(struct http_head *head, char *target)
 {
     if (strcmp(target, "*") == 0 && head->method != HTTP_OPTIONS)
         return ST_BAD_REQUEST;
     if (strcmp(head->method_name, "CONNECT") == 0)
-        return ST_METHOD; /* its target has a form of its own, and nothing here is a tunnel */
+        return ST_METHOD; /* The server does not provide tunnels. */
     char *path = target;
     if (*target != '/' && strcmp(target, "*") != 0)
         path = cut_authority(target);
@@ -226,7 +227,7 @@ static enum status parse_target(struct http_head *head, char *target)
     return ST_OK;
 }
 
-/* `line` has its CRLF replaced by a NUL. */
+/* Parses the request line, whose CR has been replaced by a NUL. */
 static enum status parse_request_line(struct http_head *head, char *line, size_t len)
 {
     char *target = memchr(line, ' ', len);
@@ -245,14 +246,14 @@ static enum status parse_request_line(struct http_head *head, char *line, size_t
     enum status st = parse_version(head, version);
     if (st)
         return st;
-    /* A space within the target ends up here too: it is not a byte of one. */
+    /* This also refuses a space inside the target. */
     for (const char *c = target; c < version - 1; c++)
         if (!is_target(*c))
             return ST_BAD_REQUEST;
     return parse_target(head, target);
 }
 
-/* --- Fields --- */
+/* --- Headers --- */
 
 static bool is_tag_list(const char *name)
 {
@@ -263,9 +264,10 @@ static bool is_tag_list(const char *name)
            (strcasecmp(name, "If-Match") == 0 || strcasecmp(name, "If-None-Match") == 0);
 }
 
-/* Repeated lines of a list mean the same as one line with commas (RFC 9110, 5.3), also in an AWS
- * signature. This appends `value` to an earlier header of the same name, and returns false if there
- * is none. The headers in between move into the space that `line` no longer needs. */
+/* Appends `value` to an earlier header of the same name, and returns false if there is no such
+ * header. Repeated lines of a list are equivalent to one line with commas (RFC 9110, 5.3),
+ * including in an AWS signature. The headers in between are moved into the space that `line` no
+ * longer needs. */
 static bool join_repeated(struct http_head *head, char *line, const char *value)
 {
     char copy[HTTP_HEAD_MAX];
@@ -286,14 +288,14 @@ static bool join_repeated(struct http_head *head, char *line, const char *value)
     return true;
 }
 
-/* Cuts the line at its colon, and white space off the value. */
+/* Splits a header line at its colon, trims the value, and adds the header to `head`. */
 static enum status parse_header(struct http_head *head, char *line, size_t len)
 {
     size_t name = 0;
     while (name < len && http_is_token_char(line[name]))
         name++;
-    /* White space before the colon and folded lines end up here: both have been used to make two
-     * servers see two different requests. */
+    /* This also refuses folded lines and white space before the colon. Both have been used for
+     * request smuggling. */
     if (name == 0 || name == len || line[name] != ':')
         return ST_BAD_REQUEST;
     if (head->header_count == HTTP_HEADERS_MAX)
@@ -314,10 +316,10 @@ static enum status parse_header(struct http_head *head, char *line, size_t len)
     return ST_OK;
 }
 
-/* --- What the fields mean for the framing --- */
+/* --- Framing: where the request ends --- */
 
-/* Digits, and nothing else: a sign, a list or white space inside would be read differently
- * elsewhere. */
+/* Parses Content-Length, which must appear only once and consist only of digits. Other software
+ * could interpret a sign, a list or white space differently. */
 static enum status parse_length(struct http_head *head, const char *text)
 {
     uint64_t length;
@@ -328,8 +330,7 @@ static enum status parse_length(struct http_head *head, const char *text)
     return ST_OK;
 }
 
-/* True where the comma-separated list has the token. Connection: is such a list, and "upgrade,
- * close" means close. */
+/* Returns whether a comma-separated list, such as "upgrade, close", contains the token. */
 static bool list_has(const char *list, const char *token)
 {
     size_t len = strlen(token);
@@ -343,20 +344,21 @@ static bool list_has(const char *list, const char *token)
     return false;
 }
 
-/* What the fields that decide about the framing have said, taken together. */
+/* A summary of the Host, Transfer-Encoding and Connection headers. */
 struct framing {
     unsigned hosts, codings, unknown_codings;
     bool close, keep, bad_host;
 };
 
-/* Names know no case. The first letter tells most fields that mean nothing here. */
+/* Compares the name of a header in any letter case. Checking the first letter avoids most calls of
+ * strcasecmp(). */
 static bool is_named(const struct http_header *header, const char *name)
 {
     return (header->name[0] | 0x20) == (name[0] | 0x20) && strcasecmp(header->name, name) == 0;
 }
 
-/* Takes one field into account; most are none of these. Only a length is refused at once: the
- * others may come twice, or in a combination that decides with which status. */
+/* Records a header in `seen` or `head` if it affects the framing. Only a bad Content-Length is
+ * refused here. For the other headers, the status depends on how they are combined. */
 static enum status note_framing(struct http_head *head, struct framing *seen,
                                 const struct http_header *header)
 {
@@ -379,7 +381,8 @@ static enum status note_framing(struct http_head *head, struct framing *seen,
     return ST_OK;
 }
 
-/* What ends where must be beyond doubt: whatever two servers could read in two ways is refused. */
+/* Determines the length of the body and whether the connection stays open. Refuses any combination
+ * of headers that two servers could interpret differently. */
 static enum status check_framing(struct http_head *head)
 {
     struct framing seen = {0};
@@ -390,8 +393,7 @@ static enum status check_framing(struct http_head *head)
     }
     if (seen.hosts > 1 || seen.bad_host || (seen.hosts == 0 && head->minor == 1))
         return ST_BAD_REQUEST;
-    /* The order decides about the status: what is ambiguous (400) comes before what is only unknown
-     * (501). */
+    /* An ambiguous request (400) takes precedence over an unknown coding (501). */
     if (seen.codings && (head->has_length || head->minor == 0))
         return ST_BAD_REQUEST;
     if (seen.unknown_codings)
@@ -399,17 +401,18 @@ static enum status check_framing(struct http_head *head)
     if (seen.codings > 1)
         return ST_BAD_REQUEST;
     head->chunked = seen.codings == 1;
-    /* RFC 9110 gives such a body no meaning; some servers read it, and some take it for a
-     * request. */
+    /* RFC 9110 gives the body of a GET or HEAD no meaning. Some servers read it, and others treat
+     * it as the next request. */
     if ((head->method == HTTP_GET || head->method == HTTP_HEAD) && http_head_has_body(head))
         return ST_BAD_REQUEST;
     head->keep_alive = !seen.close && (seen.keep || head->minor == 1);
     return ST_OK;
 }
 
-/* --- */
+/* --- The whole head --- */
 
-/* `fields` is left as it is: only the first header_count of them mean anything. */
+/* Resets the head. The `headers` array is not cleared, because only `header_count` entries are
+ * used. */
 static void clear(struct http_head *head)
 {
     head->method = HTTP_OTHER;
@@ -434,7 +437,7 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
         if (!lf || lf == line || lf[-1] != '\r')
             return ST_BAD_REQUEST;
         size_t line_len = (size_t)(lf - 1 - line);
-        if (line_len == 0) /* the empty line: the end, or no request line at all */
+        if (line_len == 0) /* An empty line ends the head, and must not be its first line. */
             return first || lf + 1 != end ? ST_BAD_REQUEST : check_framing(head);
         lf[-1] = 0;
         enum status st =
@@ -447,7 +450,7 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
     return ST_BAD_REQUEST;
 }
 
-/* A walk over at most a hundred; a table would cost more for the few that are asked for. */
+/* A linear search is enough, because there are at most 100 headers and few lookups. */
 const char *http_head_header(const struct http_head *head, const char *name)
 {
     for (size_t i = 0; i < head->header_count; i++)
@@ -489,7 +492,8 @@ const char *http_malformed_why(const struct http_head *head)
                          "Content-Length";
     if ((head->method == HTTP_GET || head->method == HTTP_HEAD) && http_head_has_body(head))
         return MALFORMED "a GET or HEAD cannot have a body";
-    /* Parsing stops at a bad line, so a Host that seems to be missing may follow it. */
+    /* Parsing stops at the first bad line. If Host seems to be missing, it may follow such a line,
+     * so the message names both causes. */
     return MALFORMED "it needs exactly one Host header with a valid host name, and every header "
                      "line must have the form 'Name: value', without control characters";
 }

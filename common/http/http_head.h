@@ -1,8 +1,10 @@
 /*
- * The head of an HTTP/1 request, parsed strictly (RFC 9112): pure functions over bytes, no sockets,
- * no memory of their own, any thread. larder-api(7), 'HTTP', has the table of what is refused, and
- * with which status. The limits are on what a client may make us keep before anyone knows what it
- * wants.
+ * A strict parser (RFC 9112) for the head of an HTTP/1 request. The head consists of the request
+ * line, the headers and the empty line after them. These functions do no I/O, allocate no memory,
+ * and may run on any thread.
+ *
+ * larder-api(7), 'HTTP', lists what is refused, and with which status. The limits bound the memory
+ * that a client can occupy before its request is examined.
  */
 #ifndef LARDER_COMMON_HTTP_HEAD_H
 #define LARDER_COMMON_HTTP_HEAD_H
@@ -15,8 +17,9 @@
 #include "common/base/status.h"
 
 enum {
-    HTTP_HEAD_MAX = 16 * 1024, /* bytes of a head, with its empty line */
-    HTTP_URI_MAX = 8 * 1024,   /* of the target: a key of 1024 bytes is 3 KiB when all is escaped */
+    HTTP_HEAD_MAX = 16 * 1024, /* The bytes of a head, including its empty line. */
+    /* The bytes of a target. A 1,024-byte key takes 3 KiB if it is fully escaped. */
+    HTTP_URI_MAX = 8 * 1024,
     HTTP_HEADERS_MAX = 100
 };
 
@@ -29,52 +32,54 @@ enum http_method {
     HTTP_UNLINK,
     HTTP_REBALANCE,
     HTTP_OPTIONS,
-    HTTP_OTHER /* any other token: answered 405 */
+    HTTP_OTHER /* Any other method. */
 };
 
 struct http_header {
-    const char *name;  /* as sent; NUL-terminated in place */
-    const char *value; /* without white space around it; NUL-terminated in place */
+    const char *name;  /* NUL-terminated, in the letter case in which it was sent. */
+    const char *value; /* NUL-terminated, without surrounding white space. */
 };
 
-/* The pointers go into the bytes that were parsed, which the caller keeps as long as this. */
+/* A parsed head. Its pointers refer to the parsed bytes, which must outlive it. */
 struct http_head {
     enum http_method method;
-    const char *method_name; /* as sent: methods tell upper case from lower (RFC 9110, 9.1) */
-    const char
-        *path; /* of the target, raw: before '?', not decoded; an absolute-form target is cut */
+    const char *method_name; /* The method as it was sent. Methods are case-sensitive. */
+    const char *path;        /* The path of the target, still percent-encoded. */
     size_t path_len;
-    const char *query; /* after '?', raw; "" without one */
+    const char *query; /* The text after '?', still percent-encoded, or "". */
     size_t query_len;
-    unsigned minor;        /* HTTP/1.minor: 0 or 1 */
-    bool keep_alive;       /* the client allows another request after this one */
-    bool chunked;          /* the only transfer coding there is */
-    bool has_length;       /* a Content-Length was sent */
-    uint64_t length;       /* its value */
-    bool expects_continue; /* HTTP/1.1 and Expect: 100-continue */
+    unsigned minor;        /* The minor HTTP version: 0 or 1. */
+    bool keep_alive;       /* The client allows another request after this one. */
+    bool chunked;          /* The body is chunked. No other transfer coding is supported. */
+    bool has_length;       /* The request has a Content-Length. */
+    uint64_t length;       /* The Content-Length, or 0 if there is none. */
+    bool expects_continue; /* The request is HTTP/1.1 and has "Expect: 100-continue". */
     struct http_header fields[HTTP_HEADERS_MAX];
     size_t header_count;
 };
 
 /*
- * Looks for the end of a head at the front of `bytes`. Returns its length with the empty line, 0
- * where it is not complete yet. Leading CRLFs (RFC 9112, 2.2) count as part of it, at most 4 of
- * them. *refusal is set, and 0 returned, where what is there can never become a good head: too long
- * a line or head, bare LF, NUL, not a request line at all. `scanned` (may be NULL) remembers
- * between calls how far it has looked, beginning with 0.
+ * Searches for the end of a head at the start of `bytes`. Returns the length of the head, or 0 if
+ * it is incomplete. Up to four leading CRLFs (RFC 9112, 2.2) count as part of the head.
+ *
+ * If the input cannot become a valid head, the function sets *refusal to an error and returns 0.
+ * The causes are an overlong target or head, a bare LF, a NUL, and a malformed request line.
+ *
+ * *scanned saves the position of the search between calls, and must start at 0. `scanned` may be
+ * NULL.
  */
 size_t http_head_find(const char *bytes, size_t len, size_t *scanned,
                       enum status *refusal) MUST_CHECK;
 
-/* Parses a complete head of `len` bytes as http_head_find() measured it, writing NULs into it.
- * ST_OK, or the refusal: the connection is then to be closed after the answer. */
+/* Parses a complete head, whose length comes from http_head_find(), and writes NULs into `bytes`.
+ * If it returns an error, the server must respond with that error and close the connection. */
 enum status http_head_parse(struct http_head *head, char *bytes, size_t len) MUST_CHECK;
 
-/* The value of the first field of that name, in any case of letters; NULL without one. Host,
- * Content-Length and Transfer-Encoding are there once at most, or the head was refused. */
+/* Returns the value of the first header with that name in any letter case, or NULL. A valid head
+ * has at most one Host, one Content-Length and one Transfer-Encoding. */
 const char *http_head_header(const struct http_head *head, const char *name);
 
-/* True where a body follows that must be read before the next request. False for a length of 0. */
+/* Returns whether the body is chunked or has a length above 0. */
 bool http_head_has_body(const struct http_head *head);
 
 /* Returns a static message that explains to the client why http_head_parse() returned

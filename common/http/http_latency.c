@@ -1,3 +1,4 @@
+/* Records request latencies in histograms, and formats them for Prometheus. */
 #include "common/http/http_latency.h"
 
 #include <inttypes.h>
@@ -10,8 +11,9 @@
 #include "common/base/loop.h"
 #include "common/http/http_request.h"
 
-/* The clock is the coarse one, so finer bounds would mean nothing. The sum is right on average: a
- * short request meets a tick as often as it is long. */
+/* The upper bounds of the buckets. Times come from the coarse clock, so finer bounds would be
+ * meaningless. The sum is still accurate on average, because the chance that the clock ticks during
+ * a short request is proportional to its duration. */
 static const unsigned bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 10000, 60000};
 _Static_assert(sizeof bounds_ms / sizeof *bounds_ms == HTTP_LATENCY_BOUNDS, "one bound per bucket");
 
@@ -39,7 +41,8 @@ enum http_kind http_kind_of_method(const struct http_request *req)
     return kinds[http_request_method(req)];
 }
 
-/* A counter has one writer, so no locked instruction is needed. */
+/* Adds to a counter. Only one thread writes each counter, so no atomic read-modify-write is
+ * needed. */
 static void add(atomic_uint_least64_t *counter, uint64_t more)
 {
     atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + more,

@@ -1,6 +1,7 @@
 /*
- * Histograms of the time from the head of a request to the beginning of its answer, by kind. Each
- * server has its own, which only its loop writes; any thread may read.
+ * Histograms of the time from the arrival of a request's headers to the start of its response, with
+ * one histogram for each kind of request. Each server has its own set. Only the server's event loop
+ * writes to it, but any thread may read it.
  */
 #ifndef LARDER_COMMON_HTTP_LATENCY_H
 #define LARDER_COMMON_HTTP_LATENCY_H
@@ -28,26 +29,27 @@ enum http_kind {
 enum { HTTP_LATENCY_BOUNDS = 11 };
 #define HTTP_LATENCY_HELP "Time from the request headers to the start of the response."
 
-/* In cache lines of its own. */
+/* The alignment keeps the counters of different threads in different cache lines. */
 struct http_latency {
     struct {
         alignas(128) atomic_uint_least64_t sum_ms;
-        atomic_uint_least64_t buckets[HTTP_LATENCY_BOUNDS + 1]; /* a request is in one of them */
+        atomic_uint_least64_t buckets[HTTP_LATENCY_BOUNDS + 1]; /* The counts are not cumulative. */
     } kinds[HTTP_KINDS];
 };
 
-/* For free(). NULL: no memory. */
+/* Returns empty histograms, which the caller releases with free(), or NULL if memory runs out. */
 struct http_latency *http_latency_new(void) MUST_CHECK;
-/* Never HTTP_KIND_LIST or HTTP_KIND_ADMIN: each server knows those by itself. */
+/* Classifies a request by its method. The caller must recognize HTTP_KIND_LIST and HTTP_KIND_ADMIN
+ * itself. */
 enum http_kind http_kind_of_method(const struct http_request *req) MUST_CHECK;
-/* To be called from http_server_options.answering. */
+/* Records the latency of a request. Call it from the server's `on_response` callback. */
 void http_latency_note(struct http_latency *latency, enum http_kind kind,
                        const struct http_request *req);
 
-/* Adds the numbers of one server to those of several. */
+/* Adds the histograms of one server to `sum`. */
 void http_latency_add(struct http_latency *sum, const struct http_latency *latency);
-/* Appends the series in Prometheus' text format, without a heading. `labels`: each with a comma
- * behind it. */
+/* Appends the series in the Prometheus text format, without HELP and TYPE lines. Each label in
+ * `labels` must be followed by a comma. */
 void http_latency_metrics(const struct http_latency *latency, const char *name, const char *labels,
                           struct buf *out);
 

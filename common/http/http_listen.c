@@ -1,3 +1,4 @@
+/* Opens the listening socket of a server, and explains failures to the operator. */
 #include "common/http/http_listen.h"
 
 #include <errno.h>
@@ -55,13 +56,13 @@ static bool is_free(const struct addrinfo *info)
     return fd >= 0;
 }
 
-/* The port that the kernel has chosen where 0 was asked for. */
+/* Returns the port of a socket, which the kernel has chosen if port 0 was requested. */
 static uint16_t bound_port(int fd)
 {
     struct sockaddr_in6 address = {0};
     socklen_t len = sizeof address;
     (void)getsockname(fd, (struct sockaddr *)&address, &len);
-    return ntohs(address.sin6_port); /* that of IPv4 is in the same place */
+    return ntohs(address.sin6_port); /* An IPv4 address has its port at the same offset. */
 }
 
 const char *http_listen_advice(int err)
@@ -97,8 +98,8 @@ static void log_failure(const char *address, uint16_t port, int code, int err)
                    : http_listen_advice(err));
 }
 
-/* The addresses in the order of getaddrinfo(), which puts the one first that is likeliest to work
- * (RFC 6724). Only the error of the last is told; there is seldom more than one. */
+/* The addresses are tried in the order of getaddrinfo(), which puts the most promising one first
+ * (RFC 6724). Only the last error is logged, because there is rarely more than one address. */
 int http_listen(const char *address, uint16_t port, bool exclusive, uint16_t *bound)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};

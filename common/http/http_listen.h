@@ -1,5 +1,7 @@
-/* Listening TCP sockets. Several may listen on the same address and port (SO_REUSEPORT); the kernel
- * spreads the connections. */
+/*
+ * Opens listening TCP sockets. Several sockets may listen on the same address and port
+ * (SO_REUSEPORT), and the kernel then distributes the connections among them.
+ */
 #ifndef LARDER_COMMON_HTTP_LISTEN_H
 #define LARDER_COMMON_HTTP_LISTEN_H
 
@@ -8,13 +10,17 @@
 
 #include "common/base/attr.h"
 
-/* Listens on `address` (a name: the first of its addresses that can be had; resolving it blocks).
- * A non-blocking socket, or -1 (logged). With `exclusive` that is also where anybody listens there
- * already; a program that starts in that very moment is not noticed. `port` 0: any free one; *bound
- * is the one that it has. */
+/*
+ * Returns a non-blocking socket that listens on `address`, or logs the error and returns -1. A host
+ * name is resolved, which blocks, and its first usable address is taken. If `port` is 0, any free
+ * port is used. The actual port is stored in *bound.
+ *
+ * With `exclusive`, the call fails if another socket already listens there. A program that starts
+ * at the same moment may go undetected.
+ */
 int http_listen(const char *address, uint16_t port, bool exclusive, uint16_t *bound) MUST_CHECK;
 
-/* Returns the remedy for the errno of a failed attempt to listen. */
+/* Returns advice for the operator, given the errno of a failed attempt to listen. */
 const char *http_listen_advice(int err);
 
 #endif

@@ -1,10 +1,12 @@
 /*
- * An entry: asked → known → (a minute later) asked again, while the old addresses are used → known.
- * Where the name server fails, the old addresses stay: a store whose volumes are all up must not
- * stand still for that. Only 'there is no such name' makes them forgotten.
+ * Caches the addresses of host names, and resolves them in the background.
  *
- * Each question has a thread, so one name server that is silent does not keep the others waiting.
- * The threads are detached: a process need not wait for a name server to end.
+ * An entry is fresh for a minute. The next use after that starts a new lookup, and returns the old
+ * addresses meanwhile. If the name server fails, the old addresses stay in use, so that a DNS
+ * outage does not stop a healthy store. They are dropped only if the name no longer exists.
+ *
+ * Each lookup has its own thread, so one slow lookup does not delay the others. The threads are
+ * detached, so that the process can exit without waiting for a name server.
  */
 #include "common/http/http_names.h"
 
@@ -21,31 +23,33 @@
 #include "common/base/thread.h"
 
 enum {
-    NAMES_MAX = 256,   /* at once; the one that was wanted longest ago makes room */
-    THREADS_MAX = 64,  /* that ask; who is too many gets one when he asks again */
-    FRESH_MS = 60000,  /* a name that has moved is noticed then, */
-    STALE_MS = 600000, /* and used while it is asked for anew for so long; then asked for first */
-    FAILED_MS = 1000,  /* between two questions that fail */
+    NAMES_MAX = 256, /* The size of the cache. The least recently used entry is replaced. */
+    /* The limit for concurrent lookups. Further ones start when their callers retry. */
+    THREADS_MAX = 64,
+    FRESH_MS = 60000,  /* How long a result is used without a new lookup. */
+    STALE_MS = 600000, /* How much longer an expired result may be used during a lookup. */
+    FAILED_MS = 1000,  /* The delay before a failed lookup is repeated. */
     ADDRESS_SIZE = 64
 };
 
 struct name {
-    char host[HTTP_NAMES_HOST]; /* "": not in use */
+    char host[HTTP_NAMES_HOST]; /* "" if the entry is unused. */
     char addresses[HTTP_NAMES_ADDRESSES];
-    char preferred[ADDRESS_SIZE]; /* the address that last accepted a connection, or "" */
-    int error;                    /* of the last question */
-    bool resolving;               /* a thread has it: it stays where it is */
-    uint64_t fresh_ms;            /* loop_now_ms() until which there is no need to ask again */
-    uint64_t used_ms;             /* when somebody last wanted it */
+    char preferred[ADDRESS_SIZE]; /* The address that last accepted a connection, or "". */
+    int error;                    /* The EAI_ code of the last lookup, or 0. */
+    bool resolving;               /* A thread is using the entry, so it cannot be replaced. */
+    uint64_t fresh_ms;            /* The loop_now_ms() at which a new lookup is due. */
+    uint64_t used_ms;             /* The loop_now_ms() of the last use. */
 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* over all of it */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* Protects `names` and `threads`. */
 static struct name names[NAMES_MAX];
 static unsigned threads;
 
-/* --- asking --- */
+/* --- Resolving --- */
 
-/* Without those of one interface only ("fe80::1%eth0"), which nobody can be told. */
+/* Appends an address to the comma-separated list, if it fits. An address with a zone, such as
+ * "fe80::1%eth0", is skipped because it cannot be passed to libcurl. */
 static void add_address(char addresses[HTTP_NAMES_ADDRESSES], const struct addrinfo *info)
 {
     char address[ADDRESS_SIZE];
@@ -58,7 +62,8 @@ static void add_address(char addresses[HTTP_NAMES_ADDRESSES], const struct addri
                        address);
 }
 
-/* Needs the lock. Moves the preferred address to the front of the list, if it is in the list. */
+/* Moves the preferred address to the front of the list, if the list contains it. The caller holds
+ * the lock. */
 static void put_preferred_first(struct name *name)
 {
     char list[HTTP_NAMES_ADDRESSES + 2], wanted[ADDRESS_SIZE + 2];
@@ -73,7 +78,7 @@ static void put_preferred_first(struct name *name)
 
 static void *resolve_thread(void *arg)
 {
-    struct name *name = arg; /* its host does not change while `asking` */
+    struct name *name = arg; /* name->host does not change while name->resolving is set. */
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *list = NULL;
     char addresses[HTTP_NAMES_ADDRESSES] = "";
@@ -98,7 +103,8 @@ static void *resolve_thread(void *arg)
     return NULL;
 }
 
-/* With the lock held. Without a thread for it, who asks again tries again. */
+/* Starts a thread that resolves the name. If no thread is available, the next http_names_find()
+ * tries again. The caller holds the lock. */
 static void start_lookup(struct name *name)
 {
     pthread_t thread;
@@ -109,9 +115,10 @@ static void start_lookup(struct name *name)
     threads++;
 }
 
-/* --- looking --- */
+/* --- The cache --- */
 
-/* With the lock held. NULL: a thread is about each of them. */
+/* Returns the entry for `host`, and replaces the least recently used entry if there is none.
+ * Returns NULL if every entry is being resolved. The caller holds the lock. */
 static struct name *find_name(const char *host)
 {
     struct name *oldest = NULL;

@@ -1,8 +1,9 @@
 /*
- * Hosts that are named, and the addresses that they have: one table for all loops of the process.
- * A resolver blocks, for as long as its name server is silent, so it runs on threads of its own;
- * who asks is told at once what is known, and asks again. So an answer is kept however late it
- * comes, also where nobody waits for it any more.
+ * A non-blocking host name resolver, with one cache for all event loops of the process.
+ *
+ * getaddrinfo() blocks while a name server is unresponsive, so it runs on separate threads. Callers
+ * get the cached state immediately, and poll until the lookup has finished. A result is cached
+ * however late it arrives, even if no caller is waiting for it any more.
  */
 #ifndef LARDER_COMMON_HTTP_NAMES_H
 #define LARDER_COMMON_HTTP_NAMES_H
@@ -13,12 +14,13 @@ enum { HTTP_NAMES_HOST = 256, HTTP_NAMES_ADDRESSES = 512 };
 
 enum http_name {
     HTTP_NAME_KNOWN,
-    HTTP_NAME_ASKED, /* the name server has not answered yet */
-    HTTP_NAME_FAILED /* it has no address; asked again a second later, if somebody wants to know */
+    HTTP_NAME_ASKED, /* The lookup is in progress. */
+    HTTP_NAME_FAILED /* The lookup failed. A call after one second repeats it. */
 };
 
-/* Writes the numeric addresses of `host`, with commas between, or to *error (EAI_…) why there are
- * none. Any thread; never blocks. */
+/* Looks up `host` without blocking. With HTTP_NAME_KNOWN, `addresses` holds its numeric addresses,
+ * separated by commas. With HTTP_NAME_FAILED, *error holds an EAI_ code. Any thread may call this
+ * function. */
 enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRESSES],
                                int *error) MUST_CHECK;
 /* Records that a connection to this address of `host` succeeded. http_names_find() lists it first

@@ -1,10 +1,11 @@
 /*
- * Answers. They are written into the connection's output, and leave on its turn: the caller may be
- * anywhere, also in the middle of that connection's own callbacks.
+ * Writes and sends responses. A response is first written to the connection's output, and is sent
+ * when the connection's state machine next runs. A handler can therefore respond from anywhere on
+ * the loop, including from the connection's own callbacks.
  *
- * What the socket does not take waits; a file goes from the page cache to the socket, and never
- * through this process. (sendfile may wait for the disk where the page cache has not got the file;
- * readahead keeps that short.)
+ * Output that the socket does not accept waits until the socket is writable. A file goes from the
+ * page cache to the socket with sendfile(), unless OpenSSL has to encrypt it. sendfile() can block
+ * on the disk if the data is not cached, but readahead keeps that wait short.
  */
 #include <assert.h>
 #include <errno.h>
@@ -22,15 +23,16 @@
 #include "common/http/http_conn.h"
 
 enum {
-    SENDFILE_MAX = 1024 * 1024,    /* of one sendfile */
-    FLUSH_BUDGET = 4 * 1024 * 1024 /* so that one fast client does not keep the loop to itself */
+    SENDFILE_MAX = 1024 * 1024, /* The bytes in one call of sendfile(). */
+    /* The bytes in one flush, so that one fast client cannot monopolize the loop. */
+    FLUSH_BUDGET = 4 * 1024 * 1024
 };
 
-/* --- Fields --- */
+/* --- Headers --- */
 
 void http_reply_header(struct http_request *req, const char *name, const char *value)
 {
-    /* Values come from keys and clients: none may begin a line of its own. */
+    /* Values can come from keys and from clients, so a line break could inject a header. */
     if (strpbrk(value, "\r\n")) {
         log_event(LOG_ERROR, "http", "request=%s error=\"omitted %s: its value has a line break\"",
                   req->id, name);
@@ -53,12 +55,12 @@ void http_reply_headerf(struct http_request *req, const char *name, const char *
     if (vasprintf(&text, format, values) >= 0)
         http_reply_header(req, name, text);
     else
-        req->headers.failed = true; /* an answer without the field would be another answer */
+        req->headers.failed = true; /* The response must not be sent without this header. */
     va_end(values);
     free(text);
 }
 
-/* True where the handler has added a field itself, and a default would be a second one. */
+/* Returns whether the handler has added a header that begins with `line_start`. */
 static bool has_header(const struct http_request *req, const char *line_start)
 {
     const char *text = buf_text(&req->headers);
@@ -66,10 +68,11 @@ static bool has_header(const struct http_request *req, const char *line_start)
     return at && (at == text || at[-1] == '\n');
 }
 
-/* --- The head --- */
+/* --- Starting and finishing a response --- */
 
-/* What every answer begins with behind its status line, up to the request's id. Made once a second;
- * time() costs a fifth of what a clock with milliseconds does. */
+/* Returns the headers that follow the status line of every response, up to the value of
+ * Larder-Request-Id. They are formatted once per second. time() costs a fifth as much as a
+ * millisecond clock. */
 static const char *common_headers(struct http_server *server)
 {
     time_t now = time(NULL);
@@ -84,16 +87,20 @@ static const char *common_headers(struct http_server *server)
     return server->common;
 }
 
-/* Answers that end with their head, whatever it says (RFC 9112, 6.3). */
+/* Returns whether responses with this status never have a body (RFC 9112, 6.3). */
 static bool is_bodiless(int status)
 {
     return status < 200 || status == 204 || status == 304;
 }
 
-/* Begins an answer with `length` bytes, or with as many as will come (-1): in chunks, or to a
- * client of HTTP/1.0 until the connection is closed. `whole`: nothing more of the request's body is
- * wanted. False where no bytes are to be sent: the client is gone, or has not asked for them. Hot:
- * a redirect is little more than this, so no formats. */
+/*
+ * Writes the head of a response whose body has `length` bytes. If `length` is -1, the body is
+ * chunked; for an HTTP/1.0 client, it ends when the connection closes. `complete` means that the
+ * handler reads no more of the request body.
+ *
+ * Returns false if no body is to be sent, because the client is gone, the method is HEAD, or the
+ * status allows none. This is most of the work for a redirect, so it avoids printf formats.
+ */
 static bool begin_response(struct http_request *req, int status, int64_t length, bool complete)
 {
     struct http_server *server = req->conn->server;
@@ -105,7 +112,7 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
     req->chunked_reply = length < 0 && req->head.minor > 0;
     req->closes |= server->draining || (length < 0 && !req->chunked_reply);
     if (complete)
-        http_body_abandon(req); /* whether the connection goes on is to be in the head */
+        http_body_abandon(req); /* This may add "Connection: close" below. */
     if (server->options.answering)
         server->options.answering(req, server->options.arg);
     buf_adds(out, "HTTP/1.1 ");
@@ -136,7 +143,7 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
     return !is_bodiless(status) && req->head.method != HTTP_HEAD;
 }
 
-/* The answer is complete, or will never be: then the connection is cut. */
+/* Ends the request. Closes the connection if the response is not complete or the client is gone. */
 static void finish(struct http_request *req, bool complete)
 {
     struct http_conn *conn = req->conn;
@@ -146,11 +153,11 @@ static void finish(struct http_request *req, bool complete)
         http_conn_wake(conn);
         return;
     }
-    req->body = HTTP_BODY_BROKEN; /* a sink that is being called gets no more */
+    req->body = HTTP_BODY_BROKEN; /* If the caller is the sink, it must not be called again. */
     http_conn_close(conn);
 }
 
-/* --- Whole answers --- */
+/* --- Complete responses --- */
 
 void http_reply(struct http_request *req, int status, const void *body, size_t len)
 {
@@ -178,7 +185,8 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
     buf_free(&text);
 }
 
-/* The file or the block is done with. `err`: why its rest cannot be read, or 0. */
+/* Releases the file or block, and calls its `done` callback. `err` is the errno of a failed read,
+ * or 0. */
 static void end_body(struct http_output *out, int err)
 {
     void (*done)(void *arg, int err) = out->done;
@@ -221,7 +229,7 @@ void http_reply_block(struct http_request *req, int status, const char *block, s
     reply_with_body(req, status, length, done, arg);
 }
 
-/* --- Answers in pieces --- */
+/* --- Streamed responses --- */
 
 void http_reply_start(struct http_request *req, int status)
 {
@@ -242,7 +250,7 @@ void http_reply_piece(struct http_request *req, const void *data, size_t len,
     req->drained = drained;
     req->drained_arg = arg;
     struct buf *out = &req->conn->out.text;
-    /* A chunk of no bytes would be the last. */
+    /* An empty chunk would end the body. */
     if (len && http_conn_is_open(req->conn) && req->head.method != HTTP_HEAD) {
         if (req->chunked_reply)
             buf_addf(out, "%zx\r\n", len);
@@ -264,8 +272,8 @@ size_t http_reply_piece_now(struct http_request *req, const void *data, size_t l
         (void)http_output_flush(conn);
     size_t sent = http_conn_is_open(conn) ? len - (size_t)conn->out.left : 0;
     end_body(&conn->out, 0);
-    /* Unsent headers may be in one TLS record with the first bytes, and OpenSSL requires that the
-     * next write begins with all of that record. */
+    /* Unsent headers may share a TLS record with the first bytes of the body. OpenSSL requires the
+     * next write to repeat that whole record, so those bytes are copied. */
     size_t headers = conn->out.text.len - conn->out.sent;
     if (headers && headers < HTTP_TLS_RECORD) {
         sent = len < HTTP_TLS_RECORD - headers ? len : HTTP_TLS_RECORD - headers;
@@ -287,7 +295,7 @@ void http_reply_end(struct http_request *req, bool complete)
     finish(req, complete);
 }
 
-/* --- They leave --- */
+/* --- Sending --- */
 
 bool http_output_empty(const struct http_output *out)
 {
@@ -301,7 +309,8 @@ void http_output_drop(struct http_output *out)
     out->sent = 0;
 }
 
-/* One record. What the socket does not take of a file is read again, so none of it is kept. */
+/* Sends one TLS record. File data that the socket does not accept is read again next time, so it
+ * needs no buffer. */
 static ssize_t send_encrypted(const struct http_output *out, struct http_tls *tls)
 {
     char piece[HTTP_TLS_RECORD];
@@ -317,7 +326,7 @@ static ssize_t send_encrypted(const struct http_output *out, struct http_tls *tl
     return http_tls_send(tls, parts, 2);
 }
 
-/* One system call. The text shares a packet with the beginning of what is behind it. */
+/* Sends with one system call. The text shares a packet with the start of the block or file. */
 static ssize_t send_some(struct http_output *out, int socket)
 {
     size_t text = out->text.len - out->sent;
@@ -329,7 +338,7 @@ static ssize_t send_some(struct http_output *out, int socket)
     if (!out->block)
         return send(socket, out->text.data + out->sent, text,
                     MSG_NOSIGNAL | (out->file >= 0 ? MSG_MORE : 0));
-    /* sendmsg reads what it is given, though iovec has no const for it. */
+    /* sendmsg() only reads the block, although iov_base is not const. */
     struct iovec parts[] = {{out->text.data + out->sent, text},
                             {(void *)(uintptr_t)out->block, out->left}};
     struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
@@ -349,8 +358,9 @@ static void advance(struct http_output *out, size_t sent)
         end_body(out, 0);
 }
 
-/* A client that goes away is no event; a file that cannot be read is, and one that became shorter
- * (`err` 0). Its watcher is told of errors that a socket does not have. */
+/* Aborts the connection after a failure to send. `err` is an errno, or 0 if the file ended early.
+ * The failure is logged unless the client simply disconnected. sendfile() reports errors of both
+ * the file and the socket, so only errors that a socket cannot cause are passed to `done`. */
 static void send_failed(struct http_conn *conn, int err)
 {
     struct http_output *out = &conn->out;
@@ -365,8 +375,8 @@ static void send_failed(struct http_conn *conn, int err)
     http_conn_abort(conn);
 }
 
-/* The output of an embedded request goes into its response buffer. Reading a file can wait for the
- * disk in the same cases as sendfile() does. */
+/* Moves the output of an embedded request into its response buffer. Reading a file can block on the
+ * disk, just as sendfile() can. */
 static void flush_embedded(struct http_conn *conn)
 {
     struct http_output *out = &conn->out;
@@ -422,7 +432,8 @@ bool http_output_flush(struct http_conn *conn)
         advance(out, (size_t)sent);
     }
     conn->blocked = !http_output_empty(out);
-    if (out->sent == out->text.len) { /* its memory is for the next answer, unless it is much */
+    /* The buffer is reused for the next response, unless it is large. */
+    if (out->sent == out->text.len) {
         out->sent = 0;
         buf_clear(&out->text);
         if (out->text.cap > HTTP_IDLE_BUFFER)

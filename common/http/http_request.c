@@ -1,10 +1,10 @@
 /*
- * What a handler may ask of a request, and the request's body: held back until the handler wants
- * it, then handed to its sink. After the answer the sink hears nothing more, and the rest is
- * dropped, or the connection is given up.
+ * Gives handlers access to a request and its body. The body is not read until the handler asks for
+ * it, and then goes to the handler's sink. After the response, the sink is not called again. The
+ * rest of the body is then discarded, or the connection is closed.
  *
- * A sink may answer the request from within `data` or `end`. So whatever is done after a call of it
- * looks at req->body again, and not at what was known before.
+ * A sink may respond to the request from within `data` or `end`. So the state of the request must
+ * be read again after every call of the sink.
  */
 #include "common/http/http_request.h"
 
@@ -15,7 +15,8 @@
 #include "common/format/scheme.h"
 #include "common/http/http_conn.h"
 
-enum { DROP_MAX = 1024 * 1024 }; /* bytes of a body that nobody wants, to keep a connection */
+/* At most this much of an unread body is discarded in order to keep the connection open. */
+enum { DROP_MAX = 1024 * 1024 };
 
 enum http_method http_request_method(const struct http_request *req)
 {
@@ -70,7 +71,7 @@ bool http_request_is_private(const struct http_request *req)
     for (size_t i = 0; i < sizeof loopback / sizeof *loopback; i++)
         if (strncmp(req->conn->peer, loopback[i], strlen(loopback[i])) == 0)
             return true;
-    return url_scheme_is_tls(); /* then no plain request reaches a handler */
+    return url_scheme_is_tls(); /* A TLS server passes no unencrypted request to a handler. */
 }
 
 struct loop *http_request_loop(const struct http_request *req)
@@ -112,18 +113,17 @@ void http_body_begin(struct http_request *req)
     http_chunk_init(&req->chunk);
     req->dropped = 0;
     req->pause_ms = req->conn->server->options.body_timeout_ms;
-    /* One that sends the body at once does not wait, whatever it says. botocore waits before an
-     * empty one too, and without the 100 it misreads the next answer on that connection. */
+    /* A client that has begun to send the body is not waiting for 100 Continue. botocore waits even
+     * before an empty body, and without the 100 it misreads the next response on the connection. */
     req->awaits_continue = req->head.expects_continue && !req->conn->len;
 }
 
-/* Without a body the sink still hears that it is over, on the connection's turn. */
 void http_request_read_body(struct http_request *req, const struct http_body_sink *sink, void *arg)
 {
     req->sink = sink;
     req->sink_arg = arg;
     req->body = HTTP_BODY_READING;
-    /* A client that has got the beginning of the answer would take it for a part of that. */
+    /* Once the response has started, the client would mistake a 100 Continue for part of it. */
     if (req->awaits_continue && !req->started && req->conn->socket >= 0)
         buf_adds(&req->conn->out.text, "HTTP/1.1 100 Continue\r\n\r\n");
     req->awaits_continue = false;
@@ -137,7 +137,8 @@ void http_request_allow_pause(struct http_request *req, unsigned ms)
         req->pause_ms = ms;
 }
 
-/* The time it was full does not count against the client: the deadline begins anew. */
+/* The timeout starts again, because the client is not to blame for the time in which the sink was
+ * full. */
 void http_request_resume_body(struct http_request *req)
 {
     if (req->body != HTTP_BODY_FULL)
@@ -147,7 +148,7 @@ void http_request_resume_body(struct http_request *req)
     http_conn_wake(req->conn);
 }
 
-/* What is there of the body, and not a byte of what follows it: that is the next request. */
+/* Finds the next piece of the body in the input. The piece never extends into the next request. */
 static enum http_chunk_result next_piece(struct http_request *req, const char **data, size_t *len)
 {
     struct http_conn *conn = req->conn;
@@ -163,7 +164,7 @@ static enum http_chunk_result next_piece(struct http_request *req, const char **
     return !req->left ? HTTP_CHUNK_END : *len ? HTTP_CHUNK_DATA : HTTP_CHUNK_MORE;
 }
 
-/* Gives them to the sink, or drops them. */
+/* Passes a piece of the body to the sink, or discards it if the response is complete. */
 static void deliver(struct http_request *req, const char *data, size_t len)
 {
     size_t taken = len;
@@ -195,7 +196,8 @@ bool http_body_step(struct http_request *req)
         if (result == HTTP_CHUNK_DATA)
             deliver(req, data, len);
         else if (result == HTTP_CHUNK_END && req->head.chunked && req->chunk.has_digest)
-            http_body_end(req, ST_CHECKSUM); /* It came too late to be verified. */
+            /* A digest in a trailer arrives too late to be verified. */
+            http_body_end(req, ST_CHECKSUM);
         else
             http_body_end(req, result == HTTP_CHUNK_END   ? ST_OK
                                : result == HTTP_CHUNK_BAD ? ST_BAD_REQUEST
@@ -204,7 +206,6 @@ bool http_body_step(struct http_request *req)
     return moved;
 }
 
-/* Nothing of the request is touched after the sink has heard it. */
 void http_body_end(struct http_request *req, enum status st)
 {
     req->body = st ? HTTP_BODY_BROKEN : HTTP_BODY_DONE;
@@ -214,8 +215,8 @@ void http_body_end(struct http_request *req, enum status st)
         req->closes = true;
 }
 
-/* A client that waits would have to send the body for the connection to go on; one that has much to
- * send is told to stop sooner by a close than by our patience. */
+/* The connection is closed in two cases. A client that is waiting for 100 Continue may never send
+ * the body. A client with a large body stops sending sooner if the connection closes. */
 void http_body_abandon(struct http_request *req)
 {
     req->closes |= req->awaits_continue;

@@ -1,10 +1,12 @@
 /*
- * A request, and its answer, as a handler sees them.
+ * The interface through which a handler reads a request and sends its response.
  *
- * A request is handed to the handler as soon as its head is there, before the body. The handler, or
- * the flow that it starts, answers it exactly once with http_reply(), http_reply_status(),
- * http_reply_file() or http_reply_end(); the request is gone afterwards. It may answer before,
- * while or after it reads the body. Everything here runs on the loop's thread.
+ * The handler receives a request as soon as its head (the request line and headers) has arrived.
+ * The handler, or code that it starts, must respond exactly once, with http_reply(),
+ * http_reply_status(), http_reply_file(), http_reply_block() or http_reply_end(). It may do so
+ * before, while or after it reads the body. The request must not be used afterwards.
+ *
+ * All of these functions must be called on the thread of the request's event loop.
  */
 #ifndef LARDER_COMMON_HTTP_REQUEST_H
 #define LARDER_COMMON_HTTP_REQUEST_H
@@ -20,125 +22,141 @@
 
 struct http_request;
 
-/* --- The request ---
+/*
+ * --- The request ---
  *
- * All of it is valid until the answer, and belongs to the request.
+ * The returned pointers belong to the request, and are valid until the response is complete.
  */
 
-/* HTTP_OTHER for what is not in the list; the name is as sent, and never NULL. */
+/* Return the method, or HTTP_OTHER if it is unknown, and its name as it was sent. */
 enum http_method http_request_method(const struct http_request *req);
 const char *http_request_method_name(const struct http_request *req);
-/* Raw, percent-encoded; the query without its '?', "" where there is none. */
+/* Return the path and the query, still percent-encoded. The query has no '?', and is "" if there is
+ * none. */
 const char *http_request_path(const struct http_request *req, size_t *len);
 const char *http_request_query(const struct http_request *req, size_t *len);
-/* True where the query has that parameter, also without a value, or with a broken escape in it: it
- * was meant. For values there is key_query(). */
+/* Returns whether the query has the parameter, even if its value is missing or malformed. Use
+ * key_query() to get the value. */
 bool http_request_has(const struct http_request *req, const char *name) MUST_CHECK;
-/* The first field of that name, in any case of letters, without white space around it. NULL where
- * it was not sent. */
+/* Returns the trimmed value of the first header with that name in any letter case, or NULL. */
 const char *http_request_header(const struct http_request *req, const char *name);
-/* All of the head, for who goes through its fields. */
+/* Returns the parsed head, for callers that iterate over the headers. */
 const struct http_head *http_request_head(const struct http_request *req);
-/* A short id, unique in this process; it is in the logs and in the answer's Larder-Request-Id. */
+/* Returns a short ID that is unique in this process. It appears in the log and in the
+ * Larder-Request-Id header of the response. */
 const char *http_request_id(const struct http_request *req);
 const char *http_request_peer(const struct http_request *req); /* "address:port" */
-/* Nobody on the network can have read it: it came over TLS, or from a loopback address. */
+/* Returns whether the request came over TLS or from a loopback address, so that it cannot have been
+ * read on the network. */
 bool http_request_is_private(const struct http_request *req);
-/* The loop whose thread this is: where a flow posts what must come back to the request. */
+/* Returns the event loop of the request. Other threads post their results to this loop. */
 struct loop *http_request_loop(const struct http_request *req);
 
-/* True where a body was announced: a length above 0, or chunked. */
+/* Returns whether the body is chunked or has a length above 0. */
 bool http_request_has_body(const struct http_request *req);
-/* True where no length was announced at all (neither Content-Length nor chunked). */
+/* Returns true if the request has neither a Content-Length nor a chunked body. */
 bool http_request_no_length(const struct http_request *req);
-/* Bytes, or -1 for a chunked body. 0 where nothing was announced. */
+/* Returns the length of the body, -1 if it is chunked, or 0 if there is none. */
 int64_t http_request_body_length(const struct http_request *req);
-/* Milliseconds of loop_now_ms() at which the head was complete. */
+/* Returns the loop_coarse_ms() at which the head was complete. */
 uint64_t http_request_started_ms(const struct http_request *req);
 
-/* --- Requests inside a request --- */
+/* --- Embedded requests: the requests inside a batch --- */
 
-/* Receives the complete response to an embedded request as it would have been sent. `len` is 0 if
- * there is none, because it was too long, had no Content-Length, or broke off. */
+/* Receives the complete response to an embedded request, as it would have been sent. `len` is 0 if
+ * there is no response, because it was too long, had no Content-Length, or was aborted. */
 typedef void http_embedded_done(void *arg, const char *response, size_t len);
 
 /* Passes the request in `bytes` to the server's handler, as if the client of `outer` had sent it on
- * a connection of its own. `done` is called exactly once, possibly before this returns, and `bytes`
- * must stay valid until then. `response_max` must be above 0. */
+ * a separate connection. `done` is called exactly once, possibly before this function returns, and
+ * `bytes` must stay valid until then. `response_max` limits the size of the response, and must be
+ * above 0. */
 void http_request_embed(const struct http_request *outer, const char *bytes, size_t len,
                         size_t response_max, http_embedded_done *done, void *arg);
 bool http_request_is_embedded(const struct http_request *req);
 
 /* --- The body --- */
 
-/* Who takes a body; the handler's. Called on the loop's thread, and not after the answer. */
+/* A sink is a pair of callbacks that receive a request body. They run on the loop's thread, and are
+ * never called after the response is complete. Both may respond to the request. */
 struct http_body_sink {
-    /* Takes up to `len` bytes, returns how many. Fewer than len: the sink is full; nothing more
-     * comes until http_request_resume_body(), and then what was not taken comes again. `data` is
-     * the connection's, for the length of the call: copy what is to be kept. May answer. */
+    /* Receives `len` bytes and returns how many it has accepted. Accepting fewer means that the
+     * sink is full. Delivery then stops until http_request_resume_body(), and continues with the
+     * first byte that was not accepted. `data` is valid only during the call. */
     size_t (*data)(void *arg, const char *data, size_t len);
-    /* Once: ST_OK at the end of the body; ST_CLOSED, ST_TIMEOUT or ST_BAD_REQUEST where it broke
-     * off. The request must still be answered: it goes out where it can, and is dropped where not.
-     */
+    /* Called once, with ST_OK at the end of the body. ST_CLOSED, ST_TIMEOUT and ST_BAD_REQUEST mean
+     * that the body is incomplete, and ST_CHECKSUM that it had a digest in a trailer, which is not
+     * supported. The handler must respond even then. If the client is gone, the response is
+     * discarded. */
     void (*end)(void *arg, enum status st);
 };
 
-/* Starts to read the body; sends 100 Continue first where the client waits for it. Never calls the
- * sink before it returns. `sink` must outlive the request. Once a request; without a body the sink
- * only hears its end. */
+/* Starts reading the body, and sends 100 Continue if the client is waiting for it. Call it at most
+ * once per request. `sink` must outlive the request. If there is no body, only `end` is called. */
 void http_request_read_body(struct http_request *req, const struct http_body_sink *sink, void *arg);
-/* The body may stand still for `ms`, where that is longer than the server's limit: for a client
- * that passes on what another sends, and watches over him. */
+/* Raises the idle timeout of the body to `ms`, if that is longer than the server's limit. This is
+ * for a client that relays another client's upload and enforces the timeout itself. */
 void http_request_allow_pause(struct http_request *req, unsigned ms);
-/* The sink has room again, and gets more on the loop's next turn. No-op where it was not full, so
- * not to be called from within `data`. */
+/* Resumes delivery to a sink that was full. It does nothing if the sink is not marked as full, so
+ * it has no effect when called from within `data`. */
 void http_request_resume_body(struct http_request *req);
 
-/* --- The answer --- */
+/* --- The response --- */
 
-/* Adds a header to the answer, before the answer is begun. Strings are copied. A value with CR or
- * LF is left out (logged): it could add headers of its own. */
+/* Adds a header to a response that has not started yet. The strings are copied. A value that
+ * contains CR or LF could inject other headers, so that header is logged and omitted. */
 void http_reply_header(struct http_request *req, const char *name, const char *value);
 void http_reply_headerf(struct http_request *req, const char *name, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
-/* Answers with `len` bytes, which are copied. Content-Length is set; for HEAD the bytes are not
- * sent. */
+/* Responds with a copy of `body`, and sets Content-Length. For HEAD, the body is not sent. */
 void http_reply(struct http_request *req, int status, const void *body, size_t len);
 
-/* Answers with the status and, as text/plain, "TEXT\n" (nothing for ST_NOT_FOUND, as minikeyvalue);
- * 503 gets a Retry-After and 405 an Allow, where the caller has added none. `detail` may be NULL:
- * status_text(st) then. */
+/* Responds with the HTTP status for `st` and one line of plain text. The text is `detail`, or
+ * status_text(st) if `detail` is NULL. ST_NOT_FOUND has no body, as in minikeyvalue. A 503 gets a
+ * Retry-After header and a 405 gets an Allow header, unless the caller has added one. */
 void http_reply_status(struct http_request *req, enum status st, const char *detail);
 
-/* Answers with `length` bytes of a file from `offset`, by sendfile; for HEAD none are sent. Owns
- * `fd` from here on. over(arg, err), if not NULL, is called once, when the file has left or is
- * given up, on the loop's thread and perhaps before this returns. `err` is that of a read of the
- * file that failed (EIO where it turns out to be shorter), else 0; the client's connection is cut
- * then, as Content-Length has left. */
+/*
+ * Responds with `length` bytes of a file, starting at `offset`, and takes ownership of `fd`. For
+ * HEAD, the body is not sent.
+ *
+ * If `done` is not NULL, it is called once, when the file has been sent or is no longer needed.
+ * That may happen before this function returns. `err` is the errno of a failed read, EIO if the
+ * file is too short, and otherwise 0. After a read error the connection is reset, because the
+ * Content-Length has already been sent.
+ */
 void http_reply_file(struct http_request *req, int status, int fd, uint64_t offset, uint64_t length,
                      void (*done)(void *arg, int err), void *arg);
 
-/* The same with the caller's memory, which is not copied: it must stay until over(arg, 0). */
+/* Works like http_reply_file(), but sends the caller's memory without copying it. `block` must stay
+ * valid until `done` is called. */
 void http_reply_block(struct http_request *req, int status, const char *block, size_t length,
                       void (*done)(void *arg, int err), void *arg);
 
-/* Answers in pieces: start, any number of pieces, end. `drained` is called when a piece has left
- * (not before the call returns), with false where the client is gone: then go straight to the end.
- * One piece at a time: its bytes are copied, and only `drained` tells that there is room for more,
- * so a slow client slows the flow down instead of filling the memory. */
+/*
+ * Starts a streamed response of unknown length. Send its body with any number of calls of
+ * http_reply_piece(), and then call http_reply_end().
+ *
+ * http_reply_piece() copies its data, and calls `drained` when the data has been sent. The caller
+ * must wait for that before it sends the next piece, so that a slow client slows down the sender
+ * instead of filling memory. If `alive` is false, the client is gone and the caller should end the
+ * response.
+ */
 void http_reply_start(struct http_request *req, int status);
-/* The same, with a Content-Length: the pieces have `length` bytes together, or the answer ends with
- * `whole` false. */
+/* Starts a streamed response with a Content-Length. The pieces must add up to `length` bytes,
+ * unless the response is ended as incomplete. */
 void http_reply_start_length(struct http_request *req, int status, uint64_t length);
 void http_reply_piece(struct http_request *req, const void *data, size_t len,
                       void (*drained)(void *arg, bool alive), void *arg);
-/* Passes bytes on without copying them, after http_reply_start_length(). Returns how many were
- * accepted. If that is less than `len`, `drained` is called when the socket has space again, and
- * the next piece must begin with the remaining bytes. */
+/* Sends a piece without copying it. The response must have been started with
+ * http_reply_start_length(). Returns the number of bytes accepted. If that is less than `len`,
+ * `drained` is called when the socket has space again, and the next piece must begin with the
+ * remaining bytes. */
 size_t http_reply_piece_now(struct http_request *req, const void *data, size_t len,
                             void (*drained)(void *arg, bool alive), void *arg) MUST_CHECK;
-/* `whole` false: the answer broke off; the connection is cut so that the client notices. */
+/* Ends a streamed response. If `complete` is false, the connection is reset so that the client
+ * notices the failure. */
 void http_reply_end(struct http_request *req, bool complete);
 
 #endif

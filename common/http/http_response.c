@@ -1,3 +1,4 @@
+/* Parses and stores the status line and headers of a response that the HTTP client receives. */
 #include "common/http/http_response.h"
 
 #include <string.h>

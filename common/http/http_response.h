@@ -13,9 +13,9 @@
 
 /* A zeroed struct is an empty response. */
 struct http_response {
-    int status;         /* 0 until all headers of the final response have arrived */
-    int announced;      /* the status of the headers that are arriving; 0 before the status line */
-    struct buf headers; /* "name\0value\0" for each header */
+    int status;         /* 0 until all headers of the final response have arrived. */
+    int announced;      /* The status in the last status line, while its headers arrive. */
+    struct buf headers; /* "name\0value\0" for each header. */
     struct buf body;
 };
 

@@ -1,6 +1,6 @@
 /*
- * The server as a whole: who is let in, who has taken too long, and how it ends. What happens on a
- * connection is http_conn.c's.
+ * Starts and stops an HTTP server, accepts connections, and enforces the timeouts and the
+ * connection limit. http_conn.c handles what happens on each connection.
  */
 #include "common/http/http_server.h"
 
@@ -19,19 +19,21 @@
 #include "common/http/http_listen.h"
 
 enum {
-    LINGER_MS = 5000,       /* how long a client may go on sending after our side is closed */
-    DISCARD_MS = 30 * 1000, /* how long the rest of a body that nobody wants may stand still */
-    MIN_IDLE_MS = 1000,     /* idle for less, a connection is likely to be used again at once */
+    LINGER_MS = 5000,       /* How long a client may keep sending after our side has closed. */
+    DISCARD_MS = 30 * 1000, /* How long to wait for the rest of a body that is being discarded. */
+    /* A connection that has been idle for less time is not evicted, because it is likely to be used
+     * again. */
+    MIN_IDLE_MS = 1000,
     SWEEP_MIN_MS = 10,
     SWEEP_MAX_MS = 1000,
-    ACCEPT_BATCH = 64, /* then those that were accepted before have their turn */
-    RETRY_MS = 100     /* without descriptors or memory: accepting again at once would only spin */
+    ACCEPT_BATCH = 64, /* The limit per iteration, so that existing connections are served too. */
+    RETRY_MS = 100     /* The delay before accepting again, after descriptors or memory ran out. */
 };
 
-/* --- Deadlines --- */
+/* --- Timeouts --- */
 
-/* For how long the client of a request under way has sent nothing of its body, or taken nothing of
- * its answer, though it is his turn; 0 where it is not. */
+/* Returns how long the server has been waiting for the client to send more of the body or to read
+ * more of the response. Returns 0 if the server is waiting for neither. */
 static uint64_t paused_ms(const struct http_conn *conn, uint64_t now)
 {
     bool reading = conn->phase == HTTP_PHASE_REQUEST && conn->request.body == HTTP_BODY_READING;
@@ -48,12 +50,15 @@ static void abort_paused(struct http_conn *conn, const char *why)
         http_body_end(&conn->request, ST_TIMEOUT);
 }
 
-/* Ends what has taken too long. A client that began a head is told why. One that did not is not: it
- * may be about to send one, and would take this for its answer. */
+/* Ends a request or connection whose timeout has expired. A client that has sent part of a head
+ * gets a 408. An idle client gets no response, because it could mistake a 408 for the response to a
+ * request that it is about to send. */
 static void check_timeouts(struct http_conn *conn)
 {
     const struct http_server_options *limits = &conn->server->options;
-    uint64_t now = loop_coarse_ms(); /* anew for each: a handler may have woken others meanwhile */
+    /* The clock is read for each connection, because a handler may have updated `since` during this
+     * sweep. */
+    uint64_t now = loop_coarse_ms();
     uint64_t since = now - conn->since;
     uint64_t pause = paused_ms(conn, now);
     if (conn->phase == HTTP_PHASE_HANDSHAKE) {
@@ -77,8 +82,9 @@ static void check_timeouts(struct http_conn *conn)
 
 static void accept_some(void *arg, bool readable UNUSED, bool writable UNUSED);
 
-/* One timer for all connections: a second more or less does not matter to any of them. Accepting
- * rested where there was nothing to accept with; no connection is lost by that. */
+/* Checks the timeouts of all connections. One timer is enough, because the timeouts need not be
+ * precise. Also resumes accepting if that was suspended; new clients wait in the kernel's queue
+ * meanwhile. */
 static void sweep(void *arg)
 {
     struct http_server *server = arg;
@@ -92,19 +98,23 @@ static void sweep(void *arg)
                    server->accept_watch || server->draining ? server->sweep_ms : RETRY_MS);
 }
 
-/* --- Room --- */
+/* --- Evicting connections --- */
 
-/* Before the first request, between two, or after the last. */
+/* Returns whether the connection is before its first request, between two, or after its last. */
 static bool is_idle(const struct http_conn *conn)
 {
     return conn->phase == HTTP_PHASE_HANDSHAKE || conn->phase == HTTP_PHASE_LINGER ||
            (conn->phase == HTTP_PHASE_HEAD && !conn->len);
 }
 
-/* A client that keeps connections for later must not keep others out: the one that has been idle
- * for the longest time is closed. (What it has sent by now is still read: then it is not idle, and
- * another turn may find one that is.) Without one the request ends whose client has paused for the
- * longest time, if that is long. True where a descriptor is free by that. */
+/*
+ * Tries to close one connection, so that idle or stalled clients cannot lock out new ones. Returns
+ * whether a descriptor was freed.
+ *
+ * The first choice is the connection that has been idle the longest. It stays open if a request has
+ * just arrived on it. If no connection is idle, the request that has been stalled the longest is
+ * aborted, provided that it has been stalled for `evict_ms`.
+ */
 static bool evict_connection(struct http_server *server)
 {
     uint64_t now = loop_coarse_ms();
@@ -142,8 +152,9 @@ static void write_peer(char *text, size_t size, const struct sockaddr_in6 *addre
     (void)snprintf(text, size, is_v6 ? "[%s]:%u" : "%s:%u", host, ntohs(address->sin6_port));
 }
 
-/* Up to max_connections everybody is served; the next admin_reserve may still ask for /admin/, so
- * that a server which is overrun can be looked at; nobody after that. */
+/* Serves or refuses a new connection. The first `max_connections` may make any request. The next
+ * `admin_reserve` may use only /admin/, so that an operator can inspect an overloaded server. All
+ * further connections are refused. */
 static void admit(struct http_server *server, int socket, const struct sockaddr_in6 *address)
 {
     static const char busy[] = "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\n"
@@ -161,7 +172,7 @@ static void admit(struct http_server *server, int socket, const struct sockaddr_
         log_event(LOG_ERROR, "http", "peer=%s error=\"out of memory for a connection\"", peer);
     }
     server->stats.refused++;
-    /* Says why before it closes, as far as that goes without waiting. */
+    /* The 503 is sent only if that needs no waiting and no TLS handshake. */
     if (!url_scheme_is_tls())
         (void)send(socket, busy, sizeof busy - 1, MSG_NOSIGNAL | MSG_DONTWAIT);
     (void)close(socket);
@@ -169,14 +180,14 @@ static void admit(struct http_server *server, int socket, const struct sockaddr_
 
 static int next_socket(struct http_server *server, struct sockaddr_in6 *address)
 {
-    socklen_t len = sizeof *address; /* an IPv4 one is shorter */
+    socklen_t len = sizeof *address; /* This also fits an IPv4 address. */
     return accept4(server->listener, (struct sockaddr *)address, &len,
                    SOCK_NONBLOCK | SOCK_CLOEXEC);
 }
 
-/* False where none waits, or there are no descriptors or no memory for it. Errors of the one
- * connection that was to be accepted are reported here by the kernel too: they concern nobody
- * else. */
+/* Accepts one connection, and returns whether to try another. Returns false if none is waiting, or
+ * if descriptors or memory have run out. Other errors of accept4() concern only a single
+ * connection, and are ignored. */
 static bool accept_one(struct http_server *server)
 {
     struct sockaddr_in6 address = {0};
@@ -190,7 +201,7 @@ static bool accept_one(struct http_server *server)
     }
     if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM)
         return errno != EAGAIN;
-    if (!server->accept_failing) /* once, and not ten times a second for as long as it lasts */
+    if (!server->accept_failing) /* The failure is logged once, not on every retry. */
         log_event(LOG_WARN, "http",
                   "port=%u error=\"cannot accept connections, so they stay queued: %s\"",
                   server->options.port, strerror(errno));
@@ -207,9 +218,10 @@ static void accept_some(void *arg, bool readable UNUSED, bool writable UNUSED)
         continue;
 }
 
-/* --- The server --- */
+/* --- Starting and stopping --- */
 
-/* Fills in what was left open. A quarter of the shortest limit is how often they are looked at. */
+/* Fills in the default timeouts. The sweep interval is a quarter of the shortest timeout, within
+ * SWEEP_MIN_MS and SWEEP_MAX_MS. */
 static void set_limits(struct http_server *server)
 {
     struct http_server_options *options = &server->options;
@@ -287,7 +299,8 @@ void http_server_drain(struct http_server *server)
     struct http_conn *conn;
     if (server->draining)
         return;
-    /* Closing would reset those that wait, and their clients believe that they are connected. */
+    /* Closing the listener would reset the queued connections, although their clients are already
+     * connected. So they are accepted first. */
     for (int i = 0; i < SOMAXCONN && accept_one(server); i++)
         continue;
     server->draining = true;
@@ -304,7 +317,7 @@ bool http_server_idle(const struct http_server *server)
     const struct http_conn *conn;
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry))
         if (conn->phase == HTTP_PHASE_REQUEST || conn->phase == HTTP_PHASE_RESPONDED ||
-            conn->wakeup.set) /* a head that has just been read */
+            conn->wakeup.set) /* A head may have been read, but not handled yet. */
             return false;
     return true;
 }

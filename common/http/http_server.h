@@ -1,12 +1,14 @@
 /*
- * An HTTP/1.1 server on one event loop. larder-design(7), 'HTTP', explains why it does not use
- * evhttp. It does not use bufferevents either: those of libevent 2.1 read 4 KiB at a time, call
- * FIONREAD before each read, and write only after another epoll_wait(), which makes seven system
- * calls per response instead of three.
+ * An HTTP/1.1 server on one event loop. Several servers, one per loop, can listen on the same port.
+ * Handlers use http_request.h. Everything runs on the loop's thread.
  *
- * Several servers, one a loop, listen on the same port (SO_REUSEPORT). http_request.h is what a
- * handler sees of it. Everything runs on the loop's thread. SIGPIPE must be ignored: sendfile
- * raises it. In a process that has a certificate (http_tls.h) every server speaks TLS only.
+ * The process must ignore SIGPIPE, because sendfile() can raise it. If the process has a
+ * certificate (http_tls.h), all of its servers require TLS.
+ *
+ * larder-design(7), 'HTTP', explains why the server does not use evhttp. It does not use
+ * bufferevents either. In libevent 2.1, they read 4 KiB at a time, call FIONREAD before each read,
+ * and write only after another epoll_wait(). That makes seven system calls per response instead of
+ * three.
  */
 #ifndef LARDER_COMMON_HTTP_SERVER_H
 #define LARDER_COMMON_HTTP_SERVER_H
@@ -22,57 +24,65 @@
 
 struct http_server;
 
-/* Called once for each request that is good so far, on the loop's thread, before its body is read.
- * It must not block, and must see to it that the request is answered. */
+/* Called on the loop's thread for each request with a valid head, before the body is read. The
+ * handler must not block, and must ensure that the request gets a response. */
 typedef void (*http_handler)(struct http_request *req, void *arg);
 
 struct http_server_options {
     struct loop *loop;
-    const char *listen; /* IPv4 or IPv6 address, or a name that resolves to one */
-    uint16_t port;      /* 0: any free one */
-    bool exclusive;     /* fail where anybody listens there: for the first of several servers */
+    const char *listen; /* An IPv4 or IPv6 address, or a host name. */
+    uint16_t port;      /* 0 means any free port. */
+    bool exclusive;     /* Fail if the port is in use. Set it for the first of several servers. */
     http_handler handler;
-    http_handler answering; /* may be NULL: called when an answer is about to begin, for fields of
-                               every answer; not where the client is gone */
+    /* Called just before each response starts, unless the client is gone. It can add headers that
+     * every response needs. It may be NULL. */
+    http_handler answering;
     void *arg;
-    const char *name;          /* for the Server header, e.g. "larder-master" */
-    unsigned max_connections;  /* of this server; beyond: 503 and closed */
-    unsigned admin_reserve;    /* connections beyond the maximum that may still ask for /admin/ */
-    unsigned head_timeout_ms;  /* 0: 10 s, from the first byte of a head to its end; and for a
-                                  handshake */
-    unsigned body_timeout_ms;  /* 0: 10 min without a byte of a body that is being read */
-    unsigned idle_timeout_ms;  /* 0: 75 s before a request */
-    unsigned write_timeout_ms; /* 0: 10 min in which the client takes nothing of an answer */
-    unsigned yield_ms; /* 0: 30 s. Where connections are short, the one whose client has paused for
-                          the longest time, and for that long, makes room for a new one */
+    const char *name;         /* The name in the Server header, such as "larder-master". */
+    unsigned max_connections; /* The limit for this server. Further clients get a 503. */
+    unsigned admin_reserve;   /* The number of additional connections that may use only /admin/. */
+    /* The time allowed for a TLS handshake, and for a head after its first byte. 0 means 10 s. */
+    unsigned head_timeout_ms;
+    unsigned body_timeout_ms; /* The idle timeout while a body is being read. 0 means 10 min. */
+    unsigned idle_timeout_ms; /* The idle timeout before a request. 0 means 75 s. */
+    /* The idle timeout while a response is being sent. 0 means 10 min. */
+    unsigned write_timeout_ms;
+    /* At the connection limit, a request that has been stalled for this long may be aborted in
+     * favour of a new connection. 0 means 30 s. */
+    unsigned yield_ms;
 };
 
-/* Numbers for /admin/metrics. All but `connections` only grow. */
+/* The counters for /admin/metrics. All except `connections` only increase. */
 struct http_server_stats {
-    /* connections: open now. refused: connections beyond the limit, and requests on one of the
-     * reserve that were not for /admin/. requests: heads that were good. Bytes: of sockets, with
-     * heads and chunk lines. */
+    /* `connections` counts the open connections. `refused` counts the connections and requests that
+     * were refused because of the connection limit. `requests` counts the valid heads. The byte
+     * counts include headers and chunk framing. */
     atomic_uint_least64_t connections, accepted, refused, requests, bytes_in, bytes_out;
-    atomic_uint_least64_t answers[6]; /* by class: [2] is 2xx …; those to refused heads too */
+    /* Responses by status class, so index 2 counts 2xx. Responses to invalid requests are
+     * included. */
+    atomic_uint_least64_t answers[6];
 };
 
-/* Starts to listen. ST_IO (logged, with the address and the reason) where it cannot, ST_NO_MEMORY.
- * The options are copied, but for the loop, which must outlive the server. Call it before the loop
- * runs or on its thread. */
+/* Starts a server and stores it in *started. Returns ST_IO, and logs the reason, if it cannot
+ * listen. Returns ST_NO_MEMORY if memory runs out. The options struct is copied, but the loop and
+ * `name` must outlive the server. Call this function on the loop's thread, or before the loop
+ * runs. */
 enum status http_server_start(struct http_server **started,
                               const struct http_server_options *options) MUST_CHECK;
-/* The port that it has got, also where 0 was asked for. */
+/* Returns the port on which the server listens, even if port 0 was requested. */
 uint16_t http_server_port(const struct http_server *server);
-/* Live; any thread. */
+/* Returns the live counters, which any thread may read. */
 const struct http_server_stats *http_server_stats(const struct http_server *server);
-/* Adds the numbers of one server to those of several. */
+/* Adds the counters of one server to `sum`. */
 void http_stats_add(struct http_server_stats *sum, const struct http_server_stats *stats);
 
-/* No new connections; idle ones are closed; every answer from now on closes its connection. */
+/* Begins a graceful shutdown. The server stops listening and closes its idle connections. Every
+ * other connection closes after its current response. */
 void http_server_drain(struct http_server *server);
-/* True where no request is under way any more (after http_server_drain). */
+/* Returns whether no request is in progress. Use it to wait after http_server_drain(). */
 bool http_server_idle(const struct http_server *server);
-/* Closes what is left, and frees. Requests under way must not be touched afterwards. */
+/* Closes all connections and frees the server. Requests that were still in progress must not be
+ * used afterwards. `server` may be NULL. */
 void http_server_free(struct http_server *server);
 
 #endif

@@ -1,4 +1,7 @@
-/* Signers see a head as the server will: through the same parser. */
+/*
+ * Applies the registered signers to an outgoing request. The request is parsed with the server's
+ * parser first, so that signers see exactly what the server will see.
+ */
 #include "common/http/http_signing.h"
 
 #include <string.h>
@@ -16,7 +19,7 @@ void http_signing_add(struct http_signer *signer)
     *link = signer;
 }
 
-/* A head that no server of ours would take stays as it is. */
+/* A head that a larder server would refuse is left unsigned. */
 void http_signing_apply(struct buf *head)
 {
     if (!signers || !buf_ok(head) || head->len > HTTP_HEAD_MAX)

@@ -1,24 +1,29 @@
-/* What signs the requests that this process sends to its store. */
+/*
+ * Signs the requests that this process sends to the servers of its store. Each kind of signature is
+ * added by a signer, which the program registers at startup.
+ */
 #ifndef LARDER_COMMON_HTTP_SIGNING_H
 #define LARDER_COMMON_HTTP_SIGNING_H
 
 struct buf;
 struct http_head;
 
-/* The field in which a volume says why it does not take a signature, or the lack of one. To the
- * HTTP client such a volume is out of reach, for a reason that begins with HTTP_REFUSED_FAULT. */
+/* The header in which a volume server says why it refused a signed or unsigned request. The HTTP
+ * client treats such a server as unavailable, with a reason that begins with HTTP_REFUSED_FAULT. */
 #define HTTP_REFUSED_HEADER "Larder-Refused"
 #define HTTP_REFUSED_FAULT  "refused: "
 
 struct http_signer {
-    /* Appends lines "Name: value\r\n"; a failure is the buffer's. Any thread. */
+    /* Appends "Name: value\r\n" lines, and marks the buffer as failed on error. It must be
+     * thread-safe. */
     void (*sign)(struct buf *lines, const struct http_head *head);
     struct http_signer *next;
 };
 
-/* Before there are threads. The signer stays for good. */
+/* Registers a signer, which must stay valid for the life of the process. Call it before starting
+ * threads. */
 void http_signing_add(struct http_signer *signer);
-/* Puts the signers' lines into a whole head. A failure is the buffer's. */
+/* Adds the headers of all signers to a complete request head. Check buf_ok() afterwards. */
 void http_signing_apply(struct buf *head);
 
 #endif

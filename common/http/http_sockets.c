@@ -1,3 +1,7 @@
+/*
+ * Watches libcurl's sockets on an event loop. The state of each socket is kept in a table that is
+ * indexed by descriptor.
+ */
 #include "common/http/http_sockets.h"
 
 #include <errno.h>
@@ -9,14 +13,15 @@
 struct http_socket {
     struct http_sockets *sockets;
     int fd;
-    bool ours;     /* it came from http_sockets_open(), so we will know when it is closed */
-    bool released; /* libcurl does not want its events at the moment */
+    bool ours;     /* The socket came from http_sockets_open(), so its closing is reported. */
+    bool released; /* libcurl does not need the socket's events at the moment. */
     const void *user;
     struct loop_watch *watch;
-    bool readable, writable; /* the events of `watch` */
+    bool readable, writable; /* The events that `watch` waits for. */
 };
 
-/* Returns the entry for a descriptor and creates it if necessary. Returns NULL without memory. */
+/* Returns the entry for a descriptor, and creates it if necessary. Returns NULL if memory runs
+ * out. */
 static struct http_socket *entry_for(struct http_sockets *sockets, int fd)
 {
     size_t old_size = sockets->table_size, size = 2 * (size_t)fd + 1;
@@ -51,7 +56,7 @@ int http_sockets_open(struct http_sockets *sockets, int family, int type, int pr
         errno = ENOMEM;
         return -1;
     }
-    http_sockets_forget(sockets, fd); /* in case libcurl itself closed the previous socket */
+    http_sockets_forget(sockets, fd); /* libcurl may have closed the previous socket directly. */
     entry->ours = true;
     sockets->open_count++;
     return fd;

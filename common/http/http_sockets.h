@@ -19,16 +19,17 @@ struct http_sockets {
     struct loop *loop;
     void (*ready)(void *arg, int fd, bool readable, bool writable);
     void *arg;
-    unsigned open_count;        /* sockets from http_sockets_open() that are still open */
-    struct http_socket **table; /* indexed by descriptor */
+    unsigned open_count;        /* The number of open sockets from http_sockets_open(). */
+    struct http_socket **table; /* Indexed by descriptor. */
     size_t table_size;
 };
 
 /* Works like socket(2). Call http_sockets_forget() before the socket is closed. */
 int http_sockets_open(struct http_sockets *sockets, int family, int type, int protocol) MUST_CHECK;
-/* Drops the watch of a socket that is closed in another way. libcurl 7.88 bypasses its close
- * callback for a socket that is still connecting. The kernel then removes that socket from epoll,
- * so a watch that stayed in place would never fire for the next socket with the same descriptor. */
+/* Drops the watch of a socket that is about to be closed, or has been. Otherwise the watch would be
+ * reused for the next socket with that descriptor and would never fire, because the kernel removes
+ * a closed socket from epoll. Note that libcurl 7.88 bypasses its close callback for a socket that
+ * is still connecting. */
 void http_sockets_forget(struct http_sockets *sockets, int fd);
 
 /* Sets the events for which `ready` is called; with neither, the socket is released. `fd` may also

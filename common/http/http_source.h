@@ -1,6 +1,7 @@
 /*
- * Where the bytes of a value come from: the body of a request, or values that are stored already.
- * A source is the first member of its own struct, and lives on one loop.
+ * A source supplies the bytes of an object, either from a request body or from objects that are
+ * already stored. An implementation embeds this struct as its first member. A source belongs to one
+ * event loop.
  */
 #ifndef LARDER_COMMON_HTTP_SOURCE_H
 #define LARDER_COMMON_HTTP_SOURCE_H
@@ -10,9 +11,10 @@
 #include "common/http/http_request.h"
 
 struct http_source {
-    int64_t length; /* bytes that will come; -1: not known */
-    /* Both as http_request_read_body() and http_request_resume_body(). Only the sink's `end` tells
-     * whether the bytes were the right ones. The sink may free the source from within its calls. */
+    int64_t length; /* The number of bytes that will be supplied, or -1 if it is unknown. */
+    /* These work like http_request_read_body() and http_request_resume_body(). The data is known to
+     * be correct only when the sink's `end` receives ST_OK. The sink may free the source from
+     * within its callbacks. */
     void (*read)(struct http_source *source, const struct http_body_sink *sink, void *arg);
     void (*resume)(struct http_source *source);
 };

@@ -1,3 +1,4 @@
+/* Sends a response whose body was built in a buffer. */
 #include "common/http/http_text.h"
 
 #include "common/base/buf.h"

@@ -1,4 +1,4 @@
-/* Answers that were built as text in memory: pages, JSON, metrics. */
+/* Sends responses that were built as text in memory, such as pages, JSON and metrics. */
 #ifndef LARDER_COMMON_HTTP_TEXT_H
 #define LARDER_COMMON_HTTP_TEXT_H
 
@@ -6,10 +6,11 @@ struct buf;
 struct http_request;
 
 #define HTTP_TEXT_JSON    "application/json"
-#define HTTP_TEXT_METRICS "text/plain; version=0.0.4" /* Prometheus' text format */
+#define HTTP_TEXT_METRICS "text/plain; version=0.0.4" /* The Prometheus text format. */
 
-/* Answers with what the buffer holds, which stays the caller's; ST_NO_MEMORY where an addition to
- * it has failed, since then it does not hold all. The request is gone afterwards. */
+/* Responds with a copy of `text` and the Content-Type `type`. If the buffer is incomplete because
+ * an allocation failed, it responds with ST_NO_MEMORY instead. The request must not be used
+ * afterwards. */
 void http_text_reply(struct http_request *req, int status, const char *type,
                      const struct buf *text);
 

@@ -5,16 +5,16 @@
  *   http_transfer_start  the request is handed to libcurl as options
  *   resolve              the addresses of the host are looked up, without blocking
  *   try_next_address     libcurl reuses or opens a connection to one of them
- *   on_*                 libcurl reports progress, asks for the request body, returns the response
+ *   on_*                 libcurl reports progress, reads the request body, returns the response
  *   collect              after libcurl has returned, the caller gets data and results
  *
- * Transfers must not be added or removed inside libcurl's callbacks. Therefore the only function of
- * a caller that runs inside libcurl is `read`; received data waits until libcurl has returned.
+ * Transfers must not be added or removed inside libcurl's callbacks. Therefore `read` is the only
+ * callback of a caller that runs inside libcurl. Received data waits until libcurl has returned.
  *
- * Two jobs stay with us. Names are resolved by http_names.h, because libcurl discards a DNS reply
- * that arrives late, and blocks on its resolver thread when a transfer is cancelled. Timeouts run
- * on our timers, because libcurl detects a stall only as an average over several seconds, and
- * blames the server for the time in which our own thread was not scheduled.
+ * libcurl is not used for two jobs. Names are resolved by http_names.h, because libcurl discards a
+ * DNS reply that arrives late, and blocks on its resolver thread when a transfer is cancelled.
+ * Timeouts use the loop's timers, because libcurl detects a stall only as an average over several
+ * seconds, and also counts time in which this thread was not scheduled.
  */
 #include <arpa/inet.h>
 #include <assert.h>
@@ -37,25 +37,26 @@
 #include "common/http/http_tls.h"
 
 enum {
-    /* libcurl allocates its buffers for each request, so they stay below the size from which the
-     * master's malloc() maps new pages. A large download buffer saves CPU time, but it is used only
+    /* libcurl allocates its buffers for each request, so they are kept below the size at which the
+     * master's malloc() maps new pages. A large download buffer saves CPU time. It is used only
      * while few transfers are running, so that many slow readers do not need much memory. */
     LARGE_DOWNLOAD_BUFFER = 191 * 1024,
     FEW_TRANSFERS = 32,
     DOWNLOAD_BUFFER = 63 * 1024,
     UPLOAD_BUFFER = 112 * 1024,
     SMALL_BUFFER = 16 * 1024,
-    IDLE_SECONDS = 50, /* shorter than the idle timeout of larder's servers and of nginx */
+    IDLE_SECONDS = 50, /* Shorter than the idle timeout of larder's servers and of nginx. */
     RESOLVE_POLL_MS = 10,
-    RESOLVE_TIMEOUT_MS = 10 * 1000, /* a resolver repeats its query after 5 seconds */
+    RESOLVE_TIMEOUT_MS = 10 * 1000, /* A resolver repeats its query after 5 seconds. */
     CONNECT_TIMEOUT_MS = 1000,
-    SETUP_TIMEOUT_MS = 10 * 1000, /* for a TLS handshake, or for a proxy to connect */
-    EXTENSIONS_MAX = 1000, /* passes of the loop in which libcurl may catch up after a deadline */
+    SETUP_TIMEOUT_MS = 10 * 1000, /* For a TLS handshake, or for connecting through a proxy. */
+    /* How often an expired timeout may be postponed for libcurl to catch up. */
+    EXTENSIONS_MAX = 1000,
     SPARE_TRANSFERS = 256
 };
 
 enum stage {
-    RESOLVING, /* libcurl has the handle in all stages but this one */
+    RESOLVING, /* libcurl has the handle in all stages except this one. */
     QUEUED,
     CONNECTING,
     HANDSHAKING,
@@ -65,28 +66,29 @@ enum stage {
 /* The state of one call, which is reset when the transfer is reused. */
 struct progress {
     enum stage stage;
-    enum status failure; /* the result, if we have decided to end the transfer */
+    enum status failure; /* The result, if this module has decided to end the transfer. */
     uint64_t resolve_deadline_ms, connect_deadline_ms;
-    uint64_t active_ms; /* when the stage began or data last moved */
+    uint64_t active_ms; /* When the stage began or data last moved. */
     char addresses[HTTP_NAMES_ADDRESSES];
-    const char *address, *next_address; /* point into `addresses`; NULL if none were looked up */
-    int fd;                             /* the socket that libcurl last used, or -1 */
-    int socket_error;                   /* errno, if this process could not create a socket */
-    bool evicted;                       /* an idle connection was already closed for this call */
-    unsigned attempts;                  /* how often the request has begun to leave */
-    unsigned extensions;                /* how often a timeout was put off */
-    uint64_t unread;                    /* bytes that `read` has yet to provide */
-    size_t buffer_size;                 /* how much libcurl reads from the socket at once */
-    curl_off_t sent;                    /* bytes of the body that had left at the last timeout */
-    bool held;                          /* the caller wants no data until http_call_resume() */
-    bool starved;                       /* `read` had no data the last time */
-    bool receive_ended; /* the response is complete, or the server has closed the connection */
-    bool paused;        /* libcurl was told to pause in at least one direction */
+    const char *address, *next_address; /* These point into `addresses`, or are NULL. */
+    int fd;                             /* The socket that libcurl last used, or -1. */
+    int socket_error;                   /* The errno, if no socket could be created. */
+    bool evicted;                       /* An idle connection was already closed for this call. */
+    unsigned attempts;                  /* How often libcurl has begun to send the request. */
+    unsigned extensions;                /* How often a timeout was postponed. */
+    uint64_t unread;                    /* The bytes that `read` has yet to provide. */
+    size_t buffer_size;                 /* How much libcurl reads from the socket at once. */
+    curl_off_t sent;                    /* The body bytes sent when the timer last fired. */
+    bool held;                          /* The caller accepts no data until http_call_resume(). */
+    bool starved;                       /* The last call of `read` returned no data. */
+    bool receive_ended; /* The response is complete, or the server has closed the connection. */
+    bool paused;        /* libcurl is paused in at least one direction. */
 };
 
 struct http_transfer {
     struct http_transfers *all;
-    LIST_ENTRY(http_transfer) entry; /* in all->spare, or in all->receiving if `received.len` */
+    /* The link in all->spare, or in all->receiving while `received` holds data. */
+    LIST_ENTRY(http_transfer) entry;
     struct http_call *call;
     struct progress now;
     CURL *easy;
@@ -95,12 +97,13 @@ struct http_transfer {
     /* The server of the last call. A transfer is preferably reused for the same one. */
     char origin[HTTP_ORIGIN_SIZE];
     CURLU *url;
-    char host[ADDRESS_HOST_SIZE]; /* without brackets */
+    char host[ADDRESS_HOST_SIZE]; /* The host name or address, without brackets. */
     /* Memory that libcurl refers to. */
-    struct buf header_list; /* an array of struct curl_slist that points into the call's request */
+    struct buf header_list; /* An array of struct curl_slist that points into the call's request. */
     struct curl_slist *connect_to;
     char error[CURL_ERROR_SIZE];
-    /* libcurl passes on 16 KiB at a time. The caller gets everything that one read produced. */
+    /* libcurl delivers 16 KiB at a time. The pieces are collected here, so that the caller gets the
+     * result of one read at once. */
     struct buf received;
 };
 
@@ -108,13 +111,13 @@ struct http_transfers {
     struct loop *loop;
     CURLM *multi;
     struct http_sockets sockets;
-    struct loop_timer *timer; /* libcurl's timeout */
-    struct loop_later later;  /* the same, if it is zero */
+    struct loop_timer *timer; /* Runs libcurl's timeout. */
+    struct loop_later later;  /* Replaces `timer` if the timeout is zero. */
     bool in_libcurl;
-    bool evicting; /* the number of connections is capped; see evict_idle_connection() */
+    bool evicting; /* The number of connections is capped; see evict_idle_connection(). */
     unsigned running, max_idle, spare_count;
     LIST_HEAD(, http_transfer) spare, receiving;
-    struct buf spare_buffer; /* is lent to transfers as `received` */
+    struct buf spare_buffer; /* A buffer that transfers borrow for `received`. */
 };
 
 static const char *proxy;
@@ -128,7 +131,8 @@ void http_client_use_proxy(const char *url)
 
 static void try_next_address(struct http_transfer *transfer);
 
-/* An HTTP proxy forwards plain requests itself. Everything else passes through a tunnel. */
+/* Returns whether an HTTP proxy forwards the request itself. HTTPS requests and SOCKS proxies use a
+ * tunnel instead. */
 static bool is_forwarded(const struct http_transfer *transfer)
 {
     return proxy && strncasecmp(proxy, "socks", 5) != 0 &&
@@ -137,8 +141,8 @@ static bool is_forwarded(const struct http_transfer *transfer)
 
 /* --- Ending a transfer --- */
 
-/* When a transfer ends, libcurl compares CURLMOPT_MAXCONNECTS with the number of all connections,
- * including those in use. So the option has to follow the number of running transfers. */
+/* Sets the number of running transfers, and adjusts CURLMOPT_MAXCONNECTS to match. When a transfer
+ * ends, libcurl compares that option with the number of all connections, including those in use. */
 static void set_running(struct http_transfers *all, unsigned running)
 {
     all->running = running;
@@ -206,9 +210,9 @@ static void transfer_free(struct http_transfer *transfer)
     free(transfer);
 }
 
-/* Detaches the transfer from its call, and keeps it for another one if it is `clean`. libcurl never
- * resets the pause state or the retry counter, so a handle that is paused or was retried is freed.
- */
+/* Detaches the transfer from its call, and keeps it for reuse if it ended without an error
+ * (`clean`). libcurl never resets the pause state or the retry counter, so a handle that is paused
+ * or was retried is freed. */
 static void release(struct http_transfer *transfer, bool clean)
 {
     struct http_transfers *all = transfer->all;
@@ -242,7 +246,8 @@ static void finish(struct http_transfer *transfer, enum status st)
     http_call_finish(call, st);
 }
 
-/* Ends the transfer at the end of this pass of the event loop. It may be called from anywhere. */
+/* Ends the transfer at the end of this iteration of the event loop. This is safe even inside
+ * libcurl's callbacks. */
 static void fail_later(struct http_transfer *transfer, enum status st)
 {
     if (!transfer->now.failure)
@@ -273,8 +278,9 @@ static void explain(struct http_transfer *transfer, CURLcode code)
                            : "");
 }
 
-/* Frees a descriptor for a new connection. libcurl has no function that closes idle connections,
- * but it closes the oldest one to stay within a limit, so one is set for its next run. */
+/* Frees a descriptor for a new connection, and returns false if it cannot. libcurl has no function
+ * that closes idle connections, but it closes the oldest one to stay within a limit. So this
+ * function sets a limit for libcurl's next run. */
 static bool evict_idle_connection(struct http_transfer *transfer)
 {
     struct http_transfers *all = transfer->all;
@@ -286,7 +292,8 @@ static bool evict_idle_connection(struct http_transfer *transfer)
     return true;
 }
 
-/* Handles libcurl's result, or a timeout of ours. */
+/* Handles libcurl's result or an expired timeout, by ending the call or by trying to connect
+ * again. */
 static void handle_result(struct http_transfer *transfer, CURLcode code)
 {
     struct progress *now = &transfer->now;
@@ -351,8 +358,9 @@ static void enter(struct http_transfer *transfer, enum stage stage)
     set_timer(transfer);
 }
 
-/* After this thread was not scheduled for a while, timers fire before the loop has seen all
- * sockets. A connection may then be complete although libcurl does not know it yet. */
+/* Returns whether the socket is ready although libcurl has not been notified yet. That can happen
+ * after this thread was not scheduled for a while, because timers then fire before the loop has
+ * polled all sockets. */
 static bool has_unseen_progress(const struct http_transfer *transfer)
 {
     struct pollfd socket = {.fd = transfer->now.fd,
@@ -393,8 +401,8 @@ static void timer_fired(void *arg)
 
 /* --- libcurl's callbacks for one transfer --- */
 
-/* If a reused connection turns out to be closed, libcurl repeats the request whatever its method.
- * Returns false if that is not safe. */
+/* Returns whether libcurl may send the request. If a reused connection turns out to be closed,
+ * libcurl repeats the request whatever its method, which is not always safe. */
 static bool may_send(struct http_transfer *transfer)
 {
     if (transfer->now.attempts && !transfer->call->repeatable)
@@ -462,7 +470,8 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
     const struct http_call_spec *spec = &transfer->call->spec;
     size_t max = now->unread < size * count ? (size_t)now->unread : size * count;
     if (max && (now->receive_ended || transfer->call->response.status / 100 == 2))
-        fail_later(transfer, ST_PEER); /* The server cannot have accepted a body that it lacks. */
+        /* The server cannot have accepted a body that is still incomplete. */
+        fail_later(transfer, ST_PEER);
     if (now->failure || !max)
         return now->failure ? CURL_READFUNC_ABORT : 0;
     size_t len = spec->read(spec->arg, to, max);
@@ -556,7 +565,8 @@ static void deliver(struct http_transfer *transfer)
         http_transfer_resume(transfer);
 }
 
-/* Runs after libcurl has returned. The callers' functions may start and cancel other calls. */
+/* Delivers the received data and the results after libcurl has returned. The callbacks may start
+ * and cancel other calls. */
 static void collect(struct http_transfers *all)
 {
     int remaining;
@@ -683,7 +693,8 @@ static void try_next_address(struct http_transfer *transfer)
     enter(transfer, QUEUED);
 }
 
-/* With a proxy, the name may be known only there, so it is left to libcurl and the proxy. */
+/* Looks up the host and then connects, or polls again later. With a proxy, the lookup is left to
+ * libcurl and the proxy, because only the proxy may be able to resolve the name. */
 static void resolve(struct http_transfer *transfer)
 {
     struct progress *now = &transfer->now;
@@ -706,9 +717,10 @@ static void resolve(struct http_transfer *transfer)
     }
 }
 
-/* libcurl's URL has no path, which libcurl would normalize; the path is set as the request target.
- * libcurl refuses some host names that the resolver accepts, such as "a+b". Those can be replaced
- * in the URL, because the address and the Host header are set separately. */
+/* Sets libcurl's URL to the origin. The path is set separately as the request target, because
+ * libcurl would normalize it. libcurl refuses some host names that the resolver accepts, such as
+ * "a+b". Such a name is replaced by a placeholder, which works because the address and the Host
+ * header are set separately too. */
 static enum status set_origin(struct http_transfer *transfer, const char *origin)
 {
     struct address address;
@@ -733,8 +745,8 @@ static enum status set_origin(struct http_transfer *transfer, const char *origin
     return ST_OK;
 }
 
-/* Cuts the header lines apart in place and lists them. In libcurl's notation, "Name;" is a header
- * with an empty value, and "Name:" suppresses a header that libcurl would add. */
+/* Splits the header lines in place and passes them to libcurl. In libcurl's notation, "Name;" is a
+ * header with an empty value, and "Name:" suppresses a header that libcurl would add. */
 static bool set_headers(struct http_transfer *transfer, char *line)
 {
     static char *const suppressed[] = {"Accept:", "Expect:", "Content-Type:"};
@@ -768,7 +780,8 @@ static bool set_target(struct http_transfer *transfer, const char *target)
     return ok;
 }
 
-/* A body in memory is given as POSTFIELDS, so that a short one leaves together with the headers. */
+/* A body in memory is passed as POSTFIELDS, so that a short one is sent together with the
+ * headers. */
 static bool set_body(struct http_transfer *transfer, const struct http_call_spec *spec)
 {
     curl_off_t length = spec->body_length;
