@@ -200,9 +200,10 @@ static bool carrier_received(void *arg, const char *data, size_t len)
     return result == HTTP_BATCH_INCOMPLETE;
 }
 
-/* If the batch as a whole was refused, none of its requests was carried out. That happens when the
- * server is short of memory, or when it was replaced by an older one. Other errors, such as a
- * proxy's 504, leave the outcome unknown, just like a broken connection. */
+/* Handles the calls that got no response. If the batch as a whole was refused, none of its requests
+ * was carried out, so they are sent again alone. That happens when the server is short of memory,
+ * or when it was replaced by an older version. Other errors, such as a proxy's 504, leave the
+ * outcome unknown, just like a broken connection. */
 static void carrier_done(void *arg, struct http_call *carrier, enum status st)
 {
     struct http_batch *batch = arg;

@@ -47,7 +47,7 @@ struct http_client {
     LIST_HEAD(, http_batch) filling, closed;
 };
 
-/* Returns the earlier of two deadlines, in which 0 means that there is no deadline. */
+/* Returns the earlier of two deadlines. A value of 0 means no deadline. */
 static inline uint64_t earlier_deadline(uint64_t a_ms, uint64_t b_ms)
 {
     return a_ms && (!b_ms || a_ms < b_ms) ? a_ms : b_ms;
@@ -61,8 +61,7 @@ bool http_call_is_rejected(struct http_call *call) MUST_CHECK;
 /* Passes part of the response body to the caller's `write` function, or stores it if there is none.
  * An error means that the call must end with that status. */
 enum status http_call_deliver(struct http_call *call, const char *data, size_t len) MUST_CHECK;
-/* Calls the caller's `done` function and frees the call, which must not have a batch or a transfer.
- */
+/* Calls `done` and frees the call, which must not have a batch or a transfer. */
 void http_call_finish(struct http_call *call, enum status st);
 
 /* --- http_batch.c --- */

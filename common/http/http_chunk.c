@@ -14,9 +14,9 @@
 #include "common/http/http_head.h"
 
 enum {
-    DIGITS_MAX = 16,        /* Enough for 64 bits. This also limits leading zeros. */
-    EXTENSION_MAX = 256,    /* Bytes per chunk. Extensions are rare, but RFC 9112 allows them. */
-    TRAILERS_MAX = 8 * 1024 /* Bytes of all trailers together. */
+    DIGITS_MAX = 16,        /* The most hex digits in a size, including leading zeros. */
+    EXTENSION_MAX = 256,    /* The most bytes of extensions in one chunk. */
+    TRAILERS_MAX = 8 * 1024 /* The most bytes in all trailers together. */
 };
 
 /* The states of the decoder. Each one names what the next byte belongs to. */
@@ -31,7 +31,7 @@ enum {
     TRAILER_NAME,
     TRAILER_VALUE,
     TRAILER_LF,
-    LAST_LF, /* The LF of that empty line. */
+    LAST_LF, /* The LF of the final empty line. */
     ENDED,
     BROKEN /* A permanent error: the start of the next chunk is unknown. */
 };

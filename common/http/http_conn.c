@@ -3,7 +3,7 @@
  * these steps, one for each phase in enum http_phase:
  *
  *   handshake  performs the TLS handshake, if the server uses TLS
- *   next_head  parses a complete head, and passes the request to the handler or refuses it
+ *   next_head  parses the head (request line and headers), then calls the handler or refuses
  *   serve      passes the body to the handler's sink, and sends a streamed response
  *   finish     sends the rest of the response, and discards the unread part of the body
  *   linger     discards input until the client closes the connection
@@ -32,14 +32,13 @@
 #include "common/format/scheme.h"
 
 enum {
-    /* This keeps one client's pipelined requests from delaying the other connections. */
+    /* The limit keeps one client's pipelined requests from delaying other connections. */
     STEPS_PER_RUN = 64,
-    /* The size of one read of a head. It leaves space for the NUL that ends a buffer. */
+    /* The most bytes of a head that are read at once. A struct buf adds a NUL to them. */
     HEAD_READ_MAX = HTTP_IDLE_BUFFER - 1,
-    TOTAL_READ_MAX =
-        /* The target for the body data that all connections together hold while their sinks are
-         * full. */
-    16 * 1024 * 1024
+    /* Each connection reads at most its share of this many bytes of a body at once. That limits the
+     * memory for input that full sinks have not accepted. */
+    TOTAL_READ_MAX = 16 * 1024 * 1024
 };
 
 static_assert((int)HTTP_READ_MAX >= (int)HTTP_TLS_RECEIVE_MAX,
@@ -122,7 +121,7 @@ void http_conn_close(struct http_conn *conn)
 {
     close_socket(conn);
     http_conn_enter(conn, HTTP_PHASE_CLOSED);
-    /* The descriptor is available again now, although the connection is freed only later. */
+    /* The connection no longer counts against the limit, although it is freed only later. */
     if (!http_conn_is_embedded(conn))
         conn->server->stats.connections--;
     loop_later(conn->server->options.loop, &conn->wakeup);
@@ -217,8 +216,8 @@ static size_t receive(struct http_conn *conn)
     if (got <= 0)
         return 0;
     conn->server->stats.bytes_in += (uint64_t)got;
-    /* A head must be complete within a fixed time after its first byte, and discarded input does
-     * not extend a timeout either. */
+    /* Only the first bytes of a head, and a body that the handler is reading, restart the timeout.
+     */
     if (conn->phase == HTTP_PHASE_REQUEST || (conn->phase == HTTP_PHASE_HEAD && !conn->len))
         conn->since = loop_coarse_ms();
     return (size_t)got;

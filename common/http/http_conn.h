@@ -1,6 +1,6 @@
 /*
- * The internals of the HTTP server: a connection and its current request. The server consists of
- * these files:
+ * The internals of the HTTP server: a connection and its current request. The "head" of a request
+ * is its request line and headers. The server consists of these files:
  *
  *   http_listen.c    opens the listening socket
  *   http_server.c    accepts connections, enforces timeouts and shuts down
@@ -41,7 +41,7 @@ enum http_phase {
     HTTP_PHASE_HANDSHAKE, /* The TLS handshake is in progress. */
     HTTP_PHASE_HEAD,      /* The connection is idle, or part of a head has arrived. */
     HTTP_PHASE_REQUEST,   /* The handler has the request, even if the client is gone. */
-    HTTP_PHASE_RESPONDED, /* The complete response is being sent; the body is discarded. */
+    HTTP_PHASE_RESPONDED, /* The handler has responded, and the response is being sent. */
     HTTP_PHASE_LINGER,    /* Nothing more is sent, and all input is discarded. */
     HTTP_PHASE_CLOSED     /* The connection is freed at its next wakeup. */
 };
@@ -112,7 +112,7 @@ struct http_conn {
 
     enum http_phase phase;
     uint64_t since;                         /* The loop_coarse_ms() of the last progress. */
-    int socket;                             /* -1 if it is closed or the request is embedded. */
+    int socket;                             /* -1 once closed, and for an embedded request. */
     struct http_tls *tls;                   /* NULL without TLS. */
     struct loop_watch *readable, *writable; /* NULL if the event is not being watched. */
     bool eof;     /* The client has finished sending, but may still read. */
@@ -145,9 +145,9 @@ struct http_server {
     unsigned sweep_ms;
     uint64_t last_id; /* The counter for request IDs. */
     unsigned number;  /* Distinguishes the request IDs of the servers in one process. */
-    /* The second for which `common` holds the headers that every response has. */
+    /* When `common` was last formatted. */
     time_t common_time;
-    char common[160];
+    char common[160];          /* The headers that every response has. */
     char bytes[HTTP_READ_MAX]; /* The read buffer that all connections share. */
 };
 

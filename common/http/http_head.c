@@ -1,6 +1,7 @@
 /*
- * Parses the head of a request in two passes. http_head_find() runs whenever input arrives, and
- * searches for the end of the head. http_head_parse() then splits the complete head in place.
+ * Parses the head of a request (its request line and headers) in two passes. http_head_find() runs
+ * whenever input arrives, and searches for the end of the head. http_head_parse() then splits the
+ * complete head in place.
  *
  * The parser is strict in order to prevent request smuggling. If a proxy and the server behind it
  * disagree about where a request ends, part of one client's request can become part of another's.
@@ -15,7 +16,7 @@
 
 enum {
     METHOD_MAX = 32, /* Longer than any registered method. */
-    /* The bytes of empty lines allowed before a request. Old clients send an empty line after a
+    /* How many bytes of empty lines may precede a request. Old clients send an empty line after a
      * body. */
     LEADING_MAX = 8
 };
@@ -34,7 +35,7 @@ static const char *const method_names[HTTP_OTHER] = {
 
 /* --- Character classes --- */
 
-/* These functions avoid <ctype.h>, which depends on the locale. */
+/* Unlike isalnum(), this does not depend on the locale. */
 static bool is_alnum(char c)
 {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');

@@ -17,8 +17,8 @@
 #include "common/base/status.h"
 
 enum {
-    HTTP_HEAD_MAX = 16 * 1024, /* The bytes of a head, including its empty line. */
-    /* The bytes of a target. A 1,024-byte key takes 3 KiB if it is fully escaped. */
+    HTTP_HEAD_MAX = 16 * 1024, /* The maximum size of a head, including its empty line. */
+    /* The maximum size of a request target. A 1,024-byte key takes 3 KiB if it is fully escaped. */
     HTTP_URI_MAX = 8 * 1024,
     HTTP_HEADERS_MAX = 100
 };

@@ -50,12 +50,11 @@ static unsigned threads;
 
 /* Appends an address to the comma-separated list, if it fits. An address with a zone, such as
  * "fe80::1%eth0", is skipped because it cannot be passed to libcurl. */
-static void add_address(char addresses[HTTP_NAMES_ADDRESSES], const struct addrinfo *info)
+static void add_address(char addresses[HTTP_NAMES_ADDRESSES], const struct addrinfo *ai)
 {
     char address[ADDRESS_SIZE];
     size_t len = strlen(addresses);
-    if (getnameinfo(info->ai_addr, info->ai_addrlen, address, sizeof address, NULL, 0,
-                    NI_NUMERICHOST))
+    if (getnameinfo(ai->ai_addr, ai->ai_addrlen, address, sizeof address, NULL, 0, NI_NUMERICHOST))
         return;
     if (!strchr(address, '%') && len + strlen(address) + 2 < HTTP_NAMES_ADDRESSES)
         (void)snprintf(addresses + len, HTTP_NAMES_ADDRESSES - len, "%s%s", len ? "," : "",

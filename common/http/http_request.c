@@ -215,8 +215,9 @@ void http_body_end(struct http_request *req, enum status st)
         req->closes = true;
 }
 
-/* The connection is closed in two cases. A client that is waiting for 100 Continue may never send
- * the body. A client with a large body stops sending sooner if the connection closes. */
+/* The connection is closed if the client is waiting for 100 Continue, because the body may then
+ * never arrive. It is also closed if the rest of the body is large, so that the client stops
+ * sending. */
 void http_body_abandon(struct http_request *req)
 {
     req->closes |= req->awaits_continue;

@@ -28,11 +28,11 @@ struct http_request;
  * The returned pointers belong to the request, and are valid until the response is complete.
  */
 
-/* Return the method, or HTTP_OTHER if it is unknown, and its name as it was sent. */
+/* These return the method (HTTP_OTHER if it is unknown) and its name as it was sent. */
 enum http_method http_request_method(const struct http_request *req);
 const char *http_request_method_name(const struct http_request *req);
-/* Return the path and the query, still percent-encoded. The query has no '?', and is "" if there is
- * none. */
+/* These return the path and the query, still percent-encoded. The query has no '?', and is "" if
+ * there is none. */
 const char *http_request_path(const struct http_request *req, size_t *len);
 const char *http_request_query(const struct http_request *req, size_t *len);
 /* Returns whether the query has the parameter, even if its value is missing or malformed. Use
@@ -123,7 +123,7 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
  *
  * If `done` is not NULL, it is called once, when the file has been sent or is no longer needed.
  * That may happen before this function returns. `err` is the errno of a failed read, EIO if the
- * file is too short, and otherwise 0. After a read error the connection is reset, because the
+ * file is too short, and otherwise 0. After a read error the connection is closed, because the
  * Content-Length has already been sent.
  */
 void http_reply_file(struct http_request *req, int status, int fd, uint64_t offset, uint64_t length,

@@ -21,12 +21,12 @@
 enum {
     LINGER_MS = 5000,       /* How long a client may keep sending after our side has closed. */
     DISCARD_MS = 30 * 1000, /* How long to wait for the rest of a body that is being discarded. */
-    /* A connection that has been idle for less time is not evicted, because it is likely to be used
-     * again. */
+    /* A connection that has been idle for less than this is not evicted, because it is likely to be
+     * used again. */
     MIN_IDLE_MS = 1000,
     SWEEP_MIN_MS = 10,
     SWEEP_MAX_MS = 1000,
-    ACCEPT_BATCH = 64, /* The limit per iteration, so that existing connections are served too. */
+    ACCEPT_BATCH = 64, /* The most connections that one iteration of the event loop accepts. */
     RETRY_MS = 100     /* The delay before accepting again, after descriptors or memory ran out. */
 };
 

@@ -45,11 +45,11 @@ enum {
     DOWNLOAD_BUFFER = 63 * 1024,
     UPLOAD_BUFFER = 112 * 1024,
     SMALL_BUFFER = 16 * 1024,
-    IDLE_SECONDS = 50, /* Shorter than the idle timeout of larder's servers and of nginx. */
+    IDLE_SECONDS = 50, /* This is below the idle timeout of larder's servers and of nginx. */
     RESOLVE_POLL_MS = 10,
     RESOLVE_TIMEOUT_MS = 10 * 1000, /* A resolver repeats its query after 5 seconds. */
     CONNECT_TIMEOUT_MS = 1000,
-    SETUP_TIMEOUT_MS = 10 * 1000, /* For a TLS handshake, or for connecting through a proxy. */
+    SETUP_TIMEOUT_MS = 10 * 1000, /* The timeout for a TLS handshake or a proxy. */
     /* How often an expired timeout may be postponed for libcurl to catch up. */
     EXTENSIONS_MAX = 1000,
     SPARE_TRANSFERS = 256
@@ -303,7 +303,7 @@ static void handle_result(struct http_transfer *transfer, CURLcode code)
     } else if (now->socket_error && evict_idle_connection(transfer)) {
         now->next_address = now->address;
         try_next_address(transfer);
-    } else if (now->socket_error) { /* The server is not to blame for this. */
+    } else if (now->socket_error) { /* The failure is local, not the server's. */
         finish(transfer, status_of_errno(now->socket_error));
     } else if (now->stage == EXCHANGING && call->response.status == 407 && is_forwarded(transfer)) {
         (void)snprintf(call->why, sizeof call->why,
@@ -331,7 +331,8 @@ static uint64_t stage_deadline(const struct http_transfer *transfer)
     unsigned stall_ms = transfer->call->spec.stall_ms;
     if (now->stage == EXCHANGING)
         return stall_ms ? now->active_ms + stall_ms : 0;
-    if (now->stage == CONNECTING && !proxy) /* Half of the time is saved for other addresses. */
+    if (now->stage == CONNECTING &&
+        !proxy) /* Half of the remaining time is saved for other addresses. */
         return now->next_address ? (now->active_ms + now->connect_deadline_ms) / 2
                                  : now->connect_deadline_ms;
     return now->active_ms + (stall_ms && stall_ms < SETUP_TIMEOUT_MS ? stall_ms : SETUP_TIMEOUT_MS);
@@ -803,7 +804,8 @@ static size_t download_buffer_size(const struct http_transfer *transfer)
 
 /* Handles are reused without curl_easy_reset(), so every option that varies is set for each call.
  * HTTPGET undoes NOBODY, UPLOAD and POSTFIELDS. Some proxies close the connection after a response
- * without saying so, so a request that cannot be repeated gets a new connection to the proxy. */
+ * without announcing it, so a request that cannot be repeated gets a new connection to the proxy.
+ */
 static bool set_request(struct http_transfer *transfer)
 {
     const struct http_call_spec *spec = &transfer->call->spec;
