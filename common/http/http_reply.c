@@ -23,8 +23,8 @@
 #include "common/http/http_conn.h"
 
 enum {
-    SENDFILE_MAX = 1024 * 1024, /* The bytes in one call of sendfile(). */
-    /* The bytes in one flush, so that one fast client cannot monopolize the loop. */
+    SENDFILE_MAX = 1024 * 1024, /* The most bytes in one call of sendfile(). */
+    /* A flush stops after this many bytes, so that a fast client cannot monopolize the loop. */
     FLUSH_BUDGET = 4 * 1024 * 1024
 };
 
@@ -120,7 +120,7 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
     buf_addc(out, ' ');
     buf_adds(out, status_reason(status));
     buf_adds(out, "\r\n");
-    if (!http_conn_is_embedded(req->conn)) { /* The outer response has these headers. */
+    if (!http_conn_is_embedded(req->conn)) { /* A batch has these headers only once. */
         buf_adds(out, common_headers(server));
         buf_adds(out, req->id);
         buf_adds(out, "\r\n");

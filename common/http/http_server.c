@@ -255,21 +255,19 @@ enum status http_server_start(struct http_server **started,
     TAILQ_INIT(&server->conns);
     server->number = atomic_fetch_add(&servers, 1) + 1;
     server->sweep = loop_timer_new(options->loop, sweep, server);
-    server->listener = -1;
-    if (server->sweep)
-        server->listener =
-            http_listen(options->listen, options->port, options->exclusive, &server->options.port);
+    server->listener =
+        http_listen(options->listen, options->port, options->exclusive, &server->options.port);
     if (server->listener >= 0)
         server->accept_watch =
             loop_watch_new(options->loop, server->listener, true, false, accept_some, server);
-    if (server->accept_watch) {
-        loop_timer_set(server->sweep, server->sweep_ms);
-        *started = server;
-        return ST_OK;
+    if (!server->sweep || !server->accept_watch) {
+        enum status st = server->listener < 0 ? ST_IO : ST_NO_MEMORY;
+        http_server_free(server);
+        return st;
     }
-    enum status st = server->sweep && server->listener < 0 ? ST_IO : ST_NO_MEMORY;
-    http_server_free(server);
-    return st;
+    loop_timer_set(server->sweep, server->sweep_ms);
+    *started = server;
+    return ST_OK;
 }
 
 uint16_t http_server_port(const struct http_server *server)
