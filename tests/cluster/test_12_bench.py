@@ -175,7 +175,7 @@ class ShardedTest(BenchTest, ShardsTest):
                 self.assertEqual((found["operations"], found["errors"]), (30, 0))
                 if op == "missing":
                     self.assertEqual(redirects() == before, bool(how))
-        self.assertIn("list of shards", self.bench("--direct", url=store.volumes[0].url, status=1))
+        self.assertIn("no shard map", self.bench("--direct", url=store.volumes[0].url, status=1))
 
 
 class Canned:

@@ -146,7 +146,7 @@ class CommandTest(CauseTest):
         for url, cause in ((self.c.master.url, "unknown CA"), (self.c.url, "speaks TLS only")):
             said = self.fails("larder", "ls", "-m", url)
             self.assertIn(cause, said)
-            self.assertNotRegex(said, "Start it|no connection|no master answers")
+            self.assertNotRegex(said, "Start it|no connection|no master responds")
         self.c.master.stop()
         self.assertIn("Start it", self.fails("larder", "ls", "-m", self.c.url))
         self.c.master = self.c.new_master([*Secret().options, "--credentials",
@@ -156,7 +156,7 @@ class CommandTest(CauseTest):
                             (["-m", self.c.url, "--credentials", file_with("me no")], "secret")):
             said = self.fails("larder", "ls", *args)
             self.assertIn(cause, said)
-            self.assertNotRegex(said, "Start it|no connection|no master answers")
+            self.assertNotRegex(said, "Start it|no connection|no master responds")
 
     def test_passwords_are_not_echoed(self):
         url = "http://user:hunter2@127.0.0.1:%d" % free_port()

@@ -166,7 +166,7 @@ class FoldersTest(Tool, ClusterTest):
         self.assertIn(f"{len(bad)} failed", self.tool("get", "-r", p, top / "in", status=1))
         self.assertEqual(content(top), {"out/kept": b"kept", "in/link": b"kept", "in/good": b"value"})
         self.assertTrue((top / "in/folder").is_dir())
-        self.assertIn("1 there already", self.tool("get", "-r", p, top / "in", status=1))
+        self.assertIn("1 already present", self.tool("get", "-r", p, top / "in", status=1))
         self.tool("rm", "-r", p)
         self.assertIn("no key begins", self.tool("get", "-r", p, top / "in", status=1))
 
@@ -224,7 +224,7 @@ class FoldersTest(Tool, ClusterTest):
         self.tool("put", "-r", self.folder(old), p)
         self.assertEqual(self.values(p), old)
         said = self.tool("sync", top, p, status=1)
-        self.assertEqual((said.count("another value"), said.count("--overwrite")), (16, 1))
+        self.assertEqual((said.count("different content"), said.count("--overwrite")), (16, 1))
         self.tool("mv", p + "new", p + "1", status=1)
         self.assertEqual(self.values(p), old | {"new": b"1"})
         self.tool("mv", p + "0", p + "1")  # as after an interruption
@@ -243,7 +243,7 @@ class FoldersTest(Tool, ClusterTest):
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE) as sync:
             out, said = sync.communicate(timeout=60 * SLOW)
         self.assertEqual((sync.returncode, len(out.split())), (1, 10))
-        self.assertIn(b"again to go on", said)
+        self.assertIn(b"again to resume", said)
         self.assertEqual(len(self.tool("sync", top, p).split()), 90)
         self.assertEqual(self.values(p), files)
 
@@ -258,7 +258,7 @@ class FoldersTest(Tool, ClusterTest):
 
     def test_no_master(self):
         said = self.tool("sync", self.folder(FILES), "x/", "-m", f"127.0.0.1:{free_port()}", status=1)
-        self.assertEqual(said.count("no master answers"), 1)
+        self.assertEqual(said.count("no master responds"), 1)
 
 
 class OverwriteTest(Tool, ClusterTest):

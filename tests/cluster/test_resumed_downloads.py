@@ -58,7 +58,7 @@ class ResumeTest(ClusterTest):
         volume.start()
         tool.stdout.read()
         self.assertEqual(tool.wait(60 * SLOW), 1)
-        self.assertIn(b"begin again", tool.stderr.read())
+        self.assertIn(b"discard it and try again", tool.stderr.read())
 
 
 if __name__ == "__main__":

@@ -203,7 +203,7 @@ class Removal(Operated):
             says("all shards must be up")
             third.start()
             self.status(store, first, lambda s: s.get("move", {}).get("moved") == own)
-            self.assertIn("shard 2 leaves: %d of about" % own, self.tool(store, third, "status"))
+            self.assertIn("shard 2 is leaving: %d of about" % own, self.tool(store, third, "status"))
             self.assertEqual(store.admin("/admin/volume-keys?volume=" + store.names()[0]), {"keys": 30})
             self.assertIn("keys are moving",
                           self.tool(store, third, "remove-volume", store.names()[0], status=1))

@@ -51,7 +51,7 @@ class TerminalTest(ClusterTest):
         key = self.key()
         self.expect(self.cluster.put(key, b"\x89PNG\x1a\0"), 201)
         self.start("get", key)
-        self.assertIn(b"give a FILE", self.end(1))
+        self.assertIn(b"Add a FILE", self.end(1))
         self.assertNotIn(b"PNG", self.screen)
         self.start("get", key, "-")
         self.assertEqual(self.end(), b"\x89PNG\x1a\0")

@@ -44,7 +44,7 @@ class VolumeTest(ClusterTest):
                                 data=b"value" if command[0] == "put" else None)
                 self.assertEqual(done.returncode, 2, done.stderr)
                 self.assertIn(volume.url.encode(), done.stderr)
-                self.assertIn(b"no larder master" if nginx else b"that is a volume", done.stderr)
+                self.assertIn(b"not a larder master" if nginx else b"that is a volume", done.stderr)
             self.assertEqual(c.files(volume), [])
             done = c.larder("put", "-m", volume.url + "," + c.url, "/k", "-", data=b"value")
             self.assertEqual((done.returncode, done.stderr), (0, b""))

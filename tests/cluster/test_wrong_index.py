@@ -33,7 +33,7 @@ class WrongIndexTest(ToolTest):
     def test_nobody_waits_for_a_master_that_does_nothing(self):
         c = self.with_older_copy()
         for command in ["repair"], ["scrub", "--master-only"]:
-            self.assertIn("counts as restored", self.tool(c, 1, *command, "--wait"))
+            self.assertIn("index is restored or outdated", self.tool(c, 1, *command, "--wait"))
 
     def test_older_copy(self):
         c = self.with_older_copy()
