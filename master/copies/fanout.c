@@ -37,10 +37,9 @@ struct fanout {
     bool fetches;     /* The requests make volumes fetch a replica, which may take long. */
     void (*done)(void *arg, const struct fanout_answer *responses, size_t count);
     void *arg;
-    struct loop_timer
-        /* Watches the volumes during fetches, and finishes a fanout in which no request was
-         * started. */
-        *timer;
+    /* Watches the volumes during fetches, and finishes a fanout in which no request was
+     * started. */
+    struct loop_timer *timer;
     struct fanout_answer *responses;
     size_t count;
     size_t left; /* The number of responses still outstanding. */

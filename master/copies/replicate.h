@@ -35,10 +35,9 @@ struct replicate_spec {
      * unless the headers were sent already. `type` must then stay valid until that call. */
     const char *const *last_headers;
     bool digest; /* Determine the MD5, and compare it with those that the volumes report. */
-    const char
-        /* The required MD5 as 32 hex digits, or NULL. The last byte is held back until the MD5 has
-         * matched. */
-        *expected_md5;
+    /* The required MD5 as 32 hex digits, or NULL. The last byte is held back until the MD5 has
+     * matched. */
+    const char *expected_md5;
     /* The volumes check `expected_md5` instead of the master. All candidates must be
      * larder-volumes. */
     bool checked_there;
