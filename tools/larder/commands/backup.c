@@ -584,7 +584,7 @@ int backup_run(int argc, char **argv)
     const struct option_program program = {
         "larder backup", "FILE|-",
         "Saves a snapshot of a running master's index to FILE, or to standard output ('-').\n"
-        "Clients can keep using the store. The backup does not contain the objects. To use it,\n"
+        "Clients can keep using the store. The backup does not contain the objects. To recover,\n"
         "run 'larder restore' and then 'larder verify --repair'; see larder-recovery(7).\n\n"
         "The backup is written to FILE.part, and renamed to FILE when it is complete and synced.\n"
         "An interrupted backup resumes if you run the command again within two minutes. If the\n"

@@ -2,8 +2,8 @@
  * Implements `larder rebuild`, which creates a new index from the files on the volumes.
  *
  * 1. rebuild_begin() locks the index directory, and checks that the list of volumes is complete and
- *    that all of them respond. With --join, rebuild_join() instead gets the volumes, and the range
- *    of keys that the shard owns, from the other shards.
+ *    that all of them respond. With --join, rebuild_join() runs instead. It asks the other shards
+ * for the volumes and for the shard map, which determines the keys that this shard owns.
  * 2. rebuild_scan() stores every file and tombstone of the volumes in a scratch database.
  * 3. rebuild_write() turns the files of each key into a record of the new index.
  * 4. newindex_finish() makes the new index durable, and replaces the old one with it.
@@ -56,9 +56,8 @@ struct rebuild {
     char *old; /* The path to which the old index was moved, or NULL if there was none. */
 
     /* The counts for the summary. rebuild_report() describes each of them. */
-    uint64_t live, unlinked, deleted, under_replicated, garbage, corrupt, conflicts, fell_back,
-        lost;
-    uint64_t quarantined;
+    uint64_t live, unlinked, deleted, under_replicated, garbage, corrupt;
+    uint64_t conflicts, fell_back, lost, quarantined;
     struct buf notes;  /* Lines about the keys that need attention. */
     size_t note_count; /* The number of lines in `notes`. */
 };
@@ -130,7 +129,7 @@ static enum status fetch_settings(struct rebuild *rebuild)
     const struct shard_report *source = topology_best_source(&rebuild->topology);
     if (sscanf(rebuild->topology.map->settings, "--replicas=%9u --subvolumes=%9u",
                &rebuild->replicas, &rebuild->subvolumes) != 2) {
-        output_error("could not parse the store's settings; is larder older than the masters?");
+        output_error("could not parse the store's settings; upgrade this larder command");
         return ST_PEER;
     }
     struct client *client = client_new(source ? source->address : rebuild->join);
@@ -178,9 +177,9 @@ static bool gets_keys(const struct rebuild *rebuild)
 
 /* --- Scanning the volumes --- */
 
-/* Scans the volumes into the scratch database DIR.rebuild-scan. That location needs no space on
- * another file system, and the fixed name lets the next run remove what a killed run left
- * behind. */
+/* Scans the volumes into the scratch database DIR.rebuild-scan. Because it is next to the index, it
+ * needs no space on another file system. The fixed name lets the next run remove what a killed run
+ * left behind. */
 static enum status rebuild_scan(struct rebuild *rebuild)
 {
     char *path;
@@ -414,7 +413,7 @@ static const char summary[] =
     "new index and for a scratch database, DIR.rebuild-scan.\n\n"
     "The rebuild stops if a volume of the store is offline or missing from --volumes. You can\n"
     "skip it with --without, but objects that exist only there will not be in the index. WebDAV\n"
-    "volumes, such as nginx, do not record MD5s, unlinks or deletions, so those are lost.\n\n"
+    "volumes (nginx) do not record MD5s, unlinks or deletions; those cannot be recovered.\n\n"
     "With --join, rebuilds the index of one shard while the others keep running. The volumes,\n"
     "--replicas and --subvolumes then come from the store. See larder-recovery(7).\n\n"
     "Prints a summary, the first 20 keys whose replicas differ or are corrupt, and the first 20\n"

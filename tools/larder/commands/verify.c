@@ -155,7 +155,7 @@ static void finish_json(const struct verify *verify, bool complete)
         complete ? "true" : "false", complete && verify->problems == 0 ? "true" : "false");
 }
 
-/* Prints the line with the totals. Counts of problems are omitted if they are 0. */
+/* Prints the line with the totals. Apart from keys, files and bytes, counts of 0 are omitted. */
 static void finish_text(const struct verify *verify, bool complete)
 {
     struct buf text = BUF_INIT;
@@ -184,8 +184,8 @@ static void finish_text(const struct verify *verify, bool complete)
     buf_free(&text);
 }
 
-/* Warns if the master did not accept some findings. If it accepted any, waits until it has counted
- * the replicas again, so that a following `larder status` shows them. */
+/* Warns if the master did not accept some findings. If the master accepted any, this function waits
+ * until the replicas have been counted again, so that `larder status` shows the findings. */
 static void finish_reports(struct verify *verify)
 {
     enum { COUNT_MS = 30 * 1000 };
@@ -405,8 +405,8 @@ static enum status verify_keys(struct verify *verify)
 /* --- The command --- */
 
 /* Probes the volumes, opens the scratch database, and starts a reconciliation if one is needed.
- * Starting it stops writes, which must happen before the volumes are scanned. It is the last step
- * here, so that a typing error or an offline volume cannot leave the store read-only. */
+ * A reconciliation stops writes, which must happen before the volumes are scanned. It is started
+ * last, so that a typing error or an offline volume cannot leave the store read-only. */
 static enum status verify_begin(struct verify *verify)
 {
     size_t count;
@@ -488,7 +488,7 @@ static const char summary[] =
     "the store, because each problem is checked a second time before it is reported. Without\n"
     "--repair, no object or replica is changed. Missing and corrupt replicas are reported to\n"
     "the master, so that 'larder status' shows them and 'larder repair' replaces them.\n\n"
-    "With --repair, replaces missing and corrupt replicas, and prints only remaining problems.\n"
+    "With --repair, restores full replication, and prints only the problems that remain.\n"
     "If the index was restored from a backup, --repair instead reconciles it with the volumes,\n"
     "which recovers all changes since the backup. Writes are refused until that finishes. Add\n"
     "--adopt to reconcile again, for example if a volume was missing. See larder-recovery(7).\n\n"
@@ -500,10 +500,12 @@ static const char summary[] =
     "  md5        a replica's MD5 differs from the index (only --deep computes it)\n"
     "  few        the object is under-replicated\n"
     "  tombstone  a volume records an existing object as deleted\n\n"
-    "With --json, prints one object with these members: findings (a list of objects with key,\n"
-    "problem, volume, generation and detail), problems (a count for each PROBLEM), the counts\n"
-    "keys, files, bytes, strays, unchecked and repaired, and the booleans deep, complete and\n"
-    "ok. ok is true if the check is complete and found no problems.\n"
+    "With --json, prints one JSON document with the following members:\n"
+    "  findings   a list with the key, problem, volume, generation and detail of each problem\n"
+    "  problems   the count for each PROBLEM\n"
+    "  ok         true if the check is complete and found no problems\n"
+    "It also has the counts keys, files, bytes, strays, unchecked and repaired, and the\n"
+    "booleans deep and complete.\n\n"
     "Exit status: 0 no problems remain, 1 some do, 2 usage error, or the check is incomplete\n"
     "(for example, because a volume is down).";
 

@@ -329,8 +329,8 @@ struct probe {
     struct inventory *inventory;
     struct inventory_volume *volume;
     struct http_fetcher *fetcher;
-    struct owner
-        busy;       /* The running master that uses the volume. Its store is "" if there is none. */
+    /* The running master that uses the volume. `busy.store` is "" if there is none. */
+    struct owner busy;
     enum status st; /* The error that a callback has found, or ST_OK. */
 };
 

@@ -45,9 +45,9 @@ struct inventory_volume {
 };
 
 /* Creates an inventory from the values of --volumes and --without. Each volume's address starts out
- * equal to its name. `without` may contain volumes, disks, and volumes of the store that are not in
- * `volumes`. Prints an error and returns ST_BAD_REQUEST for an invalid or duplicate name. On
- * failure, `*created` is NULL. */
+ * equal to its name. `without` may name volumes or disks, even those that are not in `volumes`.
+ * Prints an error and returns ST_BAD_REQUEST for an invalid or duplicate name. On failure,
+ * `*created` is NULL. */
 enum status inventory_new(struct inventory **created, const struct option_list *volumes,
                           const struct option_list *without) MUST_CHECK;
 /* Like inventory_new(), but gets the volumes from a running master. `without` may be NULL. Blocks,

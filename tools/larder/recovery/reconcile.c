@@ -50,7 +50,7 @@ enum {
 struct target {
     unsigned shard; /* The shard's name, or 0 if the store has no shards. */
     struct client *client;
-    /* Used by the renewal thread, and by reconcile_end() once that has ended. */
+    /* A second client, for the renewal thread. reconcile_end() uses it after the thread ends. */
     struct client *lease_client;
 };
 
@@ -65,8 +65,7 @@ struct reconciler {
     const struct shard_map *map; /* The current target's shard map, or NULL without shards. */
     struct resolver *resolver;
     struct progress *progress;
-    struct keylist
-        *work; /* The list of keys with pending work, which is read alongside the merge. */
+    struct keylist *work;  /* The keys with pending work, which are read alongside the merge. */
     struct info next_work; /* The current record of `work`. */
     enum status work_st;   /* The result of the last read from `work`. */
 
@@ -202,8 +201,8 @@ static enum status stop_writes(struct client *client)
     return post(client, "/admin/reconcile?begin", NULL, "stop writes");
 }
 
-/* Returns the name of a target shard that has not yet recovered its positions or received the first
- * shard's volume list. Returns 0 if all targets are ready. */
+/* Returns the name of a target shard that has not yet recovered its positions (see shard_map.h) or
+ * received the first shard's volume list. Returns 0 if all targets are ready. */
 static unsigned find_unready(const struct reconciler *reconciler)
 {
     const struct topology *topology = reconciler->options.topology;
@@ -353,8 +352,8 @@ static enum status visit(struct reconciler *reconciler, const struct record *kno
 {
     struct resolution resolution;
     progress_add(reconciler->progress, group->files.count);
+    /* Other shards' keys are skipped. The master drops them from this index at the end. */
     if (reconciler->map && !shard_map_holds(reconciler->map, group->key.bytes, group->key.len))
-        /* The master drops other shards' keys at the end. */
         return interrupt_seen() ? ST_CLOSED : ST_OK;
     enum status st = resolve(reconciler->resolver, group, known, &resolution);
     if (!st && (resolution.end != RESOLVE_SAME || resolution.reread) &&
@@ -432,8 +431,8 @@ static enum status visit_work(struct reconciler *reconciler, const struct scan *
 
 /* --- Running the reconciliation --- */
 
-/* Waits until the master is ready, which requires its next health checks to claim the disks.
- * Returns false if it is not ready in time. */
+/* Waits until the master accepts writes, and returns false after a timeout. The master must first
+ * claim the disks, which it does during its next health checks. */
 static bool wait_for_writes(struct client *client)
 {
     uint64_t until_ms = loop_now_ms() + READY_MS;
@@ -461,7 +460,7 @@ static void report(const struct reconciler *reconciler, bool writes)
     progress_row(12, "in doubt", counts[RESOLVE_KEPT],
                  "keys without a file, kept because a volume in --without may have one");
     progress_row(12, "quarantined", reconciler->quarantined,
-                 "keys whose last replicas are corrupt and in quarantine");
+                 "keys whose last replicas are corrupt and in quarantine; records kept");
     progress_row(12, "corrupt", reconciler->corrupt, "replicas with the wrong size or MD5");
     progress_row(12, "conflicts", reconciler->conflicts, "keys whose replicas differ");
 }

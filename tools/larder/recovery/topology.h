@@ -14,10 +14,9 @@ struct owner_list;
 /* A zeroed struct is an empty topology. */
 struct topology {
     struct shard_map *map; /* The newest shard list, or NULL if the store has no shards. */
-    struct shard_report
-        /* Each leader's report, in the order of map->shards. A report's map is NULL if the shard
-         * did not respond. */
-        *reports;
+    /* Each leader's report, in the order of map->shards. A report's map is NULL if the shard did
+     * not respond. */
+    struct shard_report *reports;
     char store[IDENTITY_SIZE + 1];
     struct json *volume_list; /* The last report that included the volume list, or NULL. */
     char why[300]; /* The reason why the first unresponsive shard has no report, or "". */
