@@ -287,7 +287,7 @@ void reconcile_end(struct reconciler *reconciler)
 static enum status send_batch(struct reconciler *reconciler)
 {
     struct buf text = BUF_INIT;
-    if (!reconciler->batch.len)
+    if (!reconciler->batch.len && buf_ok(&reconciler->batch))
         return ST_OK;
     buf_addf(&text, "{\"records\":[%s]}", buf_text(&reconciler->batch));
     enum status st = buf_ok(&text) && buf_ok(&reconciler->batch)
