@@ -10,7 +10,7 @@
  * 3. backup_finish() syncs FILE.part and renames it to FILE.
  *
  * If the backup stops before the rename, FILE is unchanged. Standard output, and anything else that
- * is not a regular file, is written directly. Such a backup can resume after a broken connection,
+ * is not a regular file, is written directly. A direct backup can resume after a broken connection,
  * but it cannot start over.
  *
  * The backup of a store with shards starts with a line that lists the shards. The checkpoints of
@@ -446,7 +446,7 @@ static enum status measure_block(void *arg, const char *bytes UNUSED, size_t len
 
 static const struct checkpoint_sink index_sink = {load_head, load_entry, measure_block};
 
-/* Prints why a restore failed. ST_OK means that the file ended too early. Prints nothing after an
+/* Prints why a restore failed. If `st` is ST_OK, the file ended too early. Prints nothing after an
  * interruption, or if the error has already been printed. */
 static void explain_restore_error(const struct backup *backup, enum status st)
 {

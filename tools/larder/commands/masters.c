@@ -3,8 +3,8 @@
  * index.
  *
  * The command gets the list of members from one master. It then requests a digest of each member's
- * index until all digests have the same sequence number. If they differ, it compares the records to
- * find the affected keys.
+ * index until all digests have the same sequence number. If the digests differ, it compares the
+ * records to find the affected keys.
  *
  * A master computes its digest from a snapshot, and all masters apply changes in the same order.
  * Different digests at the same sequence number therefore prove that the indexes differ, even while

@@ -3,7 +3,7 @@
  *
  * 1. rebuild_begin() locks the index directory, and checks that the list of volumes is complete and
  *    that all of them respond. With --join, rebuild_join() runs instead. It asks the other shards
- * for the volumes and for the shard map, which determines the keys that this shard owns.
+ *    for the volumes and for the shard map, which determines the keys that this shard owns.
  * 2. rebuild_scan() stores every file and tombstone of the volumes in a scratch database.
  * 3. rebuild_write() turns the files of each key into a record of the new index.
  * 4. newindex_finish() makes the new index durable, and replaces the old one with it.

@@ -178,9 +178,9 @@ static enum status remove_volume(struct client *client, const char *name)
     return response_expect(client, st, 200, "remove the volume");
 }
 
-/* Removes the volumes that the master has but the newest list does not. Two kinds of volume stay,
- * with a warning. One that may have joined after the list was written could still be a member. One
- * that is named in --without must stay because inventory_probe() rejects unknown names there. */
+/* Removes the volumes that the master has but the newest list does not. A volume stays, with a
+ * warning, if it may have joined after the list was written. It also stays if --without names it,
+ * because inventory_probe() rejects unknown names in that option. */
 static enum status remove_unlisted(struct client *client, const struct lists *lists)
 {
     const struct json *members = json_member(lists->newest, "volumes");

@@ -103,7 +103,8 @@ static bool is_intact(const struct scan_file *file)
     return file->has_expected ? file->expected == file->size : file->size > 0;
 }
 
-/* The evidence for one candidate content. The members are in order of importance. */
+/* The evidence that a replica's content is the correct one. The members are in order of importance.
+ */
 struct votes {
     /* Whether the earlier index has this MD5, which means that the write was acknowledged. */
     bool is_known;
@@ -170,9 +171,9 @@ static bool contradicts(const struct scan_file *file, const struct scan_file *ch
 
 /* --- Reuse of generation 0 --- */
 
-/* How far a volume's clock may be behind the master's. If this is too small, an acknowledged object
- * can be lost. If it is too large, an object can reappear that was written just before the backup
- * and then deleted without leaving a tombstone. Synchronized clocks differ by much less than
+/* The amount by which a volume's clock may lag behind the master's. If this is too small, an
+ * acknowledged object can be lost. If it is too large, a deleted object can reappear if it was
+ * written just before the backup and has no tombstone. Synchronized clocks differ by much less than
  * this. */
 enum { CLOCK_SKEW_MS = 10 * 1000 };
 
@@ -257,8 +258,8 @@ static struct version choose_version(const struct resolver *resolver, const stru
 }
 
 /* Sets the record's state, generation, naming scheme and MD5 from the version, and returns the
- * replica that good replicas must match. One replica that is marked as unlinked is enough, because
- * a volume that was down during the UNLINK lacks the mark. */
+ * replica that all others must match. The key is unlinked if even one replica is marked as
+ * unlinked, because a volume that was down during the UNLINK lacks the mark. */
 static const struct scan_file *apply_version(const struct resolver *resolver,
                                              const struct version *version,
                                              struct resolution *resolution)
@@ -292,7 +293,7 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     return chosen;
 }
 
-/* Adds the good replicas of the chosen version to the record's locations, and the other files to
+/* Adds the replicas that match `chosen` to the record's locations, and the other files to
  * its garbage. `chosen` is NULL if there is no version. Replicas on two disks of one volume count
  * as one, because they can be lost together. */
 static enum status assign_files(const struct resolver *resolver, const struct scan_list *files,
@@ -341,8 +342,8 @@ static enum status apply_tombstones(const struct resolver *resolver, const struc
 }
 
 /* Sets the state of a key that has no visible version. If the earlier index had a version and older
- * files remain, a tombstone covers them until they are removed. A tombstone without garbage or
- * holders is dropped. */
+ * files remain, a tombstone covers them until they are removed. A tombstone is dropped if there is
+ * no garbage and no volume holds it. */
 static void set_absent(const struct resolver *resolver, struct record *record)
 {
     if (!record->has_tombstone && record->garbage.count && info_is_visible(resolver->known)) {

@@ -13,7 +13,7 @@
  * 5. Replica locations are listed in placement order. The object is under-replicated if they are on
  *    fewer volumes than --replicas.
  * 6. The record keeps the tombstone and the locations that hold it. The master's janitor removes
- * the tombstone later.
+ *    the tombstone later.
  *
  * If no version has an intact replica, the record keeps the newest version with its corrupt
  * replicas, so that nothing recoverable is removed.
@@ -23,10 +23,10 @@
  *
  * - A version that the earlier index had already overwritten or deleted cannot come back.
  * - The earlier index supplies the MD5 and the unlinked state of its version, if the files lack
- * them. If the replicas differ, that MD5 outweighs the majority.
+ *   them. If the replicas differ, that MD5 outweighs the majority.
  * - A key that is in the earlier index but has no files was deleted, because a completed deletion
  *   leaves nothing behind. The key is kept, however, if its last replicas are in quarantine or a
- * volume was excluded from the scan.
+ *   volume was excluded from the scan.
  * - The earlier garbage list is discarded and recomputed from the files. A file that was being
  *   written at the time of the backup is on that list, but may be the only replica by now.
  * - A key that was completely removed starts again at generation 0. If the key has no tombstone on

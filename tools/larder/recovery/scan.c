@@ -25,9 +25,8 @@
 
 enum {
     BATCH_ENTRIES = 1000, /* The number of entries in one write, which is a few hundred KiB. */
-    BUFFER_BYTES =
-        /* The size of LevelDB's memtable. A large one leaves fewer tables to merge. */
-    32 * 1024 * 1024,
+    /* The size of LevelDB's memtable. A large one leaves fewer tables to merge. */
+    BUFFER_BYTES = 32 * 1024 * 1024,
     TAIL = 1 + 1 + 8 + 4 + 1 /* The number of bytes that follow KEY in an entry's key. */
 };
 
@@ -115,7 +114,7 @@ static enum status create(struct scan **created, char *path, const struct place 
     return ST_OK;
 }
 
-/* LevelDB's lock keeps this from removing a database that another command is using. */
+/* LevelDB's lock prevents ldb_destroy() from removing a database that another command is using. */
 enum status scan_open(struct scan **created, const char *path, const struct place *places,
                       size_t count)
 {
@@ -328,7 +327,7 @@ enum status scan_next(struct scan_reader *reader, struct scan_group *group)
 enum status scan_lookup(struct scan_reader *reader, const struct key *key, struct scan_group *group)
 {
     group->key = *key;
-    /* Including the key's terminating NUL matches the NUL that follows KEY in an entry. */
+    /* The length includes the key's terminating NUL, because a NUL follows KEY in every entry. */
     ldb_iter_seek(reader->iter, key->bytes, key->len + 1);
     return check_read(read_group(reader, group));
 }

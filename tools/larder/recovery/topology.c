@@ -170,10 +170,10 @@ enum status topology_require_all(struct topology *topology, struct client *clien
     return ST_SHARD_UNAVAILABLE;
 }
 
-/* If all masters had an outdated shard list, they would divide the keys of a newer shard among
- * themselves. Two differences are harmless. The volumes may be one version ahead with the same
- * number of shards, because the masters repeat that step. And a master needs no map if shard 1 is
- * the only shard left. */
+/* Masters with an outdated shard list would take over the keys of any shard that joined later. Two
+ * differences are harmless. First, the volumes' list may be one version ahead if it has the same
+ * number of shards, because the masters will create that version again. Second, a master needs no
+ * map if shard 1 is the only shard left. */
 enum status topology_check(const struct topology *topology, const struct owner_list *list)
 {
     const struct shard_map *map = topology->map;

@@ -37,8 +37,8 @@
 
 enum {
     UNREADABLE_SHOWN = 20,
-    /* The maximum length of a directory path. No key needs this much, and it ends a loop of
-     * symbolic links. */
+    /* The maximum length of a directory path. It is more than any key needs, and it stops the walk
+       in a loop of symbolic links. */
     DIRECTORY_MAX = 4096
 };
 
@@ -46,7 +46,7 @@ enum {
  * replicas, and the subdirectories into which long names are split. */
 enum { AT_PLACE = 0, AT_AA = 3 };
 
-/* An aa directory, which is the unit of work for a thread. */
+/* An "aa/" directory, which is the unit of work for a thread. */
 struct start {
     uint32_t place;
     char directory[4]; /* The directory's path, such as "3f/". */
@@ -216,7 +216,7 @@ static enum status add_listing(struct walker *walker, const char *directory,
         } else if (level != AT_PLACE ||
                    (!inventory_is_disk_name(item.name) && item.name[0] != '.' &&
                     strcmp(item.name, "lost+found") != 0)) {
-            /* In the top directory, disks, hidden files and lost+found are expected. Anything else
+            /* The top directory may also contain disks, hidden files and lost+found. Anything else
              * is a stray. */
             count_stray(walker, directory, item.name);
         }
