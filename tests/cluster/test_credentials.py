@@ -250,7 +250,7 @@ class SetUpTest(ClusterTest):
     def test_lines_that_would_mean_something_else(self):
         c = self.new_cluster(volumes=1, start=False)
         for line, why in (("me pw read /my files/", b"%20"), ("me pw read /a/,/b/", b"separated by spaces"),
-                          ("me pw read s3://a/", b"no s3://"), ("me pw read /a/*.jpg", b"'*'"),
+                          ("me pw read s3://a/", b"without s3://"), ("me pw read /a/*.jpg", b"'*'"),
                           ('me "pw" read', b"without quotes")):
             done = subprocess.run([*c.master.argv, "--credentials", file_with(line)],
                                   capture_output=True, timeout=120 * SLOW)
