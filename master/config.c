@@ -313,7 +313,7 @@ static bool finish_config(struct config *config)
     char secret_error[SECRET_WHY];
     if (!secret_setup(config->secret, secret_error))
         return usage_error(secret_error);
-    char why[HTTP_TLS_WHY];
+    char why[HTTP_TLS_WHY_SIZE];
     if (!http_tls_setup(&config->tls, why))
         return usage_error(why);
     return (!drop_if_empty(&config->advertise) || read_advertise(config->advertise)) &&
@@ -324,7 +324,7 @@ enum options_result config_read(struct config *config, int argc, char **argv, in
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
     parsed = defaults;
-    overwrite = OPTION_UNSAID;
+    overwrite = OPTION_UNSET;
     parsed.threads = cores > 0 ? (unsigned)cores : 1;
     enum options_result result = options_parse(&program, argc, argv, rest);
     if (result == OPTIONS_OK && !finish_config(&parsed))
@@ -359,13 +359,13 @@ bool config_adopt(struct config *config, const char *settings)
                                         "max-value", "overwrite",  "protect",
                                         "md5sum",    "fallback",   "abandon-after"};
     bool ok = true;
-    if (!options_said(&program, "min-replicas"))
+    if (!options_was_set(&program, "min-replicas"))
         parsed.min_replicas = 0;
     for (const char *word = settings; ok && *(word += strspn(word, " -"));
          word += strcspn(word, " "))
         for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
             if (strlen(names[i]) == strcspn(word, "= ") &&
-                !strncmp(word, names[i], strlen(names[i])) && !options_said(&program, names[i]))
+                !strncmp(word, names[i], strlen(names[i])) && !options_was_set(&program, names[i]))
                 ok = options_config(&program, word, strcspn(word, " "), "the store's settings");
     ok = ok && finish_settings(&parsed);
     *config = parsed;

@@ -230,10 +230,10 @@ static bool is_local(const struct http_request *req, const struct route *route)
            !route->reads_index && !http_request_has(req, "rows");
 }
 
-void routes_handle(struct http_request *req, void *arg)
+void router_handle(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
-    if (cors_answer(worker->master->config, req) || welcome_answer(req))
+    if (cors_respond(worker->master->config, req) || welcome_respond(req))
         return;
     const struct route *route =
         is_admin(req) ? find_admin_route(http_request_head(req)) : find_key_route(req);
@@ -257,10 +257,10 @@ static enum http_kind latency_kind(const struct http_request *req)
     return route->start == watch_start ? HTTP_KIND_OTHER : HTTP_KIND_LIST;
 }
 
-void routes_answering(struct http_request *req, void *arg)
+void router_responding(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
-    gate_answering(worker->master, req);
-    route_answering(worker->master->shards, req);
-    http_latency_note(worker->latency, latency_kind(req), req);
+    gate_responding(worker->master, req);
+    route_add_shard_header(worker->master->shards, req);
+    http_latency_record(worker->latency, latency_kind(req), req);
 }

@@ -134,7 +134,7 @@ static bool validate(struct config *c)
                       name);
         return false;
     }
-    char why[SECRET_WHY + HTTP_TLS_WHY];
+    char why[SECRET_WHY + HTTP_TLS_WHY_SIZE];
     if (!secret_setup(c->secret, why) || !http_tls_setup(&c->tls, why)) {
         (void)fprintf(stderr, "%s: %s\n", name, why);
         return false;

@@ -17,24 +17,24 @@ uint64_t fence_parse(const char *header)
                : 0; /* a term is an etcd revision, which is an int64 */
 }
 
-bool fence_holds(const struct fence *fence, uint64_t term, uint64_t now_ms)
+bool fence_allows(const struct fence *fence, uint64_t term, uint64_t now_ms)
 {
     uint64_t highest = atomic_load(&fence->term);
-    uint64_t seen = atomic_load(&fence->heard_ms);
-    return term == 0 || term >= highest || now_ms > seen + FENCE_FORGETS_MS;
+    uint64_t seen = atomic_load(&fence->seen_ms);
+    return term == 0 || term >= highest || now_ms > seen + FENCE_EXPIRY_MS;
 }
 
-bool fence_hear(struct fence *fence, uint64_t term, uint64_t now_ms)
+bool fence_note_term(struct fence *fence, uint64_t term, uint64_t now_ms)
 {
     if (term == 0)
         return true;
     uint64_t highest = atomic_load(&fence->term);
     do {
-        if (term < highest && now_ms <= atomic_load(&fence->heard_ms) + FENCE_FORGETS_MS)
+        if (term < highest && now_ms <= atomic_load(&fence->seen_ms) + FENCE_EXPIRY_MS)
             return false;
         if (term >= highest) /* store the time first, or the new term could seem expired */
-            atomic_store(&fence->heard_ms, now_ms);
+            atomic_store(&fence->seen_ms, now_ms);
     } while (!atomic_compare_exchange_weak(&fence->term, &highest, term));
-    atomic_store(&fence->heard_ms, now_ms);
+    atomic_store(&fence->seen_ms, now_ms);
     return true;
 }

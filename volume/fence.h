@@ -20,23 +20,23 @@
 /* The state is kept only in memory, because no request outlives the process. A zeroed struct is the
  * initial state. Any thread may use it. */
 struct fence {
-    _Atomic uint64_t term;     /* the highest term that was seen */
-    _Atomic uint64_t heard_ms; /* loop_now_ms() when that term was last seen */
+    _Atomic uint64_t term;    /* the highest term that was seen */
+    _Atomic uint64_t seen_ms; /* loop_now_ms() when that term was last seen */
 };
 
 /* Lower terms are accepted again if the highest one has not been seen for this long. Health checks
  * come twice a second, so that term must have ended, and the masters may now be using a new etcd
  * cluster whose terms start low. */
-enum { FENCE_FORGETS_MS = 60000 };
+enum { FENCE_EXPIRY_MS = 60000 };
 
 /* Parses the value of `Larder-Term`. Returns 0 if it is NULL or not a valid term. A master that is
  * not part of a cluster sends no term. */
 uint64_t fence_parse(const char *header);
 /* Notes that a request of this term arrived at `now_ms`. Returns false if the term has ended, and
  * the request must then change nothing. Term 0 always passes. */
-bool fence_hear(struct fence *fence, uint64_t term, uint64_t now_ms) MUST_CHECK;
+bool fence_note_term(struct fence *fence, uint64_t term, uint64_t now_ms) MUST_CHECK;
 /* Returns true if a request of this term may still make its change at `now_ms`. Call it just before
  * the change. */
-bool fence_holds(const struct fence *fence, uint64_t term, uint64_t now_ms) MUST_CHECK;
+bool fence_allows(const struct fence *fence, uint64_t term, uint64_t now_ms) MUST_CHECK;
 
 #endif

@@ -97,8 +97,8 @@ static void check_disks(void *arg)
     struct check *check = arg;
     struct server *server = check->server;
     buffer_pool_shrink(server->service.chunks); /* first, because the calls below can hang */
-    subvolumes_check(server->service.all);
-    scrub_look(server->service.scrub);
+    subvolumes_check(server->service.disks);
+    scrub_update_disks(server->service.scrub);
     shard_list_enforce(server->service.shards);
     atomic_store(&check->since, 0);
 }
@@ -150,7 +150,7 @@ static void handle_request(struct http_request *req, void *arg)
 static void note_response(struct http_request *req, void *arg)
 {
     const struct lane *lane = arg;
-    metrics_note_answer(&lane->server->service, lane->shared.latency, req);
+    metrics_record_response(&lane->server->service, lane->shared.latency, req);
 }
 
 /* Starts a lane's HTTP server. The first lane binds the port exclusively, so that a second process
@@ -166,7 +166,7 @@ static enum status start_lane(struct server *server, unsigned i, uint16_t port)
         .port = port,
         .exclusive = i == 0,
         .handler = handle_request,
-        .answering = note_response,
+        .on_response = note_response,
         .arg = lane,
         .name = "larder-volume",
         .max_connections = share,
@@ -224,7 +224,7 @@ static enum status start_scrub(struct server *server)
 {
     const uint64_t day_ms = 24ULL * 3600 * 1000;
     struct scrub_options options = {
-        .all = server->service.all,
+        .disks = server->service.disks,
         .counters = &server->service.counters,
         .masters = server->service.masters,
         .lookups = server->service.lookups,
@@ -253,7 +253,7 @@ static enum status start_services(struct server *server)
     if (server->service.config->masters.count == 0)
         return ST_OK;
     server->registrar = registrar_new(loop, server->service.config, server->service.masters,
-                                      subvolumes_id(server->service.all), server_port(server));
+                                      subvolumes_id(server->service.disks), server_port(server));
     return server->registrar ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -272,7 +272,7 @@ static enum status open_directory(struct server *server, const struct disk *disk
         .sync = config->sync == CONFIG_SYNC_FULL,
     };
     enum status st =
-        options.queues ? subvolumes_open(&server->service.all, &options, &error) : ST_NO_MEMORY;
+        options.queues ? subvolumes_open(&server->service.disks, &options, &error) : ST_NO_MEMORY;
     if (st)
         (void)fprintf(stderr, "larder-volume: %s\n", error ? error : status_text(st));
     free(error);
@@ -282,18 +282,18 @@ static enum status open_directory(struct server *server, const struct disk *disk
 /* Creates the state that requests share. The volume's directory must be open. */
 static enum status make_service(struct service *service)
 {
-    int meta_fd = subvolumes_own_fd(service->all);
-    service->called = store_name_new(meta_fd);
+    int meta_fd = subvolumes_meta_fd(service->disks);
+    service->name = store_name_new(meta_fd);
     service->pulls = pulls_new();
     service->masters = access_list_new(&service->config->masters, meta_fd);
-    service->shards = shard_list_new(service->all, service->masters);
+    service->shards = shard_list_new(service->disks, service->masters);
     service->lookups = lookups_new(service->masters);
-    service->trusted = verified_cache_new();
-    service->room = memory_budget_new(MEMORY_BUDGET_BYTES);
+    service->verified = verified_cache_new();
+    service->budget = memory_budget_new(MEMORY_BUDGET_BYTES);
     service->chunks = put_chunks_new();
     service->backfills = backfills_new();
-    bool ok = service->called && service->pulls && service->masters && service->shards &&
-              service->lookups && service->trusted && service->room && service->chunks &&
+    bool ok = service->name && service->pulls && service->masters && service->shards &&
+              service->lookups && service->verified && service->budget && service->chunks &&
               service->backfills;
     return ok ? ST_OK : ST_NO_MEMORY;
 }
@@ -340,7 +340,7 @@ enum status server_start(struct server **server, const struct config *config,
         return st;
     }
     log_event(LOG_INFO, "volume", "listen=%s port=%u dir=\"%s\" id=%s threads=%u", config->listen,
-              server_port(new), config->dir, subvolumes_id(new->service.all), config->threads);
+              server_port(new), config->dir, subvolumes_id(new->service.disks), config->threads);
     *server = new;
     return ST_OK;
 }
@@ -394,8 +394,8 @@ bool server_stop(struct server *server, unsigned timeout_ms)
     bool checked = wait_for_checks(server, CHECK_STOP_MS);
     if (!checked && disk_queues_stamping(server->service.queues))
         checked = wait_for_checks(server, STAMP_STOP_MS);
-    if (idle && checked && server->service.all)
-        owners_save(server->service.all);
+    if (idle && checked && server->service.disks)
+        owners_save(server->service.disks);
     return scrub_stop(server->service.scrub, SCRUB_STOP_MS) && checked && idle;
 }
 
@@ -421,12 +421,12 @@ void server_free(struct server *server)
     scrub_free(server->service.scrub);
     shard_list_free(server->service.shards);
     access_list_free(server->service.masters);
-    verified_cache_free(server->service.trusted);
+    verified_cache_free(server->service.verified);
     backfills_free(server->service.backfills);
-    memory_budget_free(server->service.room);
+    memory_budget_free(server->service.budget);
     buffer_pool_free(server->service.chunks);
-    store_name_free(server->service.called);
-    subvolumes_free(server->service.all);
+    store_name_free(server->service.name);
+    subvolumes_free(server->service.disks);
     free(server);
 }
 

@@ -17,10 +17,10 @@ struct service_counters {
     atomic_uint_least64_t puts, gets, deletes, unlinks, lists; /* requests that were started */
     atomic_uint_least64_t batches, batched_requests; /* batches accepted, and requests in them */
     atomic_uint_least64_t bytes_written;             /* bytes of acknowledged objects */
-    atomic_uint_least64_t holes;                     /* reads that were redirected to a master */
+    atomic_uint_least64_t sent_to_master;            /* reads that were redirected to a master */
     atomic_uint_least64_t reads_verified; /* reads compared with an MD5 or block checksums */
     atomic_uint_least64_t lookups_failed; /* reads for which no master supplied the MD5 in time */
-    atomic_uint_least64_t reads_damaged;  /* reads of a corrupt or unreadable replica */
+    atomic_uint_least64_t reads_corrupt;  /* reads of a corrupt or unreadable replica */
 };
 
 /* An event loop and its HTTP server. Use them only on the loop's thread. */
@@ -34,18 +34,18 @@ struct service_lane {
 /* server.c owns everything that this struct points to, except `config`. */
 struct service {
     const struct config *config;
-    struct subvolumes *all;
-    struct store_name *called;   /* the volume's name in the store */
+    struct subvolumes *disks;
+    struct store_name *name;     /* the volume's name in the store */
     struct disk_queues *queues;  /* the disks' thread pools */
     struct pulls *pulls;         /* replicas that are being copied from other volumes */
     struct access_list *masters; /* the masters' addresses */
     struct lookups *lookups;     /* asks masters about files without an MD5 attribute */
     struct shard_list *shards;
     struct scrub *scrub;
-    struct verified_cache *trusted; /* objects that were verified recently */
-    struct backfills *backfills;    /* block checksums that are being computed for readers */
-    struct memory_budget *room;     /* limits memory for responses that are not in the page cache */
-    struct buffer_pool *chunks;     /* buffers for uploads */
+    struct verified_cache *verified; /* objects that were verified recently */
+    struct backfills *backfills;     /* block checksums that are being computed for readers */
+    struct memory_budget *budget; /* limits memory for responses that are not in the page cache */
+    struct buffer_pool *chunks;   /* buffers for uploads */
     const struct service_lane *lanes; /* the first lane of the list */
     struct service_counters counters;
     struct fence fence;  /* refuses changes from former leaders */

@@ -29,7 +29,7 @@ static enum aws_chunk_event size_line(struct aws_chunk *chunk)
     chunk->value = strncmp(at, extension, strlen(extension)) == 0 ? at + strlen(extension) : "";
     chunk->left = size;
     chunk->state = size ? DATA_CR : TRAILERS;
-    return size ? AWS_CHUNK_MORE : AWS_CHUNK_OVER;
+    return size ? AWS_CHUNK_MORE : AWS_CHUNK_END;
 }
 
 static enum aws_chunk_event trailer_line(struct aws_chunk *chunk)
@@ -57,7 +57,7 @@ static enum aws_chunk_event step(struct aws_chunk *chunk, char byte)
     }
     if (chunk->state == DATA_LF) {
         chunk->state = SIZE;
-        return byte == '\n' ? AWS_CHUNK_OVER : AWS_CHUNK_BAD;
+        return byte == '\n' ? AWS_CHUNK_END : AWS_CHUNK_BAD;
     }
     if (byte != '\n') {
         chunk->line[chunk->line_len++] = byte;

@@ -28,7 +28,7 @@ struct aws_chunk {
 enum aws_chunk_event {
     AWS_CHUNK_MORE,
     /* A chunk has ended, possibly the empty last one. `value` is its signature, or "". */
-    AWS_CHUNK_OVER,
+    AWS_CHUNK_END,
     AWS_CHUNK_TRAILER, /* A trailer has been read into `name` and `value`. */
     AWS_CHUNK_BAD      /* The framing is invalid. All later calls return this too. */
 };

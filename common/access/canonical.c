@@ -30,7 +30,7 @@ struct query {
     char text[3 * HTTP_URI_MAX + 2 * PARAMETERS_MAX];
 };
 
-bool canonical_lists(const char *names, const char *name)
+bool canonical_list_has(const char *names, const char *name)
 {
     for (size_t len = strlen(name); *names; names += *names == ';') {
         size_t n = strcspn(names, ";");
@@ -101,7 +101,7 @@ static void add_values(struct buf *out, const struct http_head *head, const char
 {
     const char *comma = "";
     for (size_t i = 0; i < head->header_count; i++) {
-        const struct http_header *header = &head->fields[i];
+        const struct http_header *header = &head->headers[i];
         if (strncasecmp(header->name, name, len) != 0 || header->name[len])
             continue;
         buf_adds(out, comma);
@@ -190,7 +190,7 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
     buf_addf(out, "%s\n%s\n%s\n%s\n", head->method_name, md5 ? md5 : "", type ? type : "", date);
     /* Add the x-amz- headers in sorted order. A presigned URL may carry them as parameters. */
     for (const char *name = "";;) {
-        const struct http_header *header = first_amz(NULL, head->fields, head->header_count, name);
+        const struct http_header *header = first_amz(NULL, head->headers, head->header_count, name);
         const struct http_header *next = first_amz(header, query.parameters, query.count, name);
         if (!next)
             break;
@@ -214,7 +214,7 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
         buf_addc(out, '/');
     for (size_t i = 0, added = 0; i < query.count; i++) {
         const struct http_header *p = &query.parameters[i];
-        if (!canonical_lists(subresources, p->name))
+        if (!canonical_list_has(subresources, p->name))
             continue;
         if (strncmp(p->name, "response-", 9) != 0 && strstr(p->value, "%26"))
             return ST_BAD_REQUEST; /* An '&' would look like the start of another parameter. */

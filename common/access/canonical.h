@@ -26,6 +26,6 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
                          const char *host_bucket, bool slash) MUST_CHECK;
 
 /* Returns whether `name` is in the ';'-separated list `names`, ignoring case. */
-bool canonical_lists(const char *names, const char *name) MUST_CHECK;
+bool canonical_list_has(const char *names, const char *name) MUST_CHECK;
 
 #endif

@@ -151,7 +151,7 @@ enum status checksum_read_request(struct checksum_request *request, const struct
     enum status st = ST_OK;
     *request = (struct checksum_request){0};
     for (size_t i = 0; i < head->header_count && !st; i++) {
-        const char *name = head->fields[i].name, *text = head->fields[i].value;
+        const char *name = head->headers[i].name, *text = head->headers[i].value;
         const char *suffix = header_suffix(name);
         if (!*text) /* Some clients send unset options as empty headers. */
             continue;

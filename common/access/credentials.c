@@ -77,7 +77,7 @@ bool account_may(const struct account *a, enum right permission, const char *key
     return !a || ((a->permissions & permission) == permission && has_prefix(a, key, len, false));
 }
 
-bool account_sees(const struct account *a, const char *prefix, size_t len)
+bool account_may_see(const struct account *a, const char *prefix, size_t len)
 {
     return !a || has_prefix(a, prefix, len, true);
 }

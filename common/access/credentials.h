@@ -48,6 +48,6 @@ bool account_is_anonymous(const struct account *a) MUST_CHECK;
  * it. `key` includes the leading '/'. */
 bool account_may(const struct account *a, enum right right, const char *key, size_t len) MUST_CHECK;
 /* Returns whether the account has any permission for at least one key that starts with `prefix`. */
-bool account_sees(const struct account *a, const char *prefix, size_t len) MUST_CHECK;
+bool account_may_see(const struct account *a, const char *prefix, size_t len) MUST_CHECK;
 
 #endif

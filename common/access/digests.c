@@ -94,12 +94,12 @@ static enum status read_header(struct digests **out, const struct http_head *hea
 {
     bool present = false, known = false;
     for (size_t i = 0; i < head->header_count; i++) {
-        if (!*head->fields[i].value || strcasecmp(head->fields[i].name, name) != 0)
+        if (!*head->headers[i].value || strcasecmp(head->headers[i].name, name) != 0)
             continue;
         if (!*out && !(*out = calloc(1, sizeof **out)))
             return ST_NO_MEMORY;
         present = true;
-        enum status st = read_list(*out, head->fields[i].value, &known);
+        enum status st = read_list(*out, head->headers[i].value, &known);
         if (st) {
             *why = st == ST_CHECKSUM ? DIGESTS_MISMATCH
                                      : "a Content-Digest, Repr-Digest or Digest header is "

@@ -91,7 +91,7 @@ static enum status handle_framing(struct payload *p, char byte)
         return p->source.length >= 0 && p->chunk.left > (uint64_t)p->source.length - p->delivered
                    ? ST_INCOMPLETE
                    : ST_OK;
-    case AWS_CHUNK_OVER:
+    case AWS_CHUNK_END:
         return p->proof == CHUNK_SIGNATURES ? check_signature(p, false) : ST_OK;
     case AWS_CHUNK_TRAILER:
         return handle_trailer(p);
@@ -241,8 +241,8 @@ static bool has_unannounced_framing(const struct payload *p, const struct http_h
     if (decoded && !head->chunked && strtoull(decoded, NULL, 10) != head->length)
         return true;
     for (size_t i = 0; i < head->header_count; i++)
-        if (!strcasecmp(head->fields[i].name, "Content-Encoding") &&
-            strcasestr(head->fields[i].value, "aws-chunked"))
+        if (!strcasecmp(head->headers[i].name, "Content-Encoding") &&
+            strcasestr(head->headers[i].value, "aws-chunked"))
             return p->proof != BODY_HASH || decoded;
     return false;
 }
@@ -298,7 +298,7 @@ struct http_source *payload_source(struct payload *p)
     return &p->source;
 }
 
-bool payload_is_begun(const struct payload *p)
+bool payload_has_started(const struct payload *p)
 {
     return p->begun;
 }

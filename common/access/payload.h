@@ -29,7 +29,7 @@ enum status payload_new(struct payload **out, struct http_request *req,
 /* Returns the source from which the body is read. It never delivers more bytes than its length. */
 struct http_source *payload_source(struct payload *p);
 /* Returns whether reading has started. */
-bool payload_is_begun(const struct payload *p) MUST_CHECK;
+bool payload_has_started(const struct payload *p) MUST_CHECK;
 /* Returns the checksum of the body, which is valid as long as the payload. A checksum from a header
  * is available immediately, although it is not yet verified. Otherwise `base64` is empty until the
  * body has ended. */

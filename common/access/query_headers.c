@@ -90,7 +90,7 @@ static enum status add_header(struct http_head *head, char **space,
                                                                                : ST_BAD_REQUEST;
     if (head->header_count == HTTP_HEADERS_MAX)
         return ST_METADATA_TOO_LARGE;
-    head->fields[head->header_count++] = (struct http_header){name, value};
+    head->headers[head->header_count++] = (struct http_header){name, value};
     return ST_OK;
 }
 

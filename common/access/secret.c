@@ -63,7 +63,7 @@ static bool is_covered(const char *name)
     if (strncasecmp(name, "Larder-", 7) == 0)
         return strcasecmp(name, SIGNATURE) != 0;
     return !strcasecmp(name, "Host") || !strcasecmp(name, "Content-MD5") ||
-           !strcasecmp(name, "Content-Type") || stored_headers_has(name);
+           !strcasecmp(name, "Content-Type") || stored_headers_accepts(name);
 }
 
 /* Computes the proof, and returns false for an invalid path or if memory runs out. The path is
@@ -80,7 +80,7 @@ static bool prove(const struct subject *s, char proof[PROOF_SIZE])
     buf_addf(&text, "%s\n%" PRIu64 "\n%s\n%.*s\n", s->kind, s->until, s->method, (int)s->query_len,
              s->query);
     for (size_t i = 0; s->headers && i < s->headers->header_count; i++) {
-        const struct http_header *header = &s->headers->fields[i];
+        const struct http_header *header = &s->headers->headers[i];
         if (is_covered(header->name))
             buf_addf(&text, "%s:%s\n", header->name, header->value);
     }

@@ -169,12 +169,12 @@ static bool matches(const struct signer *s, const char *given)
 static const char *find_unsigned(const struct http_head *head, const char *names)
 {
     for (size_t i = 0; i < head->header_count; i++) {
-        const char *name = head->fields[i].name;
+        const char *name = head->headers[i].name;
         if (strncasecmp(name, "x-amz-", 6) == 0 && strcasecmp(name, HASH_HEADER) != 0 &&
-            !canonical_lists(names, name))
+            !canonical_list_has(names, name))
             return name;
     }
-    return canonical_lists(names, "host") ? NULL : "Host";
+    return canonical_list_has(names, "host") ? NULL : "Host";
 }
 
 /* Names the first signed header that the request lacks, if there is one. Modifies `names`. */
@@ -263,7 +263,7 @@ static enum status check_v4_query(struct check *c)
         return ST_EXPIRED;
     if (claim.when > c->now + SKEW_MAX_S)
         return ST_SKEWED;
-    if (!claim.body_hash || !canonical_lists(claim.names, HASH_HEADER))
+    if (!claim.body_hash || !canonical_list_has(claim.names, HASH_HEADER))
         claim.body_hash = UNSIGNED_PAYLOAD;
     return check_v4(c, &claim);
 }
@@ -289,7 +289,7 @@ void signature_sign(struct buf *lines, const char *access_key, const char *secre
         .method_name = method,
         .path = target,
         .path_len = strcspn(target, "?"),
-        .fields = {{"host", host}, {HASH_HEADER, UNSIGNED_PAYLOAD}, {"x-amz-date", s.date}},
+        .headers = {{"host", host}, {HASH_HEADER, UNSIGNED_PAYLOAD}, {"x-amz-date", s.date}},
         .header_count = 3,
     };
     head.query = target[head.path_len] ? target + head.path_len + 1 : "";

@@ -14,7 +14,7 @@
 #include "common/base/status.h"
 
 enum { MD5_SIZE = 16, MD5_HEX = 32 };
-#define MD5_OF_NOTHING "d41d8cd98f00b204e9800998ecf8427e"
+#define MD5_OF_EMPTY "d41d8cd98f00b204e9800998ecf8427e"
 
 struct md5;
 

@@ -537,7 +537,7 @@ enum options_result options_parse(const struct option_program *program, int argc
     return result;
 }
 
-bool options_said(const struct option_program *program, const char *name)
+bool options_was_set(const struct option_program *program, const char *name)
 {
     const struct option_spec *option = find_option(program, name);
     return option && was_set[option - program->options];

@@ -31,7 +31,7 @@ enum option_kind {
     OPTION_CHOICE    /* unsigned: the index of the value in `choices`. */
 };
 
-enum option_switch { OPTION_UNSAID, OPTION_ON, OPTION_OFF };
+enum option_switch { OPTION_UNSET, OPTION_ON, OPTION_OFF };
 
 /* options_free() frees the array and its items, even those that the program has added itself. */
 struct option_list {
@@ -82,7 +82,7 @@ bool options_config(const struct option_program *program, const char *text, size
 
 /* Returns whether the option was set by the last options_parse(), or by an options_config() since
  * then. */
-bool options_said(const struct option_program *program, const char *name) MUST_CHECK;
+bool options_was_set(const struct option_program *program, const char *name) MUST_CHECK;
 
 /* Returns a form of an argument that is safe to quote in a message. The user name and password of a
  * URL are replaced with "***", and so is the value in "-NAME=VALUE". The result remains valid until

@@ -70,7 +70,7 @@ static void unlock_and_wake(struct pool *pool)
  * (glibc bug 25847). `waking` would then stay set, and no thread would ever be woken again. */
 static void wait_for_work(struct pool *pool)
 {
-    const struct timespec until = thread_time(IDLE_CHECK_MS);
+    const struct timespec until = thread_deadline(IDLE_CHECK_MS);
     pool->idle++;
     (void)thread_wait(&pool->work, &pool->lock, &until);
     pool->idle--;

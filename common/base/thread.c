@@ -31,7 +31,7 @@ bool thread_wait(pthread_cond_t *condition, pthread_mutex_t *lock, const struct 
     return pthread_cond_timedwait(condition, lock, until) == 0;
 }
 
-struct timespec thread_time(unsigned ms)
+struct timespec thread_deadline(unsigned ms)
 {
     struct timespec time;
     (void)clock_gettime(CLOCK_MONOTONIC, &time);
@@ -41,7 +41,7 @@ struct timespec thread_time(unsigned ms)
     return time;
 }
 
-bool thread_begin(struct thread *thread, void *(*run)(void *arg), void *arg)
+bool thread_spawn(struct thread *thread, void *(*run)(void *arg), void *arg)
 {
     thread->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     if (!thread_condition_init(&thread->changed))
@@ -52,34 +52,34 @@ bool thread_begin(struct thread *thread, void *(*run)(void *arg), void *arg)
     return false;
 }
 
-void thread_end(struct thread *thread)
+void thread_stop(struct thread *thread)
 {
     (void)pthread_mutex_lock(&thread->lock);
-    thread->ending = true;
+    thread->stopping = true;
     (void)pthread_cond_signal(&thread->changed);
     (void)pthread_mutex_unlock(&thread->lock);
-    if (!thread->ended)
+    if (!thread->joined)
         (void)pthread_join(thread->id, NULL);
-    thread->ended = true;
+    thread->joined = true;
 }
 
-bool thread_is_ending(struct thread *thread)
+bool thread_is_stopping(struct thread *thread)
 {
     (void)pthread_mutex_lock(&thread->lock);
-    bool ending = thread->ending;
+    bool ending = thread->stopping;
     (void)pthread_mutex_unlock(&thread->lock);
     return ending;
 }
 
 bool thread_pause(struct thread *thread, unsigned ms)
 {
-    const struct timespec until = thread_time(ms);
+    const struct timespec until = thread_deadline(ms);
     (void)pthread_mutex_lock(&thread->lock);
-    while (!thread->ending && !thread->woken &&
+    while (!thread->stopping && !thread->woken &&
            thread_wait(&thread->changed, &thread->lock, &until))
         continue;
     thread->woken = false;
-    bool ending = thread->ending;
+    bool ending = thread->stopping;
     (void)pthread_mutex_unlock(&thread->lock);
     return ending;
 }

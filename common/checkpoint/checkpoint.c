@@ -41,8 +41,8 @@ struct checkpoint_reader {
     const struct checkpoint_sink *sink;
     void *arg;
     enum phase phase;
-    struct checkpoint_head head;
-    struct checkpoint_point point;
+    struct checkpoint_header head;
+    struct checkpoint_position point;
     struct buf last_key; /* The key of the last entry that was read. */
     struct buf pending;  /* The bytes of a block that is still incomplete. */
     uint64_t offset;     /* The position in the stream at which `pending` starts. */
@@ -79,7 +79,7 @@ static void add_number(struct buf *out, size_t size, uint64_t number)
  * and is stored in `point` for the next block. The magic string and the version need no digest,
  * because the reader compares them directly. */
 static enum status write_block(struct buf *out, char type, const void *payload, size_t len,
-                               struct checkpoint_point *point)
+                               struct checkpoint_position *point)
 {
     size_t start = out->len;
     buf_addc(out, type);
@@ -93,8 +93,8 @@ static enum status write_block(struct buf *out, char type, const void *payload, 
     return !st && !buf_ok(out) ? ST_NO_MEMORY : st;
 }
 
-enum status checkpoint_begin(struct buf *out, const struct checkpoint_head *head,
-                             struct checkpoint_point *point)
+enum status checkpoint_begin(struct buf *out, const struct checkpoint_header *head,
+                             struct checkpoint_position *point)
 {
     unsigned char payload[HEAD_SIZE];
     memset(point, 0, sizeof *point);
@@ -117,7 +117,7 @@ void checkpoint_add(struct buf *entries, const void *key, size_t key_len, const 
 }
 
 enum status checkpoint_block(struct buf *out, const struct buf *entries, uint64_t count,
-                             struct checkpoint_point *point)
+                             struct checkpoint_position *point)
 {
     if (!buf_ok(entries))
         return ST_NO_MEMORY;
@@ -127,7 +127,7 @@ enum status checkpoint_block(struct buf *out, const struct buf *entries, uint64_
     return st;
 }
 
-enum status checkpoint_end(struct buf *out, struct checkpoint_point *point)
+enum status checkpoint_end(struct buf *out, struct checkpoint_position *point)
 {
     unsigned char payload[END_SIZE];
     put_number(payload, 8, point->entries);
@@ -189,7 +189,7 @@ static bool is_identity(const char *bytes)
 
 static enum status read_head(struct checkpoint_reader *reader, const char *payload, size_t len)
 {
-    struct checkpoint_head *head = &reader->head;
+    struct checkpoint_header *head = &reader->head;
     if (len != HEAD_SIZE || !is_identity(payload) || !is_identity(payload + IDENTITY_SIZE))
         return fault(reader, FRAME_SIZE, "the header is malformed");
     memcpy(head->id, payload, IDENTITY_SIZE);
@@ -197,7 +197,7 @@ static enum status read_head(struct checkpoint_reader *reader, const char *paylo
     head->sequence = get_number(payload + (size_t)2 * IDENTITY_SIZE, 8);
     head->made_ms = get_number(payload + (size_t)2 * IDENTITY_SIZE + 8, 8);
     reader->phase = PHASE_DATA;
-    return reader->sink->head ? reader->sink->head(reader->arg, head) : ST_OK;
+    return reader->sink->header ? reader->sink->header(reader->arg, head) : ST_OK;
 }
 
 /* Reads the entry at offset *at of the payload, passes it to the sink, and advances *at. */
@@ -235,7 +235,7 @@ static enum status read_data(struct checkpoint_reader *reader, const char *paylo
 
 static enum status read_end(struct checkpoint_reader *reader, const char *payload, size_t len)
 {
-    const struct checkpoint_point *point = &reader->point;
+    const struct checkpoint_position *point = &reader->point;
     if (len != END_SIZE || get_number(payload, 8) != point->entries ||
         get_number(payload + 8, 8) != point->bytes)
         return fault(reader, FRAME_SIZE, "the final counts do not match the entries");
@@ -288,7 +288,7 @@ static enum status read_block(struct checkpoint_reader *reader, const char *byte
     return !st && reader->sink->block ? reader->sink->block(reader->arg, bytes, size) : st;
 }
 
-enum status checkpoint_reader_take(struct checkpoint_reader *reader, const void *data, size_t len)
+enum status checkpoint_reader_feed(struct checkpoint_reader *reader, const void *data, size_t len)
 {
     struct buf *pending = &reader->pending;
     if (reader->failure)
@@ -315,7 +315,7 @@ enum status checkpoint_reader_take(struct checkpoint_reader *reader, const void 
     return st;
 }
 
-void checkpoint_reader_cut(struct checkpoint_reader *reader)
+void checkpoint_reader_drop_partial(struct checkpoint_reader *reader)
 {
     buf_clear(&reader->pending);
 }
@@ -330,7 +330,7 @@ void checkpoint_reader_reset(struct checkpoint_reader *reader)
                                          .pending = reader->pending};
 }
 
-bool checkpoint_reader_whole(const struct checkpoint_reader *reader)
+bool checkpoint_reader_complete(const struct checkpoint_reader *reader)
 {
     return reader->phase == PHASE_COMPLETE;
 }
@@ -340,12 +340,12 @@ bool checkpoint_reader_begun(const struct checkpoint_reader *reader)
     return reader->head.id[0] != 0;
 }
 
-const struct checkpoint_head *checkpoint_reader_head(const struct checkpoint_reader *reader)
+const struct checkpoint_header *checkpoint_reader_header(const struct checkpoint_reader *reader)
 {
     return &reader->head;
 }
 
-const struct checkpoint_point *checkpoint_reader_point(const struct checkpoint_reader *reader)
+const struct checkpoint_position *checkpoint_reader_position(const struct checkpoint_reader *reader)
 {
     return &reader->point;
 }
@@ -360,7 +360,7 @@ uint64_t checkpoint_reader_offset(const struct checkpoint_reader *reader)
     return reader->offset;
 }
 
-const char *checkpoint_reader_fault(const struct checkpoint_reader *reader)
+const char *checkpoint_reader_error(const struct checkpoint_reader *reader)
 {
     return reader->fault;
 }

@@ -28,7 +28,7 @@ enum {
 };
 
 /* The content of a checkpoint's first block. */
-struct checkpoint_head {
+struct checkpoint_header {
     char id[IDENTITY_SIZE + 1]; /* The checkpoint's ID, which also names the master's snapshot. */
     char store[IDENTITY_SIZE + 1]; /* The ID of the index that the checkpoint was taken from. */
     uint64_t sequence;             /* The sequence number of the last change that is included. */
@@ -37,7 +37,7 @@ struct checkpoint_head {
 
 /* A position at the end of a block. Together with the last key, it is enough to resume the
  * checkpoint from there. */
-struct checkpoint_point {
+struct checkpoint_position {
     uint64_t entries;
     uint64_t bytes; /* The total size of the keys and values so far. */
     unsigned char chain[MD5_SIZE];
@@ -51,8 +51,8 @@ struct checkpoint_point {
  */
 
 /* Writes the start of a checkpoint, and initializes *point. */
-enum status checkpoint_begin(struct buf *out, const struct checkpoint_head *head,
-                             struct checkpoint_point *point) MUST_CHECK;
+enum status checkpoint_begin(struct buf *out, const struct checkpoint_header *head,
+                             struct checkpoint_position *point) MUST_CHECK;
 /* Appends an entry to `entries`, the payload of the next block. Keys must be in ascending order
  * throughout the checkpoint, and must be 1 to 65535 bytes long. The entry must fit in
  * CHECKPOINT_BLOCK_MAX bytes. */
@@ -60,9 +60,9 @@ void checkpoint_add(struct buf *entries, const void *key, size_t key_len, const 
                     size_t value_len);
 /* Writes a block of `count` entries that checkpoint_add() has collected. `count` must not be 0. */
 enum status checkpoint_block(struct buf *out, const struct buf *entries, uint64_t count,
-                             struct checkpoint_point *point) MUST_CHECK;
+                             struct checkpoint_position *point) MUST_CHECK;
 /* Writes the end block, which holds the total numbers of entries and bytes. */
-enum status checkpoint_end(struct buf *out, struct checkpoint_point *point) MUST_CHECK;
+enum status checkpoint_end(struct buf *out, struct checkpoint_position *point) MUST_CHECK;
 
 /*
  * --- Reading ---
@@ -75,7 +75,7 @@ struct checkpoint_reader;
 
 /* The callbacks of a reader. If one returns an error, the reader stops with that error. */
 struct checkpoint_sink {
-    enum status (*head)(void *arg, const struct checkpoint_head *head);
+    enum status (*header)(void *arg, const struct checkpoint_header *head);
     /* Receives an entry. The key and value are valid only during the call. */
     enum status (*entry)(void *arg, const char *key, size_t key_len, const char *value,
                          size_t value_len);
@@ -90,32 +90,33 @@ struct checkpoint_reader *checkpoint_reader_new(const struct checkpoint_sink *si
 void checkpoint_reader_free(struct checkpoint_reader *reader);
 
 /* Processes the next bytes of the stream. Returns ST_CORRUPT if they are not a valid checkpoint, or
- * ST_NOT_IMPLEMENTED if the format version is not supported; checkpoint_reader_fault() has the
+ * ST_NOT_IMPLEMENTED if the format version is not supported; checkpoint_reader_error() has the
  * details. May also return ST_NO_MEMORY or an error from the sink. After a failure, every further
  * call returns the same error. */
-enum status checkpoint_reader_take(struct checkpoint_reader *reader, const void *data,
+enum status checkpoint_reader_feed(struct checkpoint_reader *reader, const void *data,
                                    size_t len) MUST_CHECK;
 
 /* Discards the bytes after the last complete block. Call this before resuming an interrupted
  * download. */
-void checkpoint_reader_cut(struct checkpoint_reader *reader);
+void checkpoint_reader_drop_partial(struct checkpoint_reader *reader);
 /* Resets the reader so that it can read another checkpoint. */
 void checkpoint_reader_reset(struct checkpoint_reader *reader);
 
 /* Returns true once the end block has been read and its counts are correct. No data may follow that
  * block. */
-bool checkpoint_reader_whole(const struct checkpoint_reader *reader);
+bool checkpoint_reader_complete(const struct checkpoint_reader *reader);
 /* Returns true once the header has been read. */
 bool checkpoint_reader_begun(const struct checkpoint_reader *reader);
 /* Returns the header, which is all zeros until it has been read. */
-const struct checkpoint_head *checkpoint_reader_head(const struct checkpoint_reader *reader);
+const struct checkpoint_header *checkpoint_reader_header(const struct checkpoint_reader *reader);
 /* Returns the position at the end of the last complete block. */
-const struct checkpoint_point *checkpoint_reader_point(const struct checkpoint_reader *reader);
+const struct checkpoint_position *
+checkpoint_reader_position(const struct checkpoint_reader *reader);
 /* Returns the last key that was read, which is empty before the first entry. */
 const struct buf *checkpoint_reader_key(const struct checkpoint_reader *reader);
 /* Returns the length of the stream up to the end of the last complete block. */
 uint64_t checkpoint_reader_offset(const struct checkpoint_reader *reader);
 /* Returns a message such as "byte 1234: ..." that explains ST_CORRUPT or ST_NOT_IMPLEMENTED. */
-const char *checkpoint_reader_fault(const struct checkpoint_reader *reader);
+const char *checkpoint_reader_error(const struct checkpoint_reader *reader);
 
 #endif

@@ -50,12 +50,12 @@ struct fetch_state {
 
 static void add_resume_query(struct buf *url, const struct checkpoint_reader *reader)
 {
-    const struct checkpoint_point *point = checkpoint_reader_point(reader);
+    const struct checkpoint_position *point = checkpoint_reader_position(reader);
     const struct buf *key = checkpoint_reader_key(reader);
     char chain[MD5_HEX + 1];
     md5_hex(point->chain, chain);
     buf_addf(url, "?id=%s&entries=%" PRIu64 "&bytes=%" PRIu64 "&chain=%s",
-             checkpoint_reader_head(reader)->id, point->entries, point->bytes, chain);
+             checkpoint_reader_header(reader)->id, point->entries, point->bytes, chain);
     if (key->len) {
         buf_adds(url, "&after=");
         key_encode(url, key->data, key->len);
@@ -110,7 +110,7 @@ static bool fetch_data(void *arg, const char *data, size_t len)
         buf_add(&state->reason, data, len < space ? len : space);
         return true;
     }
-    state->read = checkpoint_reader_take(state->spec->reader, data, len);
+    state->read = checkpoint_reader_feed(state->spec->reader, data, len);
     return !state->read && !asked_to_stop(state);
 }
 
@@ -127,14 +127,14 @@ static void attempt(struct fetch_state *state)
 {
     const struct checkpoint_fetch *spec = state->spec;
     struct buf url = BUF_INIT;
-    checkpoint_reader_cut(spec->reader);
+    checkpoint_reader_drop_partial(spec->reader);
     buf_clear(&state->reason);
     state->http = 0;
     state->read = ST_OK;
     buf_addf(&url, "%s/admin/checkpoint", spec->masters[state->master]);
     if (checkpoint_reader_begun(spec->reader))
         add_resume_query(&url, spec->reader);
-    else if (spec->own)
+    else if (spec->local)
         buf_adds(&url, "?own");
     const struct http_call_spec call = {.method = "GET",
                                         .url = buf_text(&url),
@@ -187,7 +187,7 @@ static void describe_failure(const struct fetch_state *state, enum status st, st
         return;
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
         buf_addf(why, "the checkpoint from %s is corrupt: %s", master,
-                 checkpoint_reader_fault(state->spec->reader));
+                 checkpoint_reader_error(state->spec->reader));
     else if (state->http && state->http != 200)
         buf_addf(why, "%s returned %d: %.*s", master, state->http,
                  (int)strcspn(buf_text(&state->reason), "\n"), buf_text(&state->reason));
@@ -207,7 +207,7 @@ static enum status restart(struct fetch_state *state)
     const struct checkpoint_fetch *spec = state->spec;
     checkpoint_reader_reset(spec->reader);
     state->offset = 0;
-    return spec->anew ? spec->anew(spec->arg) : ST_OK;
+    return spec->restart ? spec->restart(spec->arg) : ST_OK;
 }
 
 /* Decides what to do after an attempt that did not complete the checkpoint. Returns ST_OK if
@@ -239,15 +239,15 @@ static enum status prepare_retry(struct fetch_state *state)
 enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *why)
 {
     struct fetch_state state = {.spec = fetch, .block_ms = loop_now_ms()};
-    state.timeout_ms = fetch->patience_ms ? fetch->patience_ms : TIMEOUT_MS;
+    state.timeout_ms = fetch->timeout_ms ? fetch->timeout_ms : TIMEOUT_MS;
     state.offset = checkpoint_reader_offset(fetch->reader);
     state.loop = loop_new();
     state.client = state.loop ? http_client_new(state.loop, 1) : NULL;
     state.tick = state.client ? loop_timer_new(state.loop, fetch_tick, &state) : NULL;
     enum status st = state.tick ? ST_OK : ST_NO_MEMORY;
-    while (!st && !checkpoint_reader_whole(fetch->reader)) {
+    while (!st && !checkpoint_reader_complete(fetch->reader)) {
         attempt(&state);
-        if (!checkpoint_reader_whole(fetch->reader) || state.read)
+        if (!checkpoint_reader_complete(fetch->reader) || state.read)
             st = prepare_retry(&state);
     }
     if (st)

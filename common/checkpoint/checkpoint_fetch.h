@@ -22,13 +22,13 @@ struct checkpoint_fetch {
     struct checkpoint_reader *reader; /* A new reader, or one whose download was interrupted. */
     /* Called if the master no longer has the snapshot. The callback must discard everything
      * received so far, because a new checkpoint follows. An error ends the fetch. May be NULL. */
-    enum status (*anew)(void *arg);
+    enum status (*restart)(void *arg);
     /* Called whenever data arrives, and at least once a second otherwise. If it returns true, the
      * fetch ends. May be NULL. */
     bool (*stopped)(void *arg);
     void *arg;
-    bool own;             /* Accept the index of a single shard, even if the store has several. */
-    unsigned patience_ms; /* Give up if no block arrives for this long. 0 means 60 seconds. */
+    bool local;          /* Accept the index of a single shard, even if the store has several. */
+    unsigned timeout_ms; /* Give up if no block arrives for this long. 0 means 60 seconds. */
 };
 
 /*
@@ -37,7 +37,7 @@ struct checkpoint_fetch {
  * - ST_CLOSED if the `stopped` callback returned true.
  * - ST_UNAVAILABLE if no master responds.
  * - ST_PEER or ST_PEER_TIMEOUT if the download was refused, or failed repeatedly.
- * - ST_CORRUPT or ST_NOT_IMPLEMENTED; see checkpoint_reader_fault().
+ * - ST_CORRUPT or ST_NOT_IMPLEMENTED; see checkpoint_reader_error().
  * - An error from the reader's sink.
  *
  * Except for an error from the sink, a message is appended to `why`, which may be NULL. Nothing is

@@ -48,7 +48,7 @@ struct checkpoint_load {
     struct ldb_batch *batch;
     size_t batch_bytes;
     struct sum sum; /* The checksum of the entries that were written. */
-    struct checkpoint_head head;
+    struct checkpoint_header head;
     char *write_error; /* LevelDB's message if the last write failed, or NULL. */
 };
 
@@ -187,7 +187,7 @@ enum status checkpoint_load_explain(const struct checkpoint_load *load, enum sta
                    load->write_error ? load->write_error : status_text(st));
 }
 
-enum status checkpoint_load_anew(struct checkpoint_load *load)
+enum status checkpoint_load_restart(struct checkpoint_load *load)
 {
     ldb_close(load->db);
     load->db = NULL;
@@ -198,7 +198,7 @@ enum status checkpoint_load_anew(struct checkpoint_load *load)
 }
 
 /* Saves the header for put_restore_entries(). */
-static enum status load_head(void *arg, const struct checkpoint_head *head)
+static enum status load_head(void *arg, const struct checkpoint_header *head)
 {
     struct checkpoint_load *load = arg;
     load->head = *head;
@@ -424,7 +424,7 @@ struct joining {
 static enum status joining_restart(void *arg)
 {
     const struct joining *joining = arg;
-    return checkpoint_load_anew(joining->load);
+    return checkpoint_load_restart(joining->load);
 }
 
 static bool joining_stopped(void *arg)
@@ -436,7 +436,7 @@ static bool joining_stopped(void *arg)
 /* Both the fetch and the sink can fail. `why` keeps the first message that is stored in it. */
 enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
                                   bool (*stopped)(void *arg), void *arg,
-                                  struct checkpoint_head *head, struct buf *why)
+                                  struct checkpoint_header *head, struct buf *why)
 {
     struct joining joining = {NULL, stopped, arg};
     struct checkpoint_reader *reader = NULL;
@@ -446,9 +446,9 @@ enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
     if (!st) {
         const struct checkpoint_fetch fetch = {.masters = masters,
                                                .reader = reader,
-                                               .anew = joining_restart,
+                                               .restart = joining_restart,
                                                .stopped = joining_stopped,
-                                               .own = true,
+                                               .local = true,
                                                .arg = &joining};
         st = checkpoint_fetch(&fetch, why);
         (void)checkpoint_load_explain(joining.load, st, why);
@@ -456,7 +456,7 @@ enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
     if (!st)
         st = checkpoint_load_finish(joining.load, why);
     if (!st)
-        *head = *checkpoint_reader_head(reader);
+        *head = *checkpoint_reader_header(reader);
     checkpoint_reader_free(reader);
     checkpoint_load_free(joining.load);
     return st;

@@ -38,7 +38,7 @@ extern const struct checkpoint_sink checkpoint_load_sink;
 enum status checkpoint_load_explain(const struct checkpoint_load *load, enum status st,
                                     struct buf *why);
 /* Discards all entries so far, so that another checkpoint can be loaded. */
-enum status checkpoint_load_anew(struct checkpoint_load *load) MUST_CHECK;
+enum status checkpoint_load_restart(struct checkpoint_load *load) MUST_CHECK;
 /* Syncs and verifies the new index, after the last entry. DIR.checkpoint-new is then ready for the
  * swap, and the load can only be freed. Returns ST_CORRUPT if the data that is read back differs
  * from what was written. */
@@ -65,6 +65,6 @@ enum status checkpoint_load_clean(const char *dir, struct buf *why) MUST_CHECK;
  */
 enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
                                   bool (*stopped)(void *arg), void *arg,
-                                  struct checkpoint_head *head, struct buf *why) MUST_CHECK;
+                                  struct checkpoint_header *head, struct buf *why) MUST_CHECK;
 
 #endif

@@ -69,7 +69,7 @@ bool entry_next_op(const char **at, const char *end, struct entry_op *op)
 
 enum status entry_encode(struct buf *out, const struct entry *entry)
 {
-    char head[ENTRY_HEAD];
+    char head[ENTRY_HEADER];
     unsigned char digest[MD5_SIZE];
     if (entry->ops_len > ENTRY_OPS_MAX)
         return ST_TOO_LARGE;
@@ -102,15 +102,15 @@ static bool operations_are_valid(const struct entry *entry)
 enum status entry_decode(struct entry *entry, const char *bytes, size_t len)
 {
     unsigned char digest[MD5_SIZE];
-    if (len < ENTRY_HEAD || len > ENTRY_MAX || memcmp(bytes, magic, sizeof magic) != 0 ||
-        get_number(bytes + LENGTH, 4) != len - ENTRY_HEAD)
+    if (len < ENTRY_HEADER || len > ENTRY_MAX || memcmp(bytes, magic, sizeof magic) != 0 ||
+        get_number(bytes + LENGTH, 4) != len - ENTRY_HEADER)
         return ST_CORRUPT;
     entry->first = get_number(bytes + FIRST, 8);
     entry->count = (uint32_t)get_number(bytes + COUNT, 4);
     entry->term = get_number(bytes + TERM, 8);
     memcpy(entry->token, bytes + TOKEN, ENTRY_TOKEN);
-    entry->ops = bytes + ENTRY_HEAD;
-    entry->ops_len = len - ENTRY_HEAD;
+    entry->ops = bytes + ENTRY_HEADER;
+    entry->ops_len = len - ENTRY_HEADER;
     enum status st = md5_pair(bytes, DIGEST, entry->ops, entry->ops_len, digest);
     if (st)
         return st;

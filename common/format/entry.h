@@ -17,8 +17,8 @@ struct buf;
 
 enum {
     ENTRY_MAX = 1024 * 1024,
-    ENTRY_HEAD = 64,
-    ENTRY_OPS_MAX = ENTRY_MAX - ENTRY_HEAD,
+    ENTRY_HEADER = 64,
+    ENTRY_OPS_MAX = ENTRY_MAX - ENTRY_HEADER,
     ENTRY_TOKEN = 16
 };
 

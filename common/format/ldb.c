@@ -274,7 +274,7 @@ enum status ldb_get(struct ldb *db, const void *key, size_t key_len, struct buf 
     return get(db, db->read, key, key_len, out);
 }
 
-enum status ldb_get_once(struct ldb *db, const void *key, size_t key_len, struct buf *out)
+enum status ldb_get_uncached(struct ldb *db, const void *key, size_t key_len, struct buf *out)
 {
     return get(db, db->read_once, key, key_len, out);
 }

@@ -66,8 +66,8 @@ enum status ldb_lock(int fd) MUST_CHECK;
 enum status ldb_get(struct ldb *db, const void *key, size_t key_len, struct buf *out) MUST_CHECK;
 /* Works like ldb_get(), but does not add the block to the cache. Use it if the caller caches the
  * value itself. */
-enum status ldb_get_once(struct ldb *db, const void *key, size_t key_len,
-                         struct buf *out) MUST_CHECK;
+enum status ldb_get_uncached(struct ldb *db, const void *key, size_t key_len,
+                             struct buf *out) MUST_CHECK;
 
 /* Estimates the disk space in bytes that the keys from `from` up to but not including `to` occupy.
  * Recent writes that are not yet in a table are not counted. */

@@ -15,7 +15,7 @@ void meta_encode(struct buf *out, const struct meta *meta, uint64_t generation, 
 {
     buf_addf(out, "I1 %" PRIu64 " %" PRIu64 " %" PRIu64 " %.*s\n", generation, meta->size,
              meta->time_ms, MD5_DIGITS, md5);
-    buf_adds(out, meta->fields);
+    buf_adds(out, meta->headers);
 }
 
 void meta_add_type(struct buf *headers, const char *type)
@@ -30,7 +30,7 @@ static bool read_number(const char **at, uint64_t *number)
     return decimal_next(at, number) && *(*at)++ == ' ';
 }
 
-bool meta_look(struct meta *meta, const char *text, uint64_t generation, const char *md5)
+bool meta_decode(struct meta *meta, const char *text, uint64_t generation, const char *md5)
 {
     uint64_t stored_generation;
     size_t digits = strnlen(md5, MD5_DIGITS);
@@ -41,7 +41,7 @@ bool meta_look(struct meta *meta, const char *text, uint64_t generation, const c
         !read_number(&text, &meta->size) || !read_number(&text, &meta->time_ms) ||
         strncmp(text, md5, digits) != 0 || text[digits] != '\n')
         return false;
-    meta->fields = text + digits + 1;
+    meta->headers = text + digits + 1;
     return true;
 }
 
@@ -50,7 +50,7 @@ bool meta_look(struct meta *meta, const char *text, uint64_t generation, const c
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG])
 {
     size_t len;
-    const char *multipart_tag = stored_headers_find(meta->fields, STORED_MULTIPART, &len);
+    const char *multipart_tag = stored_headers_find(meta->headers, STORED_MULTIPART, &len);
     const char *tag = multipart_tag ? multipart_tag : md5;
     len = strspn(tag, "0123456789abcdef-");
     if (len && len <= META_ETAG - sizeof "\"\"")

@@ -23,7 +23,7 @@ struct meta {
     uint64_t size;
     uint64_t time_ms; /* When the object was stored, in Unix milliseconds. */
     /* "Name: value" lines for the type, stored headers and checksum. Never NULL. */
-    const char *fields;
+    const char *headers;
 };
 
 /* Appends the encoded metadata to `out`. */
@@ -32,8 +32,8 @@ void meta_encode(struct buf *out, const struct meta *meta, uint64_t generation, 
 void meta_add_type(struct buf *headers, const char *type);
 /* Decodes `text`, into which `meta` then points. Returns false if the text is invalid or describes
  * a different version. */
-bool meta_look(struct meta *meta, const char *text, uint64_t generation,
-               const char *md5) MUST_CHECK;
+bool meta_decode(struct meta *meta, const char *text, uint64_t generation,
+                 const char *md5) MUST_CHECK;
 /* Writes the object's ETag, including the quotes. */
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG]);
 

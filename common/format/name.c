@@ -82,7 +82,7 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
 
-bool name_same(const struct key *key)
+bool name_is_same_in_both(const struct key *key)
 {
     char name[BASE64_MAX];
     size_t len = base64_encode(name, key->bytes, key->len);
@@ -94,12 +94,12 @@ bool name_same(const struct key *key)
  *   of four characters long;
  * - the name contains "//", which web servers merge, or ends in '/';
  * - a path component would be too long. */
-enum naming name_naming(const struct key *key, uint64_t generation)
+enum naming name_choose_naming(const struct key *key, uint64_t generation)
 {
     char name[BASE64_MAX];
     size_t len = base64_encode(name, key->bytes, key->len);
     size_t begin = 0; /* The start of the current path component. */
-    if (generation || name_same(key))
+    if (generation || name_is_same_in_both(key))
         return NAMING_LARDER;
     for (size_t i = 0; i <= len; i++) {
         if (i < len && name[i] != '/')

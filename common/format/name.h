@@ -39,11 +39,11 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
 
 /* Chooses the naming for a new version of an object. Generation 0 gets minikeyvalue's name if that
  * name is safe, so that a minikeyvalue master can find the files too. */
-enum naming name_naming(const struct key *key, uint64_t generation);
+enum naming name_choose_naming(const struct key *key, uint64_t generation);
 
 /* Returns whether both namings give the same path for generation 0. That is the case if the base64
  * has no '/' and fits in one path component. */
-bool name_same(const struct key *key);
+bool name_is_same_in_both(const struct key *key);
 
 /*
  * Recovers the key, the generation and the naming from a path. `path` is relative to a disk, and

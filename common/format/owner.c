@@ -58,7 +58,7 @@ bool owner_parse_epoch(struct epoch *to, const char *text)
 
 bool owner_parse(struct owner *to, const char *text)
 {
-    if (next_identity(&text, to->store) && next_epoch(&text, &to->turn) &&
+    if (next_identity(&text, to->store) && next_epoch(&text, &to->epoch) &&
         next_word(&text, to->place, sizeof to->place) &&
         next_word(&text, to->master, sizeof to->master) && at_end(text))
         return true;
@@ -74,7 +74,7 @@ void owner_write_epoch(const struct epoch *epoch, struct buf *out)
 void owner_write(const struct owner *owner, struct buf *out)
 {
     buf_addf(out, "%s ", owner->store);
-    owner_write_epoch(&owner->turn, out);
+    owner_write_epoch(&owner->epoch, out);
     buf_addf(out, " %s %s", owner->place, owner->master);
 }
 
@@ -105,7 +105,7 @@ void owner_file(unsigned shard, char name[OWNER_FILE_SIZE])
         (void)snprintf(name, OWNER_FILE_SIZE, OWNER_FILE);
 }
 
-unsigned owner_of_file(const char *name)
+unsigned owner_shard_of_file(const char *name)
 {
     char expected[OWNER_FILE_SIZE];
     const char *dot = strchr(name, '.');
@@ -118,15 +118,17 @@ static bool parse_list(const char *text, struct owner_list *to)
 {
     if (!next_identity(&text, to->store) || !next_number(&text, &to->number))
         return false;
-    to->last = next_shard(&text, ' ');
+    to->last_name = next_shard(&text, ' ');
     to->count = 0;
     do {
         unsigned name = next_shard(&text, '='), len = 0;
-        if (!name || name > to->last || to->count == OWNER_SHARDS_MAX || owner_find_shard(to, name))
+        if (!name || name > to->last_name || to->count == OWNER_SHARDS_MAX ||
+            owner_find_shard(to, name))
             return false;
         while (text[len] > ' ' && text[len] <= '~')
             len++;
-        to->shards[to->count++] = (struct owner_shard){.name = name, .len = len, .masters = text};
+        to->shards[to->count++] =
+            (struct owner_shard){.name = name, .masters_len = len, .masters = text};
         text += len + (text[len] == ' ');
     } while (!at_end(text));
     return true;
@@ -142,9 +144,9 @@ bool owner_parse_list(struct owner_list *to, const char *text)
 
 void owner_write_list(const struct owner_list *list, struct buf *out)
 {
-    buf_addf(out, "%s %" PRIu64 " %u", list->store, list->number, list->last);
+    buf_addf(out, "%s %" PRIu64 " %u", list->store, list->number, list->last_name);
     for (const struct owner_shard *at = list->shards; at < list->shards + list->count; at++)
-        buf_addf(out, " %u=%.*s", at->name, (int)at->len, at->masters);
+        buf_addf(out, " %u=%.*s", at->name, (int)at->masters_len, at->masters);
 }
 
 const struct owner_shard *owner_find_shard(const struct owner_list *list, unsigned shard)

@@ -33,14 +33,14 @@ struct epoch {
 
 struct owner {
     char store[IDENTITY_SIZE + 1]; /* The store's identity, or "" if the disk has no owner. */
-    struct epoch turn;
+    struct epoch epoch;
     char place[VOLUME_NAME_MAX + 16]; /* The disk's location in the store: VOLUME[/svXX]. */
-    /* The master's "host:port", or OWNER_GONE if it has released the disk. */
+    /* The master's "host:port", or OWNER_RELEASED if it has released the disk. */
     char master[VOLUME_NAME_MAX + 1];
 };
 
-#define OWNER_GONE "-"
-#define OWNER_FILE "owner" /* The name of shard 1's owner file in .larder. */
+#define OWNER_RELEASED "-"
+#define OWNER_FILE     "owner" /* The name of shard 1's owner file in .larder. */
 
 /* These functions parse an epoch and an owner line. Trailing spaces and line endings are allowed.
  * If the text is malformed, they zero *to and return false. */
@@ -68,12 +68,12 @@ enum {
 
 struct owner_list {
     char store[IDENTITY_SIZE + 1];
-    uint64_t number; /* The list's version, or 0 if the store no longer has shards. */
-    unsigned last;   /* The highest shard name that has ever been assigned. */
-    size_t count;    /* The number of shards, or 0 if there is no list. */
+    uint64_t number;    /* The list's version, or 0 if the store no longer has shards. */
+    unsigned last_name; /* The highest shard name that has ever been assigned. */
+    size_t count;       /* The number of shards, or 0 if there is no list. */
     struct owner_shard {
         unsigned name;
-        unsigned len;
+        unsigned masters_len;
         /* The shard's masters, "host:port,host:port". This points into the parsed text, and is not
          * NUL-terminated. */
         const char *masters;
@@ -82,10 +82,10 @@ struct owner_list {
 
 /* Parses a shard's name, which is a positive number. Returns 0 if the text is NULL or malformed. */
 unsigned owner_parse_shard(const char *text);
-/* owner_file() writes the name of a shard's owner file in .larder. owner_of_file() is the inverse,
- * and returns 0 if `name` is not that of an owner file. */
+/* owner_file() writes the name of a shard's owner file in .larder. owner_shard_of_file() is the
+ * inverse, and returns 0 if `name` is not that of an owner file. */
 void owner_file(unsigned shard, char name[OWNER_FILE_SIZE]);
-unsigned owner_of_file(const char *name);
+unsigned owner_shard_of_file(const char *name);
 
 /* Parses a shard list. The result points into `text`. If the text is malformed, this zeroes *to
  * and returns false. */
@@ -96,7 +96,7 @@ const struct owner_shard *owner_find_shard(const struct owner_list *list, unsign
 
 static inline bool owner_has_left(const struct owner_list *list, unsigned shard)
 {
-    return shard <= list->last && !owner_find_shard(list, shard);
+    return shard <= list->last_name && !owner_find_shard(list, shard);
 }
 
 #endif

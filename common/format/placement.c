@@ -100,9 +100,9 @@ enum status placement_offer(struct placement_best *best, const struct key *key, 
     size_t at = best->count;
     while (at && memcmp(score, best->list[at - 1].score, MD5_SIZE) > 0)
         at--;
-    if (at == best->most)
+    if (at == best->limit)
         return ST_OK;
-    if (best->count < best->most)
+    if (best->count < best->limit)
         best->count++;
     memmove(&best->list[at + 1], &best->list[at], (best->count - at - 1) * sizeof best->list[0]);
     memcpy(best->list[at].score, score, MD5_SIZE);
@@ -111,8 +111,8 @@ enum status placement_offer(struct placement_best *best, const struct key *key, 
     return ST_OK;
 }
 
-bool placement_is(const struct placement_best *best, size_t i, unsigned subvolumes,
-                  const char *place)
+bool placement_matches(const struct placement_best *best, size_t i, unsigned subvolumes,
+                       const char *place)
 {
     char subvolume[16] = "";
     if (subvolumes > 1)

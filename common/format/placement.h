@@ -42,7 +42,7 @@ enum status placement_rank(const struct key *key, const char *const *volumes, si
 
 /* The highest-ranking volumes among those passed to placement_offer() so far, best first. */
 struct placement_best {
-    size_t most;  /* How many volumes to keep, at most PLACEMENT_BEST_MAX. */
+    size_t limit; /* How many volumes to keep, at most PLACEMENT_BEST_MAX. */
     size_t count; /* The number of entries in `list`. */
     struct {
         unsigned char score[MD5_SIZE];
@@ -58,8 +58,8 @@ struct placement_best {
 enum status placement_offer(struct placement_best *best, const struct key *key, const char *volume,
                             size_t len) MUST_CHECK;
 /* Returns whether `place` is the replica location of entry `i` in `best`. */
-bool placement_is(const struct placement_best *best, size_t i, unsigned subvolumes,
-                  const char *place) MUST_CHECK;
+bool placement_matches(const struct placement_best *best, size_t i, unsigned subvolumes,
+                       const char *place) MUST_CHECK;
 
 /* Works like address_volume_name(), but returns a status: ST_OK, ST_BAD_REQUEST or ST_NO_MEMORY. */
 enum status placement_volume_name(const char *text, size_t len,

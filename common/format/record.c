@@ -124,10 +124,11 @@ enum status record_add_place(struct record *rec, const char *place)
 }
 
 /* Returns the garbage entry for a generation at a location, or NULL. The list has at most one. */
-static struct copy *find_garbage(const struct record *rec, uint64_t generation, const char *place)
+static struct garbage_entry *find_garbage(const struct record *rec, uint64_t generation,
+                                          const char *place)
 {
     for (size_t i = 0; i < rec->garbage.count; i++) {
-        struct copy *copy = &rec->garbage.list[i];
+        struct garbage_entry *copy = &rec->garbage.list[i];
         if (copy->generation == generation && strcmp(copy->place, place) == 0)
             return copy;
     }
@@ -143,13 +144,13 @@ enum status record_add_garbage(struct record *rec, uint64_t generation, enum nam
 enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
                                     const char *place, uint64_t due)
 {
-    struct copies *garbage = &rec->garbage;
-    struct copy *listed = find_garbage(rec, generation, place);
+    struct garbage_list *garbage = &rec->garbage;
+    struct garbage_entry *listed = find_garbage(rec, generation, place);
     if (listed) {
         listed->due = due > listed->due ? due : listed->due;
         return ST_OK;
     }
-    struct copy *grown = realloc(garbage->list, (garbage->count + 1) * sizeof *grown);
+    struct garbage_entry *grown = realloc(garbage->list, (garbage->count + 1) * sizeof *grown);
     if (grown)
         garbage->list = grown;
     char *copy = strdup(place);
@@ -157,7 +158,7 @@ enum status record_add_late_garbage(struct record *rec, uint64_t generation, enu
         free(copy);
         return ST_NO_MEMORY;
     }
-    grown[garbage->count++] = (struct copy){generation, naming, copy, due};
+    grown[garbage->count++] = (struct garbage_entry){generation, naming, copy, due};
     return ST_OK;
 }
 
@@ -167,7 +168,7 @@ bool record_has_due(const struct record *rec, uint64_t now)
         if (rec->garbage.list[i].due <= now)
             return true;
     bool only_repair = !rec->has_tombstone && !rec->holder_count && !rec->maybe_count &&
-                       (rec->few_copies || rec->suspect || record_bad_bits(rec));
+                       (rec->under_replicated || rec->suspect || record_bad_bits(rec));
     return rec->garbage.count == 0 && !only_repair;
 }
 
@@ -207,8 +208,8 @@ static enum status demote_holders(struct record *rec)
 
 void record_drop_garbage(struct record *rec, uint64_t generation, const char *place)
 {
-    struct copies *garbage = &rec->garbage;
-    struct copy *copy = find_garbage(rec, generation, place);
+    struct garbage_list *garbage = &rec->garbage;
+    struct garbage_entry *copy = find_garbage(rec, generation, place);
     if (!copy)
         return;
     free(copy->place);
@@ -238,7 +239,7 @@ enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
 
 uint64_t record_place_bit(const struct record *rec, const char *place)
 {
-    for (size_t i = 0; i < rec->place_count && i < RECORD_COPIES_MAX; i++)
+    for (size_t i = 0; i < rec->place_count && i < RECORD_REPLICAS_MAX; i++)
         if (strcmp(rec->places[i], place) == 0)
             return UINT64_C(1) << i;
     return 0;
@@ -284,7 +285,7 @@ enum status record_mark_deleted(struct record *rec)
     record_move(rec, KEY_DELETED);
     rec->generation = 0;
     rec->md5[0] = 0;
-    rec->few_copies = rec->suspect = false;
+    rec->under_replicated = rec->suspect = false;
     rec->since = 0;
     for (size_t i = 0; i < rec->garbage.count; i++)
         rec->garbage.list[i].due = 0; /* Deleted objects get no grace period. */
@@ -312,8 +313,9 @@ uint64_t record_next_generation(const struct record *rec, uint64_t now_ms)
 static bool lists_current_replica_as_garbage(const struct record *rec, const struct key *key)
 {
     for (size_t i = 0; i < rec->place_count; i++) {
-        const struct copy *copy = find_garbage(rec, rec->generation, rec->places[i]);
-        if (copy && (copy->naming == rec->naming || (!rec->generation && name_same(key))))
+        const struct garbage_entry *copy = find_garbage(rec, rec->generation, rec->places[i]);
+        if (copy &&
+            (copy->naming == rec->naming || (!rec->generation && name_is_same_in_both(key))))
             return true;
     }
     return false;
@@ -324,7 +326,7 @@ unsigned record_violations(const struct record *rec, const struct key *key)
     if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
         return rec->place_count ? 1U << 2 : 0;
     unsigned violations = 0;
-    if (rec->place_count == 0 || rec->place_count > RECORD_COPIES_MAX)
+    if (rec->place_count == 0 || rec->place_count > RECORD_REPLICAS_MAX)
         violations |= 1U << 1;
     if (lists_current_replica_as_garbage(rec, key))
         violations |= 1U << 3;

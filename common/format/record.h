@@ -34,7 +34,7 @@
 #include "common/format/placement.h"
 
 /* The most replicas of one version. A record with more is corrupt. */
-enum { RECORD_COPIES_MAX = 64 };
+enum { RECORD_REPLICAS_MAX = 64 };
 
 /* A key normally goes through these states in order, and then becomes absent again; record_move()
  * has all transitions. A PENDING key has no readable version, but files may exist. An UNLINKED key
@@ -44,7 +44,7 @@ enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
 /*
  * The invariants of a record. "Current" refers to the version of a LIVE or UNLINKED record.
  *
- * 1. A LIVE or UNLINKED record has between 1 and RECORD_COPIES_MAX replicas. Otherwise its text
+ * 1. A LIVE or UNLINKED record has between 1 and RECORD_REPLICAS_MAX replicas. Otherwise its text
  *    could not be parsed again.
  * 2. A record in any other state has no replicas. They would not be stored, so their files would
  *    never be removed.
@@ -59,7 +59,7 @@ enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
 enum { RECORD_INVARIANTS = 4 };
 
 /* Identifies the file of one replica, which may or may not exist. */
-struct copy {
+struct garbage_entry {
     uint64_t generation;
     enum naming naming;
     char *place; /* The location, as "host:port[/path][/svXX]". */
@@ -68,8 +68,8 @@ struct copy {
     uint64_t due;
 };
 
-struct copies {
-    struct copy *list;
+struct garbage_list {
+    struct garbage_entry *list;
     size_t count;
 };
 
@@ -87,8 +87,9 @@ struct record {
     char **places;         /* The locations of the current replicas, best first. */
     size_t place_count;
     struct bad_replicas bad;
-    struct copies garbage; /* Files to remove: old versions, and unfinished or failed writes. */
-    uint64_t tombstone;    /* If has_tombstone is set, the highest deleted generation. */
+    struct garbage_list
+        garbage;        /* Files to remove: old versions, and unfinished or failed writes. */
+    uint64_t tombstone; /* If has_tombstone is set, the highest deleted generation. */
     bool has_tombstone;
     char **holders; /* The locations that have an up-to-date tombstone file. */
     size_t holder_count;
@@ -96,10 +97,10 @@ struct record {
      * remove it before the record is deleted. */
     char **maybes;
     size_t maybe_count;
-    bool few_copies; /* The object is under-replicated and needs repair. */
+    bool under_replicated; /* The object is under-replicated and needs repair. */
     /* The number of replicas according to the decoded work. record_encode_work() ignores this
      * member and writes place_count. */
-    unsigned few_left;
+    unsigned replicas_left;
     bool suspect; /* A replica may be missing or corrupt, so all must be checked. */
     /* When the key became under-replicated or suspect, in Unix milliseconds, or 0 if unknown. */
     uint64_t since;
@@ -129,7 +130,7 @@ struct record_view {
     bool has_dirs;         /* Whether `dirs` has been computed. */
     unsigned char dirs[2]; /* The result of name_dirs() for the key. */
     char md5[MD5_HEX + 1];
-    const char *places[RECORD_COPIES_MAX]; /* Pointers into the decoded text. */
+    const char *places[RECORD_REPLICAS_MAX]; /* Pointers into the decoded text. */
     size_t place_count;
 };
 

@@ -104,7 +104,7 @@ enum status record_view_decode(struct record_view *view, char *value, size_t len
         const char *place = text;
         if ((text = strchr(text, ',')))
             *text++ = 0;
-        if (view->place_count == RECORD_COPIES_MAX || !is_valid_place(place))
+        if (view->place_count == RECORD_REPLICAS_MAX || !is_valid_place(place))
             return ST_CORRUPT;
         view->places[view->place_count++] = place;
     }
@@ -129,7 +129,7 @@ static const char *naming_text(enum naming naming)
  * with one of that format's markers, or it would be misread. */
 static bool fits_mkv(const struct record *rec, const struct key *key)
 {
-    if (rec->generation || (rec->naming != NAMING_MKV && !name_same(key)))
+    if (rec->generation || (rec->naming != NAMING_MKV && !name_is_same_in_both(key)))
         return false;
     return rec->place_count && strncmp(rec->places[0], "DELETED", 7) != 0 &&
            strncmp(rec->places[0], "HASH", 4) != 0;
@@ -188,9 +188,9 @@ static enum status decode_work_line(struct record *rec, char *rest, uint64_t *du
     } else if (strcmp(word, "tombstone") == 0) {
         rec->has_tombstone = valid = decimal_parse(rest, &rec->tombstone);
     } else if (strcmp(word, "few") == 0) {
-        rec->few_copies = valid =
-            !*rest || (decimal_parse(rest, &left) && left <= RECORD_COPIES_MAX);
-        rec->few_left = (unsigned)left;
+        rec->under_replicated = valid =
+            !*rest || (decimal_parse(rest, &left) && left <= RECORD_REPLICAS_MAX);
+        rec->replicas_left = (unsigned)left;
     } else if (strcmp(word, "suspect") == 0) {
         rec->suspect = valid = !*rest;
     } else if (strcmp(word, "missing") == 0) {
@@ -208,7 +208,7 @@ static enum status decode_work_line(struct record *rec, char *rest, uint64_t *du
 bool record_encode_work(const struct record *rec, struct buf *out)
 {
     bool pending = rec->state == KEY_PENDING;
-    bool repair = rec->few_copies || rec->suspect;
+    bool repair = rec->under_replicated || rec->suspect;
     if (!pending && !rec->has_tombstone && !repair && !rec->garbage.count && !rec->holder_count &&
         !rec->maybe_count && !record_bad_bits(rec))
         return false;
@@ -217,7 +217,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
         buf_addf(out, "tombstone %llu\n", (unsigned long long)rec->tombstone);
     /* The work includes the number of replicas, so that the janitor can find the most urgent keys
      * without reading their versions. */
-    if (rec->few_copies)
+    if (rec->under_replicated)
         buf_addf(out, "few %zu\n", rec->place_count);
     if (rec->suspect)
         buf_adds(out, "suspect\n");
@@ -229,7 +229,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
         buf_addf(out, "since %llu\n", (unsigned long long)rec->since);
     uint64_t due = 0;
     for (size_t i = 0; i < rec->garbage.count; i++) {
-        const struct copy *copy = &rec->garbage.list[i];
+        const struct garbage_entry *copy = &rec->garbage.list[i];
         if (copy->due != due)
             buf_addf(out, "due %llu\n", (unsigned long long)copy->due);
         due = copy->due;

@@ -20,7 +20,7 @@ const char *url_scheme(void)
     return is_tls ? "https://" : "http://";
 }
 
-size_t url_scheme_in(const char *url)
+size_t url_scheme_length(const char *url)
 {
     size_t len = strlen(url_scheme());
     return strncmp(url, url_scheme(), len) == 0 ? len : 0;

@@ -15,6 +15,6 @@ bool url_scheme_is_tls(void);
 /* Returns "http://" or "https://". */
 const char *url_scheme(void);
 /* Returns the length of url_scheme() if `url` starts with it, and otherwise 0. */
-size_t url_scheme_in(const char *url);
+size_t url_scheme_length(const char *url);
 
 #endif

@@ -39,18 +39,18 @@ unsigned shard_map_first(const struct shard_map *map)
     return map->shards[map->shards[0].name == map->leaves].name;
 }
 
-bool shard_map_has_given(const struct shard_map *map)
+bool shard_map_sent_all(const struct shard_map *map)
 {
     for (size_t i = 0; i < map->count; i++)
-        if (shard_map_gives(map, map->self, map->shards[i].name))
+        if (shard_map_sends(map, map->self, map->shards[i].name))
             return !strcmp(map->given, SHARD_END) || !shard_map_find(map, map->self);
     return true;
 }
 
-bool shard_map_has_taken(const struct shard_map *map)
+bool shard_map_received_all(const struct shard_map *map)
 {
     for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++)
-        if (shard_map_gives(map, shard->name, map->self) && strcmp(shard->taken, SHARD_END) != 0)
+        if (shard_map_sends(map, shard->name, map->self) && strcmp(shard->taken, SHARD_END) != 0)
             return false;
     return true;
 }
@@ -68,7 +68,7 @@ void shard_map_begin(struct shard_map *map, uint64_t number, unsigned joins, uns
 
 /* Shards that are in both lists keep their current entries, because only a shard's own reports may
  * update its entry. */
-void shard_map_follow(struct shard_map *map, const struct shard_map *newer)
+void shard_map_adopt(struct shard_map *map, const struct shard_map *newer)
 {
     size_t kept = 0;
     for (size_t i = 0; i < map->count; i++)
@@ -103,9 +103,9 @@ static void compute_score(const char *key, size_t len, unsigned name, unsigned c
         abort();
 }
 
-struct shard_way shard_map_way(const struct shard_map *map, const char *key, size_t len)
+struct shard_route shard_map_route(const struct shard_map *map, const char *key, size_t len)
 {
-    struct shard_way route = {0, 0};
+    struct shard_route route = {0, 0};
     unsigned char score[MD5_SIZE], from[MD5_SIZE] = {0}, to[MD5_SIZE] = {0};
     for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
         compute_score(key, len, shard->name, score);
@@ -132,13 +132,13 @@ unsigned shard_map_destination(const struct shard_map *map, const char *key, siz
         if (memcmp(theirs, ours, MD5_SIZE) < 0)
             return 0;
     }
-    struct shard_way route = shard_map_way(map, key, len);
+    struct shard_route route = shard_map_route(map, key, len);
     return route.from == map->self && route.to != map->self ? route.to : 0;
 }
 
 unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t len)
 {
-    struct shard_way route = shard_map_way(map, key, len);
+    struct shard_route route = shard_map_route(map, key, len);
     if (route.from == route.to)
         return route.to;
     if (map->self == route.to) {
@@ -184,18 +184,18 @@ void shard_add_master(struct shard *shard, const char *address, bool group)
 
 /* --- recovering a lost index --- */
 
-void shard_news_of(struct shard_news *news, const struct shard_report *report, unsigned self)
+void peer_status_from_report(struct peer_status *news, const struct shard_report *report,
+                             unsigned self)
 {
     const struct shard *us = shard_map_find(report->map, self);
-    *news =
-        (struct shard_news){.number = report->map->number,
-                            .roll = report->roll,
-                            .owning_ms = report->owning_ms,
-                            .our_incarnation = us ? us->life : 0,
-                            .astray = report->astray,
-                            .ready = report->ready,
-                            .has_given = !report->astray && report->map->standing == SHARD_WHOLE &&
-                                         shard_map_has_given(report->map)};
+    *news = (struct peer_status){.number = report->map->number,
+                                 .volumes_digest = report->volumes_digest,
+                                 .owning_ms = report->owning_ms,
+                                 .our_incarnation = us ? us->incarnation : 0,
+                                 .stale = report->stale,
+                                 .ready = report->ready,
+                                 .sent_all = !report->stale && report->map->state == SHARD_NORMAL &&
+                                             shard_map_sent_all(report->map)};
     memcpy(news->sent, report->map->sent, SHARD_POSITION);
     if (us)
         memcpy(news->taken, us->taken, SHARD_POSITION);
@@ -205,21 +205,21 @@ void shard_news_of(struct shard_news *news, const struct shard_report *report, u
  * changed those keys. For a source, the keys in flight are those that only some destinations have
  * received. If both a source and its destination lost their indexes, the source recovers first and
  * keeps the position in its own index, so that each shard keeps the records that it has. */
-unsigned shard_map_place(struct shard_map *map, const struct shard_news *news)
+unsigned shard_map_recover_positions(struct shard_map *map, const struct peer_status *news)
 {
     const struct shard *self = shard_map_find(map, map->self);
     const char *lowest = NULL, *highest = NULL;
     for (size_t i = 0; self && i < map->count; i++) {
         struct shard *other = &map->shards[i];
-        bool gives = shard_map_gives(map, other->name, map->self);
+        bool gives = shard_map_sends(map, other->name, map->self);
         if (other == self)
             continue;
-        if (news[i].number != map->number || news[i].our_incarnation != self->life ||
-            (gives && news[i].astray))
+        if (news[i].number != map->number || news[i].our_incarnation != self->incarnation ||
+            (gives && news[i].stale))
             return other->name;
         if (gives)
             memcpy(other->taken, news[i].sent, SHARD_POSITION);
-        if (!shard_map_gives(map, map->self, other->name) || news[i].astray)
+        if (!shard_map_sends(map, map->self, other->name) || news[i].stale)
             continue;
         if (!lowest || strcmp(news[i].taken, lowest) < 0)
             lowest = news[i].taken;

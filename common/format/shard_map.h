@@ -43,7 +43,7 @@ enum {
 struct shard {
     unsigned name;               /* the shard's number, which starts at 1 and is never reused */
     char id[IDENTITY_SIZE + 1];  /* the ID of the shard's index */
-    uint64_t life;               /* increases when the shard's index is replaced */
+    uint64_t incarnation;        /* increases when the shard's index is replaced */
     char masters[SHARD_MASTERS]; /* comma-separated addresses of the shard's masters */
     /* The position up to which keys have arrived from that shard in the current move. */
     char taken[SHARD_POSITION];
@@ -51,8 +51,8 @@ struct shard {
 
 /* The recovery state of a shard. A restored index goes through the last three states in order, and
  * then returns to the first. */
-enum shard_standing {
-    SHARD_WHOLE,
+enum shard_state {
+    SHARD_NORMAL,
     SHARD_STALE,   /* the positions in the map cannot be trusted */
     SHARD_SEEKING, /* the shard has a new incarnation and is recovering its positions */
     SHARD_PLACED   /* the positions are correct, but the records are not reconciled yet */
@@ -71,7 +71,7 @@ struct shard_map {
     /* The name of this shard. It is 0 before the shard has joined, and is missing from `shards`
      * after the shard has left. */
     unsigned self;
-    enum shard_standing standing;
+    enum shard_state state;
     char given[SHARD_POSITION]; /* the position up to which keys have left in this move */
     char sent[SHARD_POSITION];  /* like `given`, but including the batch in flight */
     uint64_t passed, moved;     /* the number of keys before `given`, and how many of them left */
@@ -97,34 +97,34 @@ struct shard *shard_map_find(const struct shard_map *map, unsigned name);
  * A shard that is leaving does not count. */
 unsigned shard_map_first(const struct shard_map *map);
 
-static inline bool shard_map_moves(const struct shard_map *map)
+static inline bool shard_map_is_moving(const struct shard_map *map)
 {
     return map->joins || map->leaves;
 }
 
 /* Returns true if `source` sends keys to `dest` in the current move. A leaving shard sends keys to
  * all others, and a joining shard receives keys from all others. */
-static inline bool shard_map_gives(const struct shard_map *map, unsigned source, unsigned dest)
+static inline bool shard_map_sends(const struct shard_map *map, unsigned source, unsigned dest)
 {
-    return source != dest && shard_map_moves(map) &&
+    return source != dest && shard_map_is_moving(map) &&
            (map->joins ? dest == map->joins : source == map->leaves);
 }
 
-static inline bool shard_map_takes(const struct shard_map *map, unsigned shard)
+static inline bool shard_map_receives(const struct shard_map *map, unsigned shard)
 {
-    return shard_map_moves(map) && (map->joins ? shard == map->joins : shard != map->leaves);
+    return shard_map_is_moving(map) && (map->joins ? shard == map->joins : shard != map->leaves);
 }
 
 /* These functions return true if this shard has no more keys to send, or to receive, in the current
  * move. */
-bool shard_map_has_given(const struct shard_map *map) MUST_CHECK;
-bool shard_map_has_taken(const struct shard_map *map) MUST_CHECK;
+bool shard_map_sent_all(const struct shard_map *map) MUST_CHECK;
+bool shard_map_received_all(const struct shard_map *map) MUST_CHECK;
 
 /* Starts version `number` of the shard list, and resets all positions because no key has moved
  * under it yet. */
 void shard_map_begin(struct shard_map *map, uint64_t number, unsigned joins, unsigned leaves);
 /* Adopts the shard list of `newer`. `map` must have space for all of its shards. */
-void shard_map_follow(struct shard_map *map, const struct shard_map *newer);
+void shard_map_adopt(struct shard_map *map, const struct shard_map *newer);
 
 /* --- keys --- */
 
@@ -132,10 +132,10 @@ bool shard_is_before(const char *key, size_t len, const char *position) MUST_CHE
 
 /* The owners of a key before and after the current move. The owner is the shard with the highest
  * score, which is MD5(key + name). */
-struct shard_way {
+struct shard_route {
     unsigned from, to;
 };
-struct shard_way shard_map_way(const struct shard_map *map, const char *key, size_t len);
+struct shard_route shard_map_route(const struct shard_map *map, const char *key, size_t len);
 
 /* Returns the shard to which this shard sends the key in the current move, or 0 if it does not send
  * the key. */
@@ -171,13 +171,13 @@ struct shard_report {
     char id[IDENTITY_SIZE + 1];    /* the ID of the sender's index */
     char address[SHARD_ADDRESS];   /* the sender's address; "" if the sender is the CLI */
     char settings[SHARD_SETTINGS]; /* the shared options that the sender runs with */
-    bool group;                    /* true if the sender's shard is a master cluster */
+    bool clustered;                /* true if the sender's shard is a master cluster */
     /* False for a follower. A follower's map may be outdated, so only its address is used. */
-    bool writes;
-    bool astray; /* true if the positions in the map cannot be trusted */
-    bool ready;  /* true if the sender can send and receive keys */
+    bool is_leader;
+    bool stale; /* true if the positions in the map cannot be trusted */
+    bool ready; /* true if the sender can send and receive keys */
     /* The digest of the sender's copy of the first shard's volume list, or 0 if it has no copy. */
-    uint64_t roll;
+    uint64_t volumes_digest;
     uint64_t owning_ms;
 };
 
@@ -188,18 +188,20 @@ void shard_report_write(const struct shard_report *report, struct buf *out);
 bool shard_report_read(struct shard_report *report, const struct json *json) MUST_CHECK;
 
 /* The parts of a peer's report that concern this shard. */
-struct shard_news {
-    uint64_t number, roll, owning_ms;
+struct peer_status {
+    uint64_t number, volumes_digest, owning_ms;
     uint64_t our_incarnation; /* this shard's incarnation according to the peer */
-    bool astray, ready, has_given;
+    bool stale, ready, sent_all;
     /* The positions up to which the peer has sent its keys, and has received this shard's keys. */
     char sent[SHARD_POSITION], taken[SHARD_POSITION];
 };
-void shard_news_of(struct shard_news *news, const struct shard_report *report, unsigned self);
+void peer_status_from_report(struct peer_status *news, const struct shard_report *report,
+                             unsigned self);
 
 /* Recovers the positions of a shard whose index was lost. news[i] is the status of map->shards[i].
  * Returns 0 on success. Otherwise returns the name of a shard whose report is still needed; that
  * report must show the current list and this shard's new incarnation. */
-unsigned shard_map_place(struct shard_map *map, const struct shard_news *news) MUST_CHECK;
+unsigned shard_map_recover_positions(struct shard_map *map,
+                                     const struct peer_status *news) MUST_CHECK;
 
 #endif

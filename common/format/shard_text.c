@@ -38,14 +38,15 @@ void shard_map_write(const struct shard_map *map, struct buf *out)
              ",\"last\":%u,\"joins\":%u,\"leaves\":%u,\"since\":%" PRIu64
              ",\"self\":%u,\"standing\":%d,\"passed\":%" PRIu64 ",\"moved\":%" PRIu64,
              FORMAT, map->number, map->last, map->joins, map->leaves, map->since_ms, map->self,
-             (int)map->standing, map->passed, map->moved);
+             (int)map->state, map->passed, map->moved);
     add_position(out, "given", map->given);
     add_position(out, "sent", map->sent);
     add_text(out, "settings", map->settings);
     buf_adds(out, ",\"shards\":[");
     for (size_t i = 0; i < map->count; i++) {
         const struct shard *shard = &map->shards[i];
-        buf_addf(out, "%s\n{\"name\":%u,\"life\":%" PRIu64, i ? "," : "", shard->name, shard->life);
+        buf_addf(out, "%s\n{\"name\":%u,\"life\":%" PRIu64, i ? "," : "", shard->name,
+                 shard->incarnation);
         add_text(out, "id", shard->id);
         add_text(out, "masters", shard->masters);
         add_position(out, "taken", shard->taken);
@@ -56,14 +57,15 @@ void shard_map_write(const struct shard_map *map, struct buf *out)
 
 void shard_report_write(const struct shard_report *report, struct buf *out)
 {
-    buf_addf(out, "\"roll\":%" PRIu64 ",\"owning\":%" PRIu64, report->roll, report->owning_ms);
+    buf_addf(out, "\"roll\":%" PRIu64 ",\"owning\":%" PRIu64, report->volumes_digest,
+             report->owning_ms);
     add_text(out, "store", report->store);
     add_text(out, "id", report->id);
     add_text(out, "address", report->address);
     add_text(out, "settings", report->settings);
-    add_flag(out, "group", report->group);
-    add_flag(out, "writes", report->writes);
-    add_flag(out, "astray", report->astray);
+    add_flag(out, "group", report->clustered);
+    add_flag(out, "writes", report->is_leader);
+    add_flag(out, "astray", report->stale);
     add_flag(out, "ready", report->ready);
     buf_adds(out, ",\n\"map\":");
     shard_map_write(report->map, out);
@@ -110,7 +112,7 @@ static bool is_valid(const struct shard_map *map)
             return false;
     if (strcmp(map->given, map->sent) > 0 || (map->joins && map->leaves))
         return false;
-    return !shard_map_moves(map) ||
+    return !shard_map_is_moving(map) ||
            (map->count > 1 && shard_map_find(map, map->joins + map->leaves));
 }
 
@@ -130,7 +132,7 @@ struct shard_map *shard_map_read(const struct json *json)
     map->leaves = (unsigned)read_number(&parser, "leaves", map->last);
     map->since_ms = read_number(&parser, "since", INT64_MAX);
     map->self = (unsigned)read_number(&parser, "self", INT_MAX);
-    map->standing = (enum shard_standing)read_number(&parser, "standing", SHARD_PLACED);
+    map->state = (enum shard_state)read_number(&parser, "standing", SHARD_PLACED);
     map->passed = read_number(&parser, "passed", INT64_MAX);
     map->moved = read_number(&parser, "moved", INT64_MAX);
     read_position(&parser, "given", map->given);
@@ -140,7 +142,7 @@ struct shard_map *shard_map_read(const struct json *json)
         struct shard *shard = &map->shards[map->count];
         parser.object = json_item(shards, map->count);
         *shard = (struct shard){.name = (unsigned)read_number(&parser, "name", map->last)};
-        shard->life = read_number(&parser, "life", INT64_MAX);
+        shard->incarnation = read_number(&parser, "life", INT64_MAX);
         read_text(&parser, "id", HEX, shard->id, sizeof shard->id);
         read_text(&parser, "masters", ADDRESS ",", shard->masters, SHARD_MASTERS);
         read_position(&parser, "taken", shard->taken);
@@ -154,11 +156,11 @@ struct shard_map *shard_map_read(const struct json *json)
 bool shard_report_read(struct shard_report *report, const struct json *json)
 {
     struct parser parser = {json, false};
-    *report = (struct shard_report){.group = json_bool(json_member(json, "group"), false),
-                                    .writes = json_bool(json_member(json, "writes"), false),
-                                    .astray = json_bool(json_member(json, "astray"), true),
+    *report = (struct shard_report){.clustered = json_bool(json_member(json, "group"), false),
+                                    .is_leader = json_bool(json_member(json, "writes"), false),
+                                    .stale = json_bool(json_member(json, "astray"), true),
                                     .ready = json_bool(json_member(json, "ready"), false)};
-    report->roll = read_number(&parser, "roll", INT64_MAX);
+    report->volumes_digest = read_number(&parser, "roll", INT64_MAX);
     report->owning_ms = read_number(&parser, "owning", INT64_MAX);
     read_text(&parser, "store", HEX, report->store, sizeof report->store);
     read_text(&parser, "id", HEX, report->id, sizeof report->id);

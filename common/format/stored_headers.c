@@ -36,7 +36,7 @@ bool stored_headers_is_internal(const char *name)
     return internal_name(name) != NULL;
 }
 
-bool stored_headers_has(const char *name)
+bool stored_headers_accepts(const char *name)
 {
     return http_name(name) || stored_headers_is_user_metadata(name) || internal_name(name);
 }
@@ -44,7 +44,7 @@ bool stored_headers_has(const char *name)
 enum status stored_headers_add(struct buf *lines, const char *name, const char *value)
 {
     bool is_user = stored_headers_is_user_metadata(name);
-    if (!value || (!value[0] && !is_user) || !stored_headers_has(name))
+    if (!value || (!value[0] && !is_user) || !stored_headers_accepts(name))
         return ST_OK;
     const char *http = http_name(name);
     size_t len = strlen(name) + strlen(": \n") + strlen(value);
@@ -52,7 +52,7 @@ enum status stored_headers_add(struct buf *lines, const char *name, const char *
     for (const char *at = buf_text(lines), *end; (end = strchr(at, '\n')); at = end + 1, count++)
         if (!stored_headers_is_user_metadata(at) && strncmp(at, "Larder-", strlen("Larder-")) != 0)
             http_bytes += (size_t)(end + 1 - at);
-    if (count == STORED_HEADERS || lines->len + len > STORED_HEADERS_MAX ||
+    if (count == STORED_LINES_MAX || lines->len + len > STORED_HEADERS_MAX ||
         (http && http_bytes + len > STORED_HTTP_MAX))
         return ST_METADATA_TOO_LARGE;
     for (const char *c = name; is_user && *c; c++)

@@ -23,7 +23,7 @@ enum {
     /* The maximum total size of the standard headers' lines. The message of ST_METADATA_TOO_LARGE
      * quotes this number. */
     STORED_HTTP_MAX = 2048,
-    STORED_HEADERS = 72, /* The maximum number of lines of all kinds. */
+    STORED_LINES_MAX = 72, /* The maximum number of lines of all kinds. */
     /* The maximum total size of all lines. ext4 allows 4 KiB for all extended attributes of a
      * file. */
     STORED_HEADERS_MAX = 3328
@@ -32,7 +32,7 @@ enum {
 extern const char *const stored_headers[STORED_HTTP]; /* The names of the standard headers. */
 
 /* Returns whether a header with this name is stored. This function and the next two ignore case. */
-bool stored_headers_has(const char *name);
+bool stored_headers_accepts(const char *name);
 bool stored_headers_is_user_metadata(const char *name);
 /* Returns whether larder writes this header itself, so that it must never be accepted from a
  * client. */

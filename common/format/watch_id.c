@@ -11,8 +11,8 @@
 bool watch_id_parse(struct watch_id *id, const char *text)
 {
     if (!strchr(text, '.')) {
-        id->count = id->last = id->places[0].shard = 1;
-        return decimal_parse(text, &id->places[0].seen);
+        id->count = id->last = id->positions[0].shard = 1;
+        return decimal_parse(text, &id->positions[0].seen);
     }
     id->count = id->last = 0;
     do {
@@ -24,7 +24,7 @@ bool watch_id_parse(struct watch_id *id, const char *text)
             return true;
         if (id->count == SHARDS_MAX || !decimal_next(&text, &seen))
             return false;
-        id->places[id->count++] = (struct watch_place){id->last, seen};
+        id->positions[id->count++] = (struct watch_position){id->last, seen};
     } while (*text++ == '-');
     return !text[-1];
 }
@@ -32,15 +32,15 @@ bool watch_id_parse(struct watch_id *id, const char *text)
 void watch_id_write(const struct watch_id *id, struct buf *out)
 {
     for (size_t i = 0; i < id->count; i++)
-        buf_addf(out, "%s%u.%" PRIu64, i ? "-" : "", id->places[i].shard, id->places[i].seen);
+        buf_addf(out, "%s%u.%" PRIu64, i ? "-" : "", id->positions[i].shard, id->positions[i].seen);
     if (!watch_id_find(id, id->last))
         buf_addf(out, "%s%u.left", id->count ? "-" : "", id->last);
 }
 
-const struct watch_place *watch_id_find(const struct watch_id *id, unsigned shard)
+const struct watch_position *watch_id_find(const struct watch_id *id, unsigned shard)
 {
     for (size_t i = 0; i < id->count; i++)
-        if (id->places[i].shard == shard)
-            return &id->places[i];
+        if (id->positions[i].shard == shard)
+            return &id->positions[i];
     return NULL;
 }

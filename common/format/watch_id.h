@@ -25,16 +25,16 @@ enum { WATCH_ID_TEXT = 32 * (SHARDS_MAX + 1) };
 struct watch_id {
     unsigned last; /* The highest shard number in the ID. */
     size_t count;
-    struct watch_place {
+    struct watch_position {
         unsigned shard; /* The shard's number. Positions are sorted by it. */
         uint64_t seen;
-    } places[SHARDS_MAX];
+    } positions[SHARDS_MAX];
 };
 
 /* Returns false if the text is not a valid ID. */
 bool watch_id_parse(struct watch_id *id, const char *text) MUST_CHECK;
 void watch_id_write(const struct watch_id *id, struct buf *out);
 /* Returns the position of the given shard, or NULL if the ID has none. */
-const struct watch_place *watch_id_find(const struct watch_id *id, unsigned shard);
+const struct watch_position *watch_id_find(const struct watch_id *id, unsigned shard);
 
 #endif

@@ -125,8 +125,8 @@ const char *allow_find_ambiguous(const struct http_head *head)
     static const char single[] =
         "If-Unmodified-Since Content-MD5 x-amz-content-sha256 "
         "x-amz-copy-source* x-amz-metadata-directive x-amz-mp-object-size ";
-    for (const struct http_header *header = head->fields;
-         header < head->fields + head->header_count; header++) {
+    for (const struct http_header *header = head->headers;
+         header < head->headers + head->header_count; header++) {
         bool empty = !header->value[strspn(header->value, ", \t")];
         if ((empty && allow_list_has_header(never_empty, header)) ||
             (allow_list_has_header(single, header) &&

@@ -69,7 +69,7 @@ static bool tag_matches(const char **at, const char *etag, bool weak)
     return quote && (weak || !is_weak) && len == strlen(etag) && !memcmp(from, etag, len);
 }
 
-bool conditions_name(const char *list, const char *etag, bool weak)
+bool conditions_match(const char *list, const char *etag, bool weak)
 {
     while (list && *(list += strspn(list, " \t,")))
         if (*list == '*' || tag_matches(&list, etag, weak))
@@ -158,10 +158,10 @@ int conditions_status(const struct conditions *conditions, const char *etag, tim
     const char *until = conditions->if_unmodified_since;
     const char *range = conditions->range;
     time_t date;
-    if (conditions->if_match ? !conditions_name(conditions->if_match, etag, false)
+    if (conditions->if_match ? !conditions_match(conditions->if_match, etag, false)
                              : until && date_parse(until, &date) && modified > date)
         return 412;
-    if (conditions->if_none_match ? conditions_name(conditions->if_none_match, etag, true)
+    if (conditions->if_none_match ? conditions_match(conditions->if_none_match, etag, true)
                                   : since && date_parse(since, &date) && modified <= date)
         return 304;
     if (!range || strncasecmp(range, "bytes=", 6) != 0 ||

@@ -29,7 +29,7 @@ int conditions_status(const struct conditions *conditions, const char *etag, tim
 
 /* Returns whether a list of entity tags contains `etag` or "*". Weak tags match only if `weak` is
  * set. */
-bool conditions_name(const char *list, const char *etag, bool weak) MUST_CHECK;
+bool conditions_match(const char *list, const char *etag, bool weak) MUST_CHECK;
 
 enum { DATE_SIZE = 40 };
 /* Formats a time like "Wed, 21 Oct 2015 07:28:00 GMT" (IMF-fixdate). A time that cannot be

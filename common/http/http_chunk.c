@@ -24,7 +24,7 @@ enum {
     IN_SIZE,
     IN_EXTENSION, /* ";name=value" after the size, which is skipped. */
     SIZE_LF,
-    IN_DATA, /* The data of a chunk. Only http_chunk_took() leaves this state. */
+    IN_DATA, /* The data of a chunk. Only http_chunk_consume() leaves this state. */
     DATA_CR, /* The CRLF after the data. */
     DATA_LF,
     TRAILER_START, /* A trailer, or the empty line that ends the body. */
@@ -131,7 +131,7 @@ enum http_chunk_result http_chunk_next(struct http_chunk *chunk, const char *byt
     return HTTP_CHUNK_DATA;
 }
 
-void http_chunk_took(struct http_chunk *chunk, size_t len)
+void http_chunk_consume(struct http_chunk *chunk, size_t len)
 {
     chunk->left -= len;
     if (chunk->left == 0)

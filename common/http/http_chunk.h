@@ -37,7 +37,7 @@ void http_chunk_init(struct http_chunk *chunk);
  * those bytes before the next call.
  *
  * After HTTP_CHUNK_DATA, *data points to the data that follows the framing. The caller may consume
- * all or part of it. It reports the amount with http_chunk_took() and drops those bytes too; the
+ * all or part of it. It reports the amount with http_chunk_consume() and drops those bytes too; the
  * next call returns the rest again.
  *
  * After HTTP_CHUNK_END, the remaining bytes belong to the next request. After HTTP_CHUNK_BAD, every
@@ -48,6 +48,6 @@ enum http_chunk_result http_chunk_next(struct http_chunk *chunk, const char *byt
                                        size_t *data_len) MUST_CHECK;
 /* Records that the caller has consumed `len` bytes of data. `len` must not exceed the *data_len
  * from the last call of http_chunk_next(). */
-void http_chunk_took(struct http_chunk *chunk, size_t len);
+void http_chunk_consume(struct http_chunk *chunk, size_t len);
 
 #endif

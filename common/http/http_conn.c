@@ -527,8 +527,8 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
 
 /* An embedded request gets a connection without a socket, whose input has already arrived. It
  * inherits `reserve`, so that a batch cannot get around the limit on connections. */
-void http_request_embed(const struct http_request *outer, const char *bytes, size_t len,
-                        size_t response_max, http_embedded_done *done, void *arg)
+void http_request_embed_eager(const struct http_request *outer, const char *bytes, size_t len,
+                              size_t response_max, http_embedded_done *done, void *arg)
 {
     struct http_conn *conn = calloc(1, sizeof *conn);
     if (!conn) {

@@ -94,7 +94,7 @@ struct http_request {
     void *drained_arg;
 };
 
-/* The replacement for the socket in an embedded request; see http_request_embed(). */
+/* The replacement for the socket in an embedded request; see http_request_embed_eager(). */
 struct http_embedding {
     http_embedded_done *done; /* NULL once it has been called. */
     void *arg;

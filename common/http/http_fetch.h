@@ -38,7 +38,7 @@ void http_fetcher_resume(struct http_fetcher *fetcher);
  * the calls in progress end with ST_CLOSED within 100 ms. Calls that start after that are not
  * affected, so that the process can clean up. Set the function before starting threads. It must be
  * thread-safe. */
-void http_fetch_until(bool (*stop)(void));
+void http_fetch_set_stop(bool (*stop)(void));
 /* Returns a message that says why the last call failed, such as "no connection (Connection
  * refused)". Returns "" if the call succeeded. The larder command classifies failures by parts of
  * this text. */

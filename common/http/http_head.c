@@ -273,18 +273,18 @@ static bool join_repeated(struct http_head *head, char *line, const char *value)
 {
     char copy[HTTP_HEAD_MAX];
     size_t i = 0, len = strlen(value) + 1;
-    while (i < head->header_count && strcasecmp(head->fields[i].name, line) != 0)
+    while (i < head->header_count && strcasecmp(head->headers[i].name, line) != 0)
         i++;
     if (i == head->header_count || len > sizeof copy)
         return false;
     memcpy(copy, value, len);
-    char *end = line - (line - head->fields[i].value) + strlen(head->fields[i].value);
+    char *end = line - (line - head->headers[i].value) + strlen(head->headers[i].value);
     memmove(end + len, end, (size_t)(line - end));
     *end = ',';
     memcpy(end + 1, copy, len);
     while (++i < head->header_count) {
-        head->fields[i].name += len;
-        head->fields[i].value += len;
+        head->headers[i].name += len;
+        head->headers[i].value += len;
     }
     return true;
 }
@@ -313,7 +313,7 @@ static enum status parse_header(struct http_head *head, char *line, size_t len)
     line[name] = 0;
     *end = 0;
     if (!is_tag_list(line) || !join_repeated(head, line, value))
-        head->fields[head->header_count++] = (struct http_header){line, value};
+        head->headers[head->header_count++] = (struct http_header){line, value};
     return ST_OK;
 }
 
@@ -388,7 +388,7 @@ static enum status check_framing(struct http_head *head)
 {
     struct framing seen = {0};
     for (size_t i = 0; i < head->header_count; i++) {
-        enum status st = note_framing(head, &seen, &head->fields[i]);
+        enum status st = note_framing(head, &seen, &head->headers[i]);
         if (st)
             return st;
     }
@@ -455,8 +455,8 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
 const char *http_head_header(const struct http_head *head, const char *name)
 {
     for (size_t i = 0; i < head->header_count; i++)
-        if (strcasecmp(head->fields[i].name, name) == 0)
-            return head->fields[i].value;
+        if (strcasecmp(head->headers[i].name, name) == 0)
+            return head->headers[i].value;
     return NULL;
 }
 
@@ -473,7 +473,7 @@ static size_t count_of(const struct http_head *head, const char *name)
 {
     size_t count = 0;
     for (size_t i = 0; i < head->header_count; i++)
-        count += !strcasecmp(head->fields[i].name, name);
+        count += !strcasecmp(head->headers[i].name, name);
     return count;
 }
 

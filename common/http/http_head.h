@@ -54,7 +54,7 @@ struct http_head {
     bool has_length;       /* The request has a Content-Length. */
     uint64_t length;       /* The Content-Length, or 0 if there is none. */
     bool expects_continue; /* The request is HTTP/1.1 and has "Expect: 100-continue". */
-    struct http_header fields[HTTP_HEADERS_MAX];
+    struct http_header headers[HTTP_HEADERS_MAX];
     size_t header_count;
 };
 

@@ -49,8 +49,8 @@ static void add(atomic_uint_least64_t *counter, uint64_t more)
                           memory_order_relaxed);
 }
 
-void http_latency_note(struct http_latency *latency, enum http_kind kind,
-                       const struct http_request *req)
+void http_latency_record(struct http_latency *latency, enum http_kind kind,
+                         const struct http_request *req)
 {
     uint64_t ms = loop_coarse_ms() - http_request_started_ms(req);
     size_t bucket = 0;

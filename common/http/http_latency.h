@@ -43,8 +43,8 @@ struct http_latency *http_latency_new(void) MUST_CHECK;
  * itself. */
 enum http_kind http_kind_of_method(const struct http_request *req) MUST_CHECK;
 /* Records the latency of a request. Call it from the server's `on_response` callback. */
-void http_latency_note(struct http_latency *latency, enum http_kind kind,
-                       const struct http_request *req);
+void http_latency_record(struct http_latency *latency, enum http_kind kind,
+                         const struct http_request *req);
 
 /* Adds the histograms of one server to `sum`. */
 void http_latency_add(struct http_latency *sum, const struct http_latency *latency);

@@ -137,7 +137,7 @@ static struct name *find_name(const char *host)
 
 enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRESSES], int *error)
 {
-    enum http_name found = HTTP_NAME_ASKED;
+    enum http_name found = HTTP_NAME_PENDING;
     uint64_t now = loop_now_ms();
     *error = EAI_NONAME;
     if (!host[0] || strlen(host) >= HTTP_NAMES_HOST)

@@ -113,8 +113,8 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
     req->closes |= server->draining || (length < 0 && !req->chunked_reply);
     if (complete)
         http_body_abandon(req); /* This may add "Connection: close" below. */
-    if (server->options.answering)
-        server->options.answering(req, server->options.arg);
+    if (server->options.on_response)
+        server->options.on_response(req, server->options.arg);
     buf_adds(out, "HTTP/1.1 ");
     buf_add_number(out, (uint64_t)status);
     buf_addc(out, ' ');
@@ -139,7 +139,7 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
     else if (req->head.minor == 0)
         buf_adds(out, "Connection: keep-alive\r\n");
     buf_adds(out, "\r\n");
-    server->stats.answers[status / 100 < 6 ? status / 100 : 5]++;
+    server->stats.responses[status / 100 < 6 ? status / 100 : 5]++;
     return !is_bodiless(status) && req->head.method != HTTP_HEAD;
 }
 
@@ -214,16 +214,16 @@ static void reply_with_body(struct http_request *req, int status, uint64_t lengt
     finish(req, true);
 }
 
-void http_reply_file(struct http_request *req, int status, int fd, uint64_t offset, uint64_t length,
-                     void (*done)(void *arg, int err), void *arg)
+void http_reply_file_eager(struct http_request *req, int status, int fd, uint64_t offset,
+                           uint64_t length, void (*done)(void *arg, int err), void *arg)
 {
     req->conn->out.file = fd;
     req->conn->out.offset = offset;
     reply_with_body(req, status, length, done, arg);
 }
 
-void http_reply_block(struct http_request *req, int status, const char *block, size_t length,
-                      void (*done)(void *arg, int err), void *arg)
+void http_reply_block_eager(struct http_request *req, int status, const char *block, size_t length,
+                            void (*done)(void *arg, int err), void *arg)
 {
     req->conn->out.block = block;
     reply_with_body(req, status, length, done, arg);

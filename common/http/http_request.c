@@ -178,7 +178,7 @@ static void deliver(struct http_request *req, const char *data, size_t len)
     }
     http_conn_consume(req->conn, taken);
     if (req->head.chunked)
-        http_chunk_took(&req->chunk, taken);
+        http_chunk_consume(&req->chunk, taken);
     else
         req->left -= taken;
 }

@@ -3,8 +3,8 @@
  *
  * The handler receives a request as soon as its head (the request line and headers) has arrived.
  * The handler, or code that it starts, must respond exactly once, with http_reply(),
- * http_reply_status(), http_reply_file(), http_reply_block() or http_reply_end(). It may do so
- * before, while or after it reads the body. The request must not be used afterwards.
+ * http_reply_status(), http_reply_file_eager(), http_reply_block_eager() or http_reply_end(). It
+ * may do so before, while or after it reads the body. The request must not be used afterwards.
  *
  * All of these functions must be called on the thread of the request's event loop.
  */
@@ -71,8 +71,8 @@ typedef void http_embedded_done(void *arg, const char *response, size_t len);
  * a separate connection. `done` is called exactly once, possibly before this function returns, and
  * `bytes` must stay valid until then. `response_max` limits the size of the response, and must be
  * above 0. */
-void http_request_embed(const struct http_request *outer, const char *bytes, size_t len,
-                        size_t response_max, http_embedded_done *done, void *arg);
+void http_request_embed_eager(const struct http_request *outer, const char *bytes, size_t len,
+                              size_t response_max, http_embedded_done *done, void *arg);
 bool http_request_is_embedded(const struct http_request *req);
 
 /* --- The body --- */
@@ -126,13 +126,13 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
  * file is too short, and otherwise 0. After a read error the connection is closed, because the
  * Content-Length has already been sent.
  */
-void http_reply_file(struct http_request *req, int status, int fd, uint64_t offset, uint64_t length,
-                     void (*done)(void *arg, int err), void *arg);
+void http_reply_file_eager(struct http_request *req, int status, int fd, uint64_t offset,
+                           uint64_t length, void (*done)(void *arg, int err), void *arg);
 
-/* Works like http_reply_file(), but sends the caller's memory without copying it. `block` must stay
- * valid until `done` is called. */
-void http_reply_block(struct http_request *req, int status, const char *block, size_t length,
-                      void (*done)(void *arg, int err), void *arg);
+/* Works like http_reply_file_eager(), but sends the caller's memory without copying it. `block`
+ * must stay valid until `done` is called. */
+void http_reply_block_eager(struct http_request *req, int status, const char *block, size_t length,
+                            void (*done)(void *arg, int err), void *arg);
 
 /*
  * Starts a streamed response of unknown length. Send its body with any number of calls of

@@ -119,7 +119,7 @@ static bool evict_connection(struct http_server *server)
 {
     uint64_t now = loop_coarse_ms();
     uint64_t idle = MIN_IDLE_MS;
-    uint64_t pause = server->options.yield_ms;
+    uint64_t pause = server->options.evict_ms;
     struct http_conn *conn, *idlest = NULL, *longest = NULL;
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry)) {
         if (is_idle(conn) && now - conn->since > idle) {
@@ -231,7 +231,7 @@ static void set_limits(struct http_server *server)
                   {&options->body_timeout_ms, 10 * 60 * 1000},
                   {&options->idle_timeout_ms, 75 * 1000},
                   {&options->write_timeout_ms, 10 * 60 * 1000},
-                  {&options->yield_ms, 30 * 1000}};
+                  {&options->evict_ms, 30 * 1000}};
     server->sweep_ms = SWEEP_MAX_MS;
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
         if (!*limits[i].ms)
@@ -288,8 +288,8 @@ void http_stats_add(struct http_server_stats *sum, const struct http_server_stat
     sum->requests += stats->requests;
     sum->bytes_in += stats->bytes_in;
     sum->bytes_out += stats->bytes_out;
-    for (size_t i = 0; i < sizeof sum->answers / sizeof *sum->answers; i++)
-        sum->answers[i] += stats->answers[i];
+    for (size_t i = 0; i < sizeof sum->responses / sizeof *sum->responses; i++)
+        sum->responses[i] += stats->responses[i];
 }
 
 void http_server_drain(struct http_server *server)

@@ -37,7 +37,7 @@ struct http_server_options {
     http_handler handler;
     /* Called just before each response starts, unless the client is gone. It can add headers that
      * every response needs. It may be NULL. */
-    http_handler answering;
+    http_handler on_response;
     void *arg;
     const char *name;         /* The name in the Server header, such as "larder-master". */
     unsigned max_connections; /* The limit for this server. Further clients get a 503. */
@@ -50,7 +50,7 @@ struct http_server_options {
     unsigned write_timeout_ms;
     /* At the connection limit, a request that has been stalled for this long may be aborted in
      * favour of a new connection. 0 means 30 s. */
-    unsigned yield_ms;
+    unsigned evict_ms;
 };
 
 /* The counters for /admin/metrics. All except `connections` only increase. */
@@ -61,7 +61,7 @@ struct http_server_stats {
     atomic_uint_least64_t connections, accepted, refused, requests, bytes_in, bytes_out;
     /* Responses by status class, so index 2 counts 2xx. Responses to invalid requests are
      * included. */
-    atomic_uint_least64_t answers[6];
+    atomic_uint_least64_t responses[6];
 };
 
 /* Starts a server and stores it in *started. Returns ST_IO, and logs the reason, if it cannot

@@ -709,11 +709,11 @@ static void resolve(struct http_transfer *transfer)
     if (name == HTTP_NAME_KNOWN) {
         now->next_address = now->addresses;
         try_next_address(transfer);
-    } else if (name == HTTP_NAME_ASKED && loop_now_ms() < now->resolve_deadline_ms) {
+    } else if (name == HTTP_NAME_PENDING && loop_now_ms() < now->resolve_deadline_ms) {
         loop_timer_set(transfer->timer, RESOLVE_POLL_MS);
     } else {
         (void)snprintf(transfer->call->why, sizeof transfer->call->why, "%s",
-                       gai_strerror(name == HTTP_NAME_ASKED ? EAI_AGAIN : error));
+                       gai_strerror(name == HTTP_NAME_PENDING ? EAI_AGAIN : error));
         fail_later(transfer, ST_UNAVAILABLE);
     }
 }

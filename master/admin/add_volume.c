@@ -21,7 +21,7 @@
  *
  * The steps are:
  *
- * 1. join_start() probes the address.
+ * 1. add_volume_start() probes the address.
  * 2. join_probed() determines whether the volume is new, already present, or has moved.
  * 3. join_probed_old() checks whether a moved volume still responds at its old address.
  * 4. If it does, join_probed_again() checks whether both addresses lead to one process.
@@ -107,7 +107,7 @@ static void probe(struct join *join, const char *address, probe_handler *on_prob
         join_finish(join, ST_NO_MEMORY, NULL);
 }
 
-void join_start(struct worker *worker, struct http_request *req, const char *address)
+void add_volume_start(struct worker *worker, struct http_request *req, const char *address)
 {
     struct join *join = calloc(1, sizeof *join);
     if (join)
@@ -250,7 +250,7 @@ static void join_probed(struct join *join, const struct volume_report *report,
 {
     struct volumes *volumes = join->worker->master->volumes;
     struct volume_facts facts;
-    join->responds = report->answered;
+    join->responds = report->responded;
     join->unowned = report->owners && !report->owners->owner.store[0];
     memcpy(join->id, report->id, sizeof join->id);
     /* A volume that registers itself must be found at the address that it gives. */
@@ -312,9 +312,9 @@ static void join_probed_old(struct join *join, const struct volume_report *repor
 {
     bool gone = st == ST_UNAVAILABLE ||
                 volumes_state(join->worker->master->volumes, join->name) >= VOLUME_DOWN;
-    if (report->answered ? strcmp(report->id, join->id) != 0 : gone)
+    if (report->responded ? strcmp(report->id, join->id) != 0 : gone)
         move(join);
-    else if (report->answered)
+    else if (report->responded)
         loop_timer_set(join->timer, CONTACT_DELAY_MS);
     else
         join_finish(join, ST_UNAVAILABLE,
@@ -333,8 +333,8 @@ static void join_probed_again(struct join *join, const struct volume_report *rep
     bool same = false;
     if (index_epoch(join->worker->master->index, &epoch) && strcmp(report->id, join->id) == 0)
         for (size_t i = 0; report->owners && i < report->subvolume_count; i++)
-            same = same || (report->owners[i].heard &&
-                            strcmp(report->owners[i].owner.turn.id, epoch.id) == 0);
+            same = same || (report->owners[i].active &&
+                            strcmp(report->owners[i].owner.epoch.id, epoch.id) == 0);
     if (same)
         move(join);
     else if (++join->probes < CONTACT_PROBES)

@@ -44,7 +44,7 @@ void admin_ready(struct worker *worker, struct http_request *req)
     struct health health;
     char text[HEALTH_TEXT];
     health_assess(worker->master, &health);
-    health_sentence(&health, text);
+    health_summary(&health, text);
     http_reply_status(req, health_is_ready(&health) ? ST_OK : ST_UNAVAILABLE, text);
 }
 
@@ -54,7 +54,7 @@ void admin_volumes(struct worker *worker, struct http_request *req)
 {
     struct buf text = BUF_INIT;
     struct shard_view view;
-    if (shards_are_meant(worker, req) && shards_view(worker->master->shards, &view) &&
+    if (shards_should_broadcast(worker, req) && shards_view(worker->master->shards, &view) &&
         view.removed && route_to_first(worker, req))
         return;
     volumes_json(worker->master->volumes, &text);
@@ -62,7 +62,7 @@ void admin_volumes(struct worker *worker, struct http_request *req)
     buf_free(&text);
 }
 
-static void broadcast_done(void *req, const struct shard_answers *responses)
+static void broadcast_done(void *req, const struct shard_responses *responses)
 {
     if (!responses)
         http_reply_status(req, ST_NO_MEMORY, NULL);
@@ -79,7 +79,7 @@ static void start_janitor_job(struct worker *worker, struct http_request *req,
                               const char *local_path, void (*begin)(struct janitor *janitor))
 {
     enum { TIMEOUT_MS = 4000 };
-    if (shards_are_meant(worker, req)) {
+    if (shards_should_broadcast(worker, req)) {
         shards_broadcast(worker, "PUT", local_path, TIMEOUT_MS, broadcast_done, req);
         return;
     }
@@ -92,13 +92,13 @@ static void start_janitor_job(struct worker *worker, struct http_request *req,
 void admin_repair(struct worker *worker, struct http_request *req)
 {
     census_hurry(worker->master->census); /* `larder repair --wait` waits for the count. */
-    start_janitor_job(worker, req, "/admin/repair?own", janitor_demand_sweep);
+    start_janitor_job(worker, req, "/admin/repair?own", janitor_request_sweep);
 }
 
 /* Starts an audit, which compares the index with the volumes and repairs any differences. */
 void admin_scrub(struct worker *worker, struct http_request *req)
 {
-    start_janitor_job(worker, req, "/admin/scrub?own", janitor_demand_audit);
+    start_janitor_job(worker, req, "/admin/scrub?own", janitor_request_audit);
 }
 
 /*
@@ -221,6 +221,6 @@ void admin_shards(struct worker *worker, struct http_request *req)
 
 void admin_take(struct worker *worker, struct http_request *req)
 {
-    input_body(worker, req, SHARDS_BODY_MAX, shards_take, 0,
+    input_body(worker, req, SHARDS_BODY_MAX, shards_receive_batch, 0,
                "this route expects a batch of keys from another shard");
 }

@@ -36,6 +36,6 @@ void keys_record(struct worker *worker, struct http_request *req, const struct k
 
 /* Continues membership_add() after the request's body has been read. `address` must have been
  * normalized by placement_volume_name(), and is copied. */
-void join_start(struct worker *worker, struct http_request *req, const char *address);
+void add_volume_start(struct worker *worker, struct http_request *req, const char *address);
 
 #endif

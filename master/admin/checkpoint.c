@@ -49,7 +49,7 @@ struct checkpoint {
     uint64_t block_start_ms;    /* The time at which the current block was started. */
     char id[IDENTITY_SIZE + 1]; /* The ID of the snapshot to resume, or "" to take a new one. */
     struct snapshot *snapshot;
-    struct checkpoint_point point;
+    struct checkpoint_position point;
     struct buf after;   /* The last key that was read. */
     struct buf entries; /* The encoded entries of the current block. */
     uint64_t count;     /* The number of entries in the current block. */
@@ -131,7 +131,8 @@ static enum status open_snapshot(struct checkpoint *checkpoint)
         return snapshots_resume(snapshots, checkpoint->id, &checkpoint->snapshot);
     enum status st = snapshots_take(snapshots, &checkpoint->snapshot);
     if (!st)
-        st = checkpoint_begin(&checkpoint->block, &checkpoint->snapshot->head, &checkpoint->point);
+        st =
+            checkpoint_begin(&checkpoint->block, &checkpoint->snapshot->header, &checkpoint->point);
     return st;
 }
 
@@ -198,7 +199,7 @@ static void checkpoint_block_read(void *arg)
         return;
     }
     if (!checkpoint->started) {
-        const struct checkpoint_head *head = &checkpoint->snapshot->head;
+        const struct checkpoint_header *head = &checkpoint->snapshot->header;
         http_reply_header(checkpoint->req, "Content-Type", "application/octet-stream");
         http_reply_header(checkpoint->req, "Larder-Checkpoint", head->id);
         http_reply_headerf(checkpoint->req, "Larder-Sequence", "%" PRIu64, head->sequence);

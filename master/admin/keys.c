@@ -19,7 +19,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
-#include "master/repair/tally.h"
+#include "master/repair/replica_counts.h"
 #include "master/shards/pager.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
@@ -80,11 +80,11 @@ static void add_wanted(const struct master *master, struct buf *out, const struc
 }
 
 /* Appends the garbage list. Due times are omitted, because only the janitor needs them. */
-static void add_garbage(struct buf *out, const struct copies *garbage)
+static void add_garbage(struct buf *out, const struct garbage_list *garbage)
 {
     buf_adds(out, ",\"garbage\":[");
     for (size_t i = 0; i < garbage->count; i++) {
-        const struct copy *copy = &garbage->list[i];
+        const struct garbage_entry *copy = &garbage->list[i];
         buf_addf(out, "%s{\"generation\":%" PRIu64 ",\"naming\":\"%s\",\"volume\":\"%s\"}",
                  i ? "," : "", copy->generation, copy->naming == NAMING_MKV ? "mkv" : "larder",
                  copy->place);
@@ -96,9 +96,9 @@ static void add_garbage(struct buf *out, const struct copies *garbage)
 static void add_bad_replicas(struct buf *out, const char *name, const struct record *rec,
                              uint64_t bits)
 {
-    char *places[RECORD_COPIES_MAX];
+    char *places[RECORD_REPLICAS_MAX];
     size_t count = 0;
-    for (size_t i = 0; i < rec->place_count && i < RECORD_COPIES_MAX; i++)
+    for (size_t i = 0; i < rec->place_count && i < RECORD_REPLICAS_MAX; i++)
         if (bits >> i & 1)
             places[count++] = rec->places[i];
     if (count)
@@ -110,7 +110,7 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
 static void add_available(const struct master *master, struct buf *out, const struct record *rec)
 {
     size_t available =
-        tally_replicas(master->volumes, (const char *const *)rec->places, rec->place_count, rec)
+        count_replicas(master->volumes, (const char *const *)rec->places, rec->place_count, rec)
             .intact;
     if (rec->state == KEY_LIVE && available < master->config->replicas)
         buf_addf(out, ",\"available\":%zu", available);
@@ -129,7 +129,7 @@ static void add_record(const struct master *master, struct buf *out, const struc
     add_strings(out, "volumes", rec->places, rec->place_count);
     add_wanted(master, out, key);
     add_available(master, out, rec);
-    if (rec->few_copies)
+    if (rec->under_replicated)
         buf_adds(out, ",\"few\":true");
     if (rec->suspect)
         buf_adds(out, ",\"suspect\":true");
@@ -169,7 +169,7 @@ static bool collect_key(void *arg, const char *bytes, size_t len, const struct r
  * remains until someone requests a repair. */
 static bool collect_work(void *arg, const char *bytes, size_t len, const struct record *rec)
 {
-    bool only_report = record_bad_bits(rec) && !rec->few_copies && !rec->suspect &&
+    bool only_report = record_bad_bits(rec) && !rec->under_replicated && !rec->suspect &&
                        !rec->has_tombstone && !rec->garbage.count && !rec->holder_count &&
                        !rec->maybe_count;
     return only_report || collect_key(arg, bytes, len, rec);
@@ -269,7 +269,7 @@ void keys_start(struct worker *worker, struct http_request *req)
     keys->req = req;
     keys->pager = (struct pager){.merge = {.worker = worker,
                                            .start = &keys->start,
-                                           .take = add_merged_row,
+                                           .add_row = add_merged_row,
                                            .done = keys_send,
                                            .arg = keys},
                                  .incomplete_ok = true,

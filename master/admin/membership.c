@@ -101,7 +101,7 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
         return ST_OK;
     }
     if (member->action == ACTION_REMOVE &&
-        (!facts->draining || facts->turns != member->drain_changes))
+        (!facts->draining || facts->drain_changes != member->drain_changes))
         return ST_CONFLICT;
     facts->draining = member->action == ACTION_DRAIN;
     facts->removed = member->action == ACTION_REMOVE || member->action == ACTION_REMOVE_LOST;
@@ -167,7 +167,7 @@ static void count_keys(void *arg)
     if (member->with_work)
         member->st = index_scan_work(index, &all, count_work, member);
     if (!member->st)
-        member->st = index_scan_naming(index, member->name, count_key, member);
+        member->st = index_scan_containing(index, member->name, count_key, member);
 }
 
 static bool is_for_all_shards(const struct member *member)
@@ -241,7 +241,7 @@ static void member_counted(struct member *member)
 
 /* --- Counting on all shards --- */
 
-static void member_summed(void *arg, const struct shard_answers *all)
+static void member_summed(void *arg, const struct shard_responses *all)
 {
     struct member *member = arg;
     if (!all || all->why[0]) {
@@ -257,7 +257,7 @@ static void member_summed(void *arg, const struct shard_answers *all)
         member->work += (uint64_t)json_int(json_member(count, "work"), 0);
         member->draining &= json_bool(json_member(count, "draining"), false);
     }
-    if (!all->agree || (member->with_work && shard_map_moves(all->map)))
+    if (!all->agree || (member->with_work && shard_map_is_moving(all->map)))
         member_finish(member, ST_SHARD_UNAVAILABLE,
                       "keys are moving between shards; try again when the move is done");
     else
@@ -267,7 +267,7 @@ static void member_summed(void *arg, const struct shard_answers *all)
 static void count_on_shards(struct member *member)
 {
     struct shards *shards = member->worker->master->shards;
-    unsigned unaware = member->action == ACTION_REMOVE ? shards_unaware(shards, true) : 0;
+    unsigned unaware = member->action == ACTION_REMOVE ? shards_with_old_volumes(shards, true) : 0;
     char why[SHARDS_WHY];
     struct buf path = BUF_INIT;
     buf_addf(&path, "/admin/volume-keys?own%s&volume=", member->with_work ? "&work" : "");
@@ -358,7 +358,7 @@ static void member_start(struct worker *worker, struct http_request *req, enum a
         memcpy(member->name, name, strlen(name) + 1);
     (void)volumes_facts(volumes, member->name, &facts);
     member->draining = facts.draining;
-    member->drain_changes = facts.turns;
+    member->drain_changes = facts.drain_changes;
     if (action == ACTION_REMOVE || action == ACTION_COUNT)
         member_count(member);
     else
@@ -386,7 +386,7 @@ static void member_named(struct worker *worker, struct http_request *req, enum s
     else if (route_to_first(worker, req))
         return;
     else if (action == ACTION_ADD)
-        join_start(worker, req, name);
+        add_volume_start(worker, req, name);
     else
         member_start(worker, req, (enum action)action, name);
 }

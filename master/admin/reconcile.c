@@ -170,7 +170,7 @@ static bool lacks_owners(struct master *master)
     size_t writable, checked, full;
     if (!shards_active(master->shards))
         return false;
-    volumes_tally(master->volumes, &writable, &checked, &full);
+    volumes_count_states(master->volumes, &writable, &checked, &full);
     return checked < volumes_members(master->volumes);
 }
 
@@ -307,7 +307,7 @@ static void reconcile_committed(void *arg, enum status st)
      * lost, so a sweep is needed. */
     if (!st && !index_restored(master->index)) {
         volumes_will_be_claimed(master->volumes); /* Writes wait until the disks are claimed. */
-        janitor_demand_sweep(master->janitor);
+        janitor_request_sweep(master->janitor);
         release_lease(reconcile->req);
     }
     if (!st && shards_active(master->shards) && http_request_has(reconcile->req, "begin"))

@@ -40,7 +40,7 @@ struct replica {
 static bool is_recorded(const struct replica *replica, const struct record *rec)
 {
     return rec->generation == replica->generation && record_has_place(rec, replica->place) &&
-           (rec->naming == replica->naming || name_same(&replica->key));
+           (rec->naming == replica->naming || name_is_same_in_both(&replica->key));
 }
 
 /* Appends the MD5 and, if the index has it, the metadata. */
@@ -130,7 +130,7 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
     }
     replica->worker = worker;
     replica->req = req;
-    shards_locate(worker, &replica->key, located, replica);
+    shards_locate_eager(worker, &replica->key, located, replica);
 }
 
 void replica_info_start(struct worker *worker, struct http_request *req)

@@ -123,7 +123,7 @@ enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
 {
     struct snapshot *evicted = NULL;
     struct snapshot *snapshot = calloc(1, sizeof *snapshot);
-    enum status st = snapshot ? durable_new_identity(snapshot->head.id) : ST_NO_MEMORY;
+    enum status st = snapshot ? durable_new_identity(snapshot->header.id) : ST_NO_MEMORY;
     if (!st) {
         snapshot->taken_ms = loop_now_ms();
         snapshot->readers = 1;
@@ -141,9 +141,9 @@ enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
         free(snapshot);
         return st;
     }
-    st = index_snapshot_take(snapshots->index, &snapshot->index, &snapshot->head.sequence);
-    index_id(snapshots->index, snapshot->head.store);
-    snapshot->head.made_ms = loop_wall_ms();
+    st = index_snapshot_take(snapshots->index, &snapshot->index, &snapshot->header.sequence);
+    index_id(snapshots->index, snapshot->header.store);
+    snapshot->header.made_ms = loop_wall_ms();
     if (st)
         snapshots_release(snapshots, snapshot, false);
     else
@@ -157,7 +157,7 @@ enum status snapshots_resume(struct snapshots *snapshots, const char *id, struct
     (void)pthread_mutex_lock(&snapshots->lock);
     for (size_t i = 0; i < SNAPSHOTS_MAX && st == ST_GONE; i++) {
         struct snapshot *snapshot = snapshots->table[i];
-        if (!snapshot || snapshot->over || strcmp(snapshot->head.id, id) != 0 ||
+        if (!snapshot || snapshot->finished || strcmp(snapshot->header.id, id) != 0 ||
             snapshots_expired(snapshot))
             continue;
         st = can_add_reader(snapshots) ? ST_OK : ST_BUSY;
@@ -173,9 +173,9 @@ enum status snapshots_resume(struct snapshots *snapshots, const char *id, struct
 void snapshots_release(struct snapshots *snapshots, struct snapshot *snapshot, bool keep)
 {
     (void)pthread_mutex_lock(&snapshots->lock);
-    snapshot->over = snapshot->over || !keep;
+    snapshot->finished = snapshot->finished || !keep;
     snapshot->idle_ms = loop_now_ms();
-    bool unused = --snapshot->readers == 0 && snapshot->over;
+    bool unused = --snapshot->readers == 0 && snapshot->finished;
     for (size_t i = 0; i < SNAPSHOTS_MAX && unused; i++)
         if (snapshots->table[i] == snapshot)
             snapshots->table[i] = NULL;

@@ -26,13 +26,13 @@ enum {
 };
 
 struct snapshot {
-    struct checkpoint_head head;
+    struct checkpoint_header header;
     struct index_snapshot *index;
     uint64_t taken_ms; /* When the snapshot was taken, from loop_now_ms(). */
     /* The remaining members are private to snapshots.c. */
     uint64_t idle_ms; /* When a reader last released the snapshot. */
     unsigned readers;
-    bool over; /* The snapshot is freed when its last reader releases it. */
+    bool finished; /* The snapshot is freed when its last reader releases it. */
 };
 
 /* Creates the table. Expired snapshots are freed by a timer on `worker`'s event loop. Returns NULL

@@ -107,12 +107,12 @@ static void measure_capacity(struct master *master, const struct census_report *
         if (volume->facts.removed || !volume_readable(volume->state))
             continue;
         add_capacity(capacity, volume, volumes->subvolumes);
-        objects += volume->scrub_values;
+        objects += volume->scrub_objects;
         bytes += volume->scrub_bytes;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    for (unsigned i = 1; i <= CENSUS_COPIES; i++)
-        copies += i * census->count.copies[i];
+    for (unsigned i = 1; i <= CENSUS_REPLICAS; i++)
+        copies += i * census->count.replicas[i];
     if (!copies || census->sized == census->keys)
         return;
     capacity->at_most = !objects || (objects < SAMPLE && objects < copies / SAMPLE_PART);
@@ -129,7 +129,7 @@ static void measure_capacity(struct master *master, const struct census_report *
 /* Sends the status. `all` holds the responses of all shards, or is NULL to describe only this
  * master. */
 static void reply_status(struct master *master, struct http_request *req,
-                         const struct shard_answers *all)
+                         const struct shard_responses *all)
 {
     bool part = http_request_has(req, "part");
     struct buf text = BUF_INIT;
@@ -144,18 +144,18 @@ static void reply_status(struct master *master, struct http_request *req,
     janitor_counters(master->janitor, &waiting, &settled);
     index_id(master->index, id);
     (all || part ? health_of_master : health_assess)(master, &health);
-    census_look(master->census, &census);
+    census_get_report(master->census, &census);
     measure_capacity(master, &census, &capacity);
     if (all) {
         waiting = status_fold(all, NULL, "work", STATUS_SUM);
         settled = status_fold(all, NULL, "settled", STATUS_SUM);
         /* An upper bound from disk usage already covers all shards, so it is not summed. */
-        capacity.at_most = status_fold(all, "room", "at_most", STATUS_MOST);
-        capacity.object_bytes = status_fold(all, "room", "values_estimate",
-                                            capacity.at_most ? STATUS_MOST : STATUS_SUM);
+        capacity.at_most = status_fold(all, "room", "at_most", STATUS_MAX);
+        capacity.object_bytes =
+            status_fold(all, "room", "values_estimate", capacity.at_most ? STATUS_MAX : STATUS_SUM);
         status_sum_census(all, &census);
         status_add_problems(all, &health);
-        health_of_copies(master->volumes, &census, config->replicas, &health);
+        health_of_replicas(master->volumes, &census, config->replicas, &health);
     }
     buf_addc(&text, '{');
     health_json(&health, &text);
@@ -173,8 +173,8 @@ static void reply_status(struct master *master, struct http_request *req,
              ",\"queues\":{\"commits\":%zu,\"pool\":%zu,\"locked_keys\":%zu},\n"
              "\"work\":%" PRIu64 ",\"settled\":%" PRIu64 ",\n",
              index_health(master->index) ? status_text(index_health(master->index)) : "ok",
-             index_damaged(master->index), index_queued(master->index), pool_queued(master->pool),
-             keylock_count(master->locks), waiting, settled);
+             index_corrupt_count(master->index), index_queued(master->index),
+             pool_queued(master->pool), keylock_count(master->locks), waiting, settled);
     census_json(&census, config->replicas, &text);
     buf_addf(&text,
              "\"room\":{\"total\":%" PRIu64 ",\"free\":%" PRIu64 ",\"values_estimate\":%" PRIu64
@@ -186,15 +186,15 @@ static void reply_status(struct master *master, struct http_request *req,
     else
         janitor_json(master->janitor, &text);
     if (part)
-        status_write_part(master, &census, &text);
+        status_write_shard_part(master, &census, &text);
     if (shards_active(master->shards))
         buf_addf(&text, "\"shard\":%u,", shards_self(master->shards));
     cluster_json(master->cluster, &text);
     buf_addf(&text,
              "\"requests\":{\"connections\":%" PRIu64 ",\"total\":%" PRIu64 ",\"refused\":%" PRIu64
              ",\"2xx\":%" PRIu64 ",\"3xx\":%" PRIu64 ",\"4xx\":%" PRIu64 ",\"5xx\":%" PRIu64 "}}\n",
-             sum.connections, sum.requests, sum.refused, sum.answers[2], sum.answers[3],
-             sum.answers[4], sum.answers[5]);
+             sum.connections, sum.requests, sum.refused, sum.responses[2], sum.responses[3],
+             sum.responses[4], sum.responses[5]);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
     buf_free(&text);
 }
@@ -206,7 +206,7 @@ struct status_request {
 
 /* Responds when the shards' statuses have arrived. A master that has not joined the store yet
  * reports only its own. */
-static void status_gathered(void *arg, const struct shard_answers *all)
+static void status_gathered(void *arg, const struct shard_responses *all)
 {
     struct status_request *request = arg;
     if (all)
@@ -219,7 +219,7 @@ static void status_gathered(void *arg, const struct shard_answers *all)
 void status_page_start(struct worker *worker, struct http_request *req)
 {
     struct status_request *request;
-    if (!shards_are_meant(worker, req)) {
+    if (!shards_should_broadcast(worker, req)) {
         reply_status(worker->master, req, NULL);
     } else if ((request = malloc(sizeof *request))) {
         *request = (struct status_request){worker->master, req};
@@ -255,11 +255,13 @@ static void add_shard_metrics(const struct shard_view *view, struct buf *out)
 {
     const struct metric store[] = {
         {"larder_shards", "Number of shards in the store.", view->count},
-        {"larder_shards_away", "Other shards that are down or have an outdated index.", view->away},
+        {"larder_shards_away", "Other shards that are down or have an outdated index.",
+         view->unavailable},
     };
     const struct metric shard[] = {
         {"larder_shard_moved_keys", "Keys this shard has sent in the current move.", view->moved},
-        {"larder_shard_stalled_seconds", "Time without progress in a move.", view->still_ms / 1000},
+        {"larder_shard_stalled_seconds", "Time without progress in a move.",
+         view->stalled_ms / 1000},
     };
     add_metrics(out, 0, store, sizeof store / sizeof *store);
     add_metrics(out, view->name, shard, sizeof shard / sizeof *shard);
@@ -288,14 +290,14 @@ static void add_store_metrics(struct master *master, struct buf *out)
     struct capacity capacity;
     struct shard_view view;
     health_assess(master, &health);
-    census_look(master->census, &census);
+    census_get_report(master->census, &census);
     measure_capacity(master, &census, &capacity);
     if (shards_view(master->shards, &view))
         add_shard_metrics(&view, out);
     const struct metric store[] = {
         {"larder_ready", "1 if this master accepts PUTs.", health_is_ready(&health)},
         {"larder_copies_wanted", "Number of replicas that each object should have.", wanted},
-        {"larder_census_whole", "1 if all keys have been counted.", census.whole},
+        {"larder_census_whole", "1 if all keys have been counted.", census.complete},
         {"larder_census_age_seconds", "Maximum age of the key counts.", census.age_ms / 1000},
         {"larder_room_bytes", "Total capacity of the available volumes.", capacity.total},
         {"larder_free_bytes", "Free space on the available volumes.", capacity.free},
@@ -303,11 +305,11 @@ static void add_store_metrics(struct master *master, struct buf *out)
     const struct metric shard[] = {
         {"larder_keys", "Visible keys at the last count.", census.keys},
         {"larder_keys_unsized", "Keys with no size in the index.", census.keys - census.sized},
-        {"larder_own_keys", "Internal keys: buckets, uploads and parts.", census.own.keys},
+        {"larder_own_keys", "Internal keys: buckets, uploads and parts.", census.internal.keys},
         {"larder_keys_below", "Under-replicated keys, including internal keys.",
-         census_below(&census.count, wanted) + census_below(&census.own, wanted)},
+         census_below(&census.count, wanted) + census_below(&census.internal, wanted)},
         {"larder_keys_unreadable", "Keys with no available replica, including internal keys.",
-         census.count.copies[0] + census.own.copies[0]},
+         census.count.replicas[0] + census.internal.replicas[0]},
         {"larder_values_bytes", "Estimated size of one replica of every object.",
          capacity.object_bytes},
     };
@@ -322,7 +324,7 @@ static void add_master_metrics(struct master *master, struct buf *out)
     uint64_t waiting, settled, changes, writes, hits, misses, cached;
     janitor_counters(master->janitor, &waiting, &settled);
     index_counters(index, &changes, &writes);
-    index_recalled(index, &hits, &misses, &cached);
+    index_cache_counters(index, &hits, &misses, &cached);
     const struct metric metrics[] = {
         {"larder_connections", "Open client connections.", sum.connections},
         {"larder_connections_refused_total", "Connections refused at the limit.", sum.refused},
@@ -337,7 +339,7 @@ static void add_master_metrics(struct master *master, struct buf *out)
         {"larder_index_queue", "Index changes waiting to be written.", index_queued(index)},
         {"larder_index_failing", "1 if the last index write failed.", index_health(index) != ST_OK},
         {"larder_index_damaged_records", "Corrupt records found since startup, at most 64.",
-         index_damaged(index)},
+         index_corrupt_count(index)},
         {"larder_pool_queue", "Scans waiting for a thread.", pool_queued(master->pool)},
         {"larder_work_keys", "Keys with pending work for the janitor.", waiting},
         {"larder_work_settled_total", "Keys whose work the janitor has completed.", settled},
@@ -347,7 +349,7 @@ static void add_master_metrics(struct master *master, struct buf *out)
     buf_adds(out, "# HELP larder_requests_total Responses by status class.\n"
                   "# TYPE larder_requests_total counter\n");
     for (int i = 2; i < 6; i++)
-        buf_addf(out, "larder_requests_total{class=\"%dxx\"} %" PRIu64 "\n", i, sum.answers[i]);
+        buf_addf(out, "larder_requests_total{class=\"%dxx\"} %" PRIu64 "\n", i, sum.responses[i]);
 }
 
 void status_page_metrics(struct worker *worker, struct http_request *req)

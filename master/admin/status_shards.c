@@ -14,19 +14,20 @@
 #include "master/repair/census.h"
 #include "master/shards/view.h"
 
-void status_write_part(struct master *master, const struct census_report *census, struct buf *out)
+void status_write_shard_part(struct master *master, const struct census_report *census,
+                             struct buf *out)
 {
     struct shard_view view;
     (void)shards_view(master->shards, &view);
     /* The number of keys that the current move must examine, according to the last count. */
-    uint64_t total = census->keys + census->count.unlinked + census->own.keys + census->given;
-    if (!view.gives || total < view.passed)
+    uint64_t total = census->keys + census->count.unlinked + census->internal.keys + census->moved;
+    if (!view.sending || total < view.passed)
         total = view.passed;
     buf_addf(out,
              "\"part\":{\"writes\":%d,\"serves\":%d,\"awaited\":%u,\"passed\":%" PRIu64
              ",\"total\":%" PRIu64 ",\"moved\":%" PRIu64 ",\"own_unreadable\":%" PRIu64 "},\n",
              master_may_write(master), view.serves, view.awaited, view.passed, total, view.moved,
-             census->own.copies[0]);
+             census->internal.replicas[0]);
 }
 
 /* --- Combining numbers --- */
@@ -37,7 +38,7 @@ static uint64_t number_of(const struct json *page, const char *group, const char
     return (uint64_t)json_int(value, json_bool(value, false));
 }
 
-uint64_t status_fold(const struct shard_answers *all, const char *group, const char *name,
+uint64_t status_fold(const struct shard_responses *all, const char *group, const char *name,
                      enum status_fold fold)
 {
     uint64_t result = 0;
@@ -47,48 +48,48 @@ uint64_t status_fold(const struct shard_answers *all, const char *group, const c
         uint64_t number = number_of(all->list[i].json, group, name);
         if (fold == STATUS_SUM)
             result += number;
-        else if (seen++ == 0 || (number > result) == (fold == STATUS_MOST))
+        else if (seen++ == 0 || (number > result) == (fold == STATUS_MAX))
             result = number;
     }
     return result;
 }
 
 /* Returns true if any shard did not respond, or is not accepting writes or serving reads. */
-static bool is_partial(const struct shard_answers *all)
+static bool is_partial(const struct shard_responses *all)
 {
-    return all->why[0] || !status_fold(all, "part", "writes", STATUS_LEAST) ||
-           !status_fold(all, "part", "serves", STATUS_LEAST);
+    return all->why[0] || !status_fold(all, "part", "writes", STATUS_MIN) ||
+           !status_fold(all, "part", "serves", STATUS_MIN);
 }
 
 /* For internal keys, shards report only how many are unreadable and how many are under-replicated.
  * The under-replicated keys that are readable are counted as having one replica. */
-void status_sum_census(const struct shard_answers *all, struct census_report *census)
+void status_sum_census(const struct shard_responses *all, struct census_report *census)
 {
-    bool steady = all->agree && !is_partial(all) && !shard_map_moves(all->map);
+    bool steady = all->agree && !is_partial(all) && !shard_map_is_moving(all->map);
     uint64_t unreadable = status_fold(all, "part", "own_unreadable", STATUS_SUM);
     *census = (struct census_report){
         .count = {.keys = status_fold(all, "census", "counted", STATUS_SUM),
                   .unlinked = status_fold(all, "census", "unlinked", STATUS_SUM),
                   .doubtful = status_fold(all, "census", "doubtful", STATUS_SUM),
                   .reported = status_fold(all, "census", "reported", STATUS_SUM)},
-        .own = {.keys = status_fold(all, "census", "own", STATUS_SUM),
-                .doubtful = status_fold(all, "census", "own_doubtful", STATUS_SUM),
-                .reported = status_fold(all, "census", "own_reported", STATUS_SUM),
-                .copies = {unreadable,
-                           status_fold(all, "census", "own_below", STATUS_SUM) - unreadable}},
-        .whole = steady && status_fold(all, "census", "whole", STATUS_LEAST),
+        .internal = {.keys = status_fold(all, "census", "own", STATUS_SUM),
+                     .doubtful = status_fold(all, "census", "own_doubtful", STATUS_SUM),
+                     .reported = status_fold(all, "census", "own_reported", STATUS_SUM),
+                     .replicas = {unreadable, status_fold(all, "census", "own_below", STATUS_SUM) -
+                                                  unreadable}},
+        .complete = steady && status_fold(all, "census", "whole", STATUS_MIN),
         .keys = status_fold(all, "census", "keys", STATUS_SUM),
-        .age_ms = status_fold(all, "census", "age_seconds", STATUS_MOST) * 1000};
-    census->exact = census->whole && status_fold(all, "room", "exact", STATUS_LEAST);
+        .age_ms = status_fold(all, "census", "age_seconds", STATUS_MAX) * 1000};
+    census->exact = census->complete && status_fold(all, "room", "exact", STATUS_MIN);
     for (size_t i = 0; i < all->map->count; i++) {
         const struct json *copies = json_member(json_member(all->list[i].json, "census"), "copies");
-        for (size_t n = 0; n <= CENSUS_COPIES; n++)
-            census->count.copies[n] += (uint64_t)json_int(json_item(copies, n), 0);
+        for (size_t n = 0; n <= CENSUS_REPLICAS; n++)
+            census->count.replicas[n] += (uint64_t)json_int(json_item(copies, n), 0);
     }
 }
 
 /* Appends the combined "repair", "sweep" and "audit" members, in the format of janitor_json(). */
-static void write_maintenance(const struct shard_answers *all, struct buf *out)
+static void write_maintenance(const struct shard_responses *all, struct buf *out)
 {
     static const struct {
         const char *group, *name;
@@ -97,20 +98,20 @@ static void write_maintenance(const struct shard_answers *all, struct buf *out)
     } rows[] = {
         {"repair", "queue", STATUS_SUM, false},
         {"repair", "unrepairable", STATUS_SUM, false},
-        {"repair", "oldest_seconds", STATUS_MOST, false},
-        {"repair", "rounds", STATUS_LEAST, false},
-        {"sweep", "running", STATUS_MOST, true},
+        {"repair", "oldest_seconds", STATUS_MAX, false},
+        {"repair", "rounds", STATUS_MIN, false},
+        {"sweep", "running", STATUS_MAX, true},
         {"sweep", "keys", STATUS_SUM, false},
         {"sweep", "flagged", STATUS_SUM, false},
-        {"sweep", "finished", STATUS_LEAST, false},
-        {"audit", "running", STATUS_MOST, true},
-        {"audit", "forced", STATUS_MOST, true},
+        {"sweep", "finished", STATUS_MIN, false},
+        {"audit", "running", STATUS_MAX, true},
+        {"audit", "forced", STATUS_MAX, true},
         {"audit", "keys", STATUS_SUM, false},
         {"audit", "suspects", STATUS_SUM, false},
         {"audit", "files", STATUS_SUM, false},
         {"audit", "orphans", STATUS_SUM, false},
-        {"audit", "rounds", STATUS_LEAST, false},
-        {"audit", "finished", STATUS_LEAST, false},
+        {"audit", "rounds", STATUS_MIN, false},
+        {"audit", "finished", STATUS_MIN, false},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         uint64_t number = status_fold(all, rows[i].group, rows[i].name, rows[i].fold);
@@ -128,13 +129,14 @@ static void write_maintenance(const struct shard_answers *all, struct buf *out)
 
 /* --- Describing each shard --- */
 
-void status_add_problems(const struct shard_answers *all, struct health *health)
+void status_add_problems(const struct shard_responses *all, struct health *health)
 {
     for (size_t i = 0; i < all->map->count; i++) {
-        const struct shard_answer *response = &all->list[i];
+        const struct shard_response *response = &all->list[i];
         unsigned name = all->map->shards[i].name;
         if (response->json)
-            health_adopt(health, json_member(response->json, "problems"), name, response->address);
+            health_merge_shard(health, json_member(response->json, "problems"), name,
+                               response->address);
         else
             health_add(health, HEALTH_SOME_KEYS,
                        "Start its master. If it is running, check its --advertise and --db. If its "
@@ -155,7 +157,7 @@ static const char *state_of(const struct shard_map *map, unsigned name, const st
 }
 
 static void write_shard(const struct shard_map *map, const struct shard *shard,
-                        const struct shard_answer *response, struct buf *out)
+                        const struct shard_response *response, struct buf *out)
 {
     char address[SHARD_ADDRESS];
     buf_addf(out, "{\"name\":%u,\"state\":\"%s\",\"masters\":[", shard->name,
@@ -174,7 +176,7 @@ static void write_shard(const struct shard_map *map, const struct shard *shard,
     buf_addc(out, '}');
 }
 
-void status_write_shards(const struct shard_answers *all, struct buf *out)
+void status_write_shards(const struct shard_responses *all, struct buf *out)
 {
     const struct shard_map *map = all->map;
     write_maintenance(all, out);
@@ -184,12 +186,12 @@ void status_write_shards(const struct shard_answers *all, struct buf *out)
         write_shard(map, &map->shards[i], &all->list[i], out);
     }
     buf_adds(out, "],\n");
-    if (shard_map_moves(map))
+    if (shard_map_is_moving(map))
         buf_addf(out,
                  "\"move\":{\"joins\":%u,\"leaves\":%u,\"passed\":%" PRIu64 ",\"total\":%" PRIu64
                  ",\"moved\":%" PRIu64 ",\"awaited\":%" PRIu64 "},\n",
                  map->joins, map->leaves, status_fold(all, "part", "passed", STATUS_SUM),
                  status_fold(all, "part", "total", STATUS_SUM),
                  status_fold(all, "part", "moved", STATUS_SUM),
-                 status_fold(all, "part", "awaited", STATUS_MOST));
+                 status_fold(all, "part", "awaited", STATUS_MAX));
 }

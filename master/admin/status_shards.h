@@ -16,20 +16,21 @@ struct health;
 #define STATUS_PART "/admin/status?own&part"
 
 /* The ways to combine a number from each shard. The JSON value true counts as 1. */
-enum status_fold { STATUS_SUM, STATUS_MOST, STATUS_LEAST };
+enum status_fold { STATUS_SUM, STATUS_MAX, STATUS_MIN };
 /* Returns the sum, maximum or minimum of `group`.`name` over the shards that responded. If `group`
  * is NULL, `name` is a top-level member. */
-uint64_t status_fold(const struct shard_answers *all, const char *group, const char *name,
+uint64_t status_fold(const struct shard_responses *all, const char *group, const char *name,
                      enum status_fold fold);
 
 /* Replaces *census with the key counts of all shards together. */
-void status_sum_census(const struct shard_answers *all, struct census_report *census);
+void status_sum_census(const struct shard_responses *all, struct census_report *census);
 /* Adds the shards' problems that `health` lacks, and one for each shard that did not respond. */
-void status_add_problems(const struct shard_answers *all, struct health *health);
+void status_add_problems(const struct shard_responses *all, struct health *health);
 
 /* These two functions append JSON members, each followed by a comma. The first appends "part". The
  * second appends "repair", "sweep", "audit", "partial", "shards" and, during a move, "move". */
-void status_write_part(struct master *master, const struct census_report *census, struct buf *out);
-void status_write_shards(const struct shard_answers *all, struct buf *out);
+void status_write_shard_part(struct master *master, const struct census_report *census,
+                             struct buf *out);
+void status_write_shards(const struct shard_responses *all, struct buf *out);
 
 #endif

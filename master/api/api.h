@@ -26,7 +26,7 @@ struct worker;
 /* --- Checks, in the order in which they run --- */
 
 /* Sends the welcome page if a browser requests "/". Returns true if it has responded. */
-bool welcome_answer(struct http_request *req) MUST_CHECK;
+bool welcome_respond(struct http_request *req) MUST_CHECK;
 
 /* The permission that a route requires if the master has --credentials. */
 enum permission {
@@ -48,7 +48,7 @@ typedef void gate_route(struct worker *worker, struct http_request *req, const s
 void gate_start_eager(struct worker *worker, struct http_request *req, bool local,
                       gate_route *serve, const struct route *route);
 /* Adds Larder-Sequence to the response to a write, which is in the cluster's log by then. */
-void gate_answering(const struct master *master, struct http_request *req);
+void gate_responding(const struct master *master, struct http_request *req);
 
 /* The query parameters that clients and redirects may add to any request (see allow_list.h). */
 #define ANY_PARAMETERS "larder-ticket stale relay redirect "

@@ -37,7 +37,7 @@ static void copy_object_stored(void *arg, enum status st, const char *why, const
     if (st == ST_LAGGING && !why)
         why = shards_why_untrusted(copy->worker->master->shards, text);
     if (st == ST_UNAVAILABLE && copy->failure)
-        why = copy->failure == READER_LOST ? STORED_LOST : STORED_OUT_OF_REACH;
+        why = copy->failure == READER_LOST ? STORED_LOST : STORED_UNAVAILABLE;
     if (!st) {
         http_reply_header(copy->req, "Content-Md5", md5);
         http_reply(copy->req, 201, NULL, 0);
@@ -73,7 +73,7 @@ static enum status apply_headers(struct copy_request *copy)
         if (!override || !*override || stored_headers_is_internal(name))
             st = stored_headers_add(&copy->merged, name, value);
     }
-    copy->put.fields = buf_text(&copy->merged);
+    copy->put.headers = buf_text(&copy->merged);
     if (type && !is_default_type(type))
         copy->put.type = type;
     return st || buf_ok(&copy->merged) ? st : ST_NO_MEMORY;
@@ -85,20 +85,21 @@ static void copy_object_found(void *arg, enum status st)
     struct edit_operation op = edit_operation_of(copy->req, copy_object_stored, copy);
     op.put = &copy->put;
     const struct reader_spec spec = {.worker = copy->worker,
-                                     .request = op.request,
-                                     .value = &copy->original,
+                                     .request_id = op.request_id,
+                                     .object = &copy->original,
                                      .length = copy->original.meta.size,
                                      .failure = &copy->failure};
     if (st == ST_UNAVAILABLE)
         copy->failure = READER_UNAVAILABLE;
     /* Some clients send the MD5 of every request body. The body of a copy is empty, so that MD5 is
      * ignored. */
-    if (!copy->put.md5[0] || !strcmp(copy->put.md5, MD5_OF_NOTHING))
+    if (!copy->put.md5[0] || !strcmp(copy->put.md5, MD5_OF_EMPTY))
         memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
     copy->put.original = &copy->original;
     copy->put.overwrite = copy->worker->master->config->overwrite;
     if (!st) { /* A composite checksum does not apply to the copy, which has no parts. */
-        const struct checksum_value checksum = stored_checksum_of(copy->original.meta.fields).value;
+        const struct checksum_value checksum =
+            stored_checksum_of(copy->original.meta.headers).value;
         st = copy_object_headers(&copy->put, &copy->original, checksum.parts ? NULL : &checksum,
                                  &copy->fields);
     }
@@ -128,5 +129,5 @@ void copy_object_start(struct worker *worker, struct http_request *req, const st
         copy_object_stored(copy, ST_BAD_REQUEST, "Content-MD5 must be an MD5 in hex or base64",
                            NULL);
     else
-        stored_find(worker, &copy->original, copy_object_found, copy);
+        stored_find_eager(worker, &copy->original, copy_object_found, copy);
 }

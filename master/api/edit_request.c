@@ -17,7 +17,7 @@ struct edit_request {
 
 struct edit_operation edit_operation_of(const struct http_request *req, edit_done *done, void *arg)
 {
-    return (struct edit_operation){.request = http_request_id(req),
+    return (struct edit_operation){.request_id = http_request_id(req),
                                    .match = http_request_header(req, "If-Match"),
                                    .none_match = http_request_header(req, "If-None-Match"),
                                    .unmodified = http_request_header(req, "If-Unmodified-Since"),

@@ -72,7 +72,7 @@ static bool read_sequence(const struct master *master, const char *text, uint64_
 
 /* The response to a read already has the header, from read_now(). The current sequence number could
  * be newer than the data that the read returned. */
-void gate_answering(const struct master *master, struct http_request *req)
+void gate_responding(const struct master *master, struct http_request *req)
 {
     if (master->cluster && !is_read(req))
         add_sequence(master, req, index_logged(master->index));
@@ -84,8 +84,8 @@ void gate_answering(const struct master *master, struct http_request *req)
  * over `otherwise`. */
 static void refuse(struct http_request *req, enum status st, const char *otherwise)
 {
-    char error[ETCD_TROUBLE_MAX];
-    http_reply_status(req, st, etcd_trouble(error) ? error : otherwise);
+    char error[ETCD_PROBLEM_MAX];
+    http_reply_status(req, st, etcd_problem(error) ? error : otherwise);
 }
 
 /* Serves the read. The sequence number is taken first, so the data is at least as new as the header
@@ -119,7 +119,7 @@ static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
     }
     *gate = *read;
     gate->wait =
-        (struct read_index_wait){.loop = read->worker->loop, .through = gate_passed, .arg = gate};
+        (struct read_index_wait){.loop = read->worker->loop, .done = gate_passed, .arg = gate};
     if (stale)
         read_index_reach(cluster, &gate->wait, min_sequence);
     else
@@ -134,7 +134,7 @@ static void pass_read(const struct gate *gate)
     const char *requested =
         /* The client must not get data that is older than this sequence number. */
         http_request_header(req, "Larder-Sequence");
-    const char *why_void = cluster_why_void(master->cluster);
+    const char *why_void = cluster_why_no_index(master->cluster);
     /* A stale list of rows could lack keys that were moved here and are already gone from their
      * source shard. */
     bool stale = (master->config->stale_reads || http_request_has(req, "stale")) &&

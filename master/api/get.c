@@ -33,7 +33,7 @@ enum { AVOID_MAX = 2048, CONFIRMING_MAX_MS = 30000 };
 /* A snapshot of a live key's record and of the state of its replicas. */
 struct found {
     struct record_view view;
-    struct volume_copy copies[RECORD_COPIES_MAX];
+    struct replica_status copies[RECORD_REPLICAS_MAX];
     struct record_cache_ticket ticket;
     uint64_t allowed; /* one bit for each replica that the client may be redirected to */
     /* the replica locations as clients address them, separated by commas */
@@ -46,22 +46,22 @@ struct found {
 /* Returns whether the replica's location is listed in `avoid`. That list holds the addresses that
  * the client was redirected to, so it is compared with the volume's current address rather than
  * with its name. */
-static bool is_avoided(const struct found *found, const struct volume_copy *replica)
+static bool is_avoided(const struct found *found, const struct replica_status *replica)
 {
-    return input_lists(found->avoid, found->places->data + replica->at, replica->len);
+    return input_list_has(found->avoid, found->places->data + replica->offset, replica->len);
 }
 
 /* Returns a random replica that is allowed, readable and not avoided, or NULL if there is none. A
  * replica on a volume that may be stalled is the last choice, because the client would hang until
  * its own timeout. */
-static const struct volume_copy *choose_replica(struct worker *worker, const struct found *found)
+static const struct replica_status *choose_replica(struct worker *worker, const struct found *found)
 {
     for (int late = 0; late < 2; late++) {
-        const struct volume_copy *usable[RECORD_COPIES_MAX];
+        const struct replica_status *usable[RECORD_REPLICAS_MAX];
         size_t count = 0;
         for (size_t i = 0; i < found->view.place_count; i++) {
-            const struct volume_copy *replica = &found->copies[i];
-            if ((replica->state == VOLUME_SLOW || replica->hesitates) == late &&
+            const struct replica_status *replica = &found->copies[i];
+            if ((replica->state == VOLUME_SLOW || replica->lagging) == late &&
                 (found->allowed >> i & 1) && volume_readable(replica->state) &&
                 !is_avoided(found, replica))
                 usable[count++] = replica;
@@ -86,7 +86,7 @@ void get_refuse(struct worker *worker, struct http_request *req, enum status st)
     if (st == ST_LAGGING)
         http_reply_status(req, st, shards_why_untrusted(worker->master->shards, why));
     else
-        http_reply_status(req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+        http_reply_status(req, st, st == ST_UNAVAILABLE ? STORED_UNAVAILABLE : NULL);
 }
 
 /* Redirects the client to `url`, unless building the URL has failed. */
@@ -119,11 +119,11 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
 
 /* Replaces the contents of `text` with the URL of the replica. */
 static enum status write_location(struct buf *text, const struct found *found,
-                                  const struct volume_copy *replica, const struct key *key)
+                                  const struct replica_status *replica, const struct key *key)
 {
     buf_clear(text);
     buf_adds(text, url_scheme());
-    buf_add(text, found->places->data + replica->at, replica->len);
+    buf_add(text, found->places->data + replica->offset, replica->len);
     const struct record_view *view = &found->view;
     enum status st = view->has_dirs
                          ? name_path_in(text, view->dirs, key, view->generation, view->naming)
@@ -138,7 +138,7 @@ static enum status write_location(struct buf *text, const struct found *found,
 static void reply_found(struct worker *worker, struct http_request *req, const struct key *key,
                         const struct found *found)
 {
-    const struct volume_copy *replica = choose_replica(worker, found);
+    const struct replica_status *replica = choose_replica(worker, found);
     if (found->view.md5[0])
         http_reply_header(req, "Content-Md5", found->view.md5);
     http_reply_header(req, "Key-Volumes", buf_text(found->places));
@@ -153,7 +153,7 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
         return;
     }
     /* found->view points into this buffer, but those parts of the view are no longer needed. */
-    struct buf *url = &worker->texts[0];
+    struct buf *url = &worker->scratch[0];
     enum status st = write_location(url, found, replica, key);
     if (!st && worker->master->config->secret)
         secret_add_ticket(url, TICKET_FOR_VOLUME, http_request_head(req));
@@ -165,7 +165,7 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
 static void locate_replicas(struct worker *worker, struct http_request *req, const struct key *key,
                             struct found *found)
 {
-    struct buf *places = &worker->texts[1];
+    struct buf *places = &worker->scratch[1];
     size_t query_len;
     const char *query = http_request_query(req, &query_len);
     found->avoid[0] = 0;
@@ -173,14 +173,14 @@ static void locate_replicas(struct worker *worker, struct http_request *req, con
         found->avoid[0] = 0;
     buf_clear(places);
     uint64_t stamp = found->ticket.stamp;
-    found->balanced = volumes_look(worker->master->volumes, key, worker->master->config->replicas,
-                                   found->view.places, found->view.place_count, places,
-                                   found->copies, &found->ticket.stamp);
+    found->balanced = volumes_lookup(worker->master->volumes, key, worker->master->config->replicas,
+                                     found->view.places, found->view.place_count, places,
+                                     found->copies, &found->ticket.stamp);
     found->places = places;
     if (!found->view.has_dirs) /* The record cache keeps the result for later requests. */
         found->view.has_dirs = name_dirs(key, found->view.dirs) == ST_OK;
-    if (!found->ticket.known || found->ticket.stamp != stamp)
-        index_keep(worker->master->index, key, &found->view, &found->ticket);
+    if (!found->ticket.found || found->ticket.stamp != stamp)
+        index_cache_view(worker->master->index, key, &found->view, &found->ticket);
 }
 
 static bool has_same_replicas(const struct record *rec, const struct record_view *view)
@@ -227,7 +227,7 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
 {
     struct found found;
     struct index *index = worker->master->index;
-    enum status st = index_look(index, key, &worker->texts[0], &found.view, &found.ticket);
+    enum status st = index_get_view(index, key, &worker->scratch[0], &found.view, &found.ticket);
     if (st == ST_NOT_FOUND || (!st && found.view.state != KEY_LIVE)) {
         reply_missing(worker, req, key);
         return;
@@ -271,7 +271,7 @@ static bool has_changed(const struct pending_get *get)
     struct record_cache_ticket ticket;
     struct worker *worker = get->worker;
     enum status st =
-        index_look(worker->master->index, &get->key, &worker->texts[0], &view, &ticket);
+        index_get_view(worker->master->index, &get->key, &worker->scratch[0], &view, &ticket);
     return st == ST_NOT_FOUND ||
            (!st && (view.state != KEY_LIVE || !has_same_replicas(&get->rec, &view)));
 }

@@ -35,7 +35,7 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
     if (status == 200 && object->rec.md5[0])
         http_reply_header(req, "Content-MD5", object->rec.md5);
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);)
-        if (stored_headers_has(name) || !strcmp(name, "Content-Type"))
+        if (stored_headers_accepts(name) || !strcmp(name, "Content-Type"))
             http_reply_header(req, name, text);
 }
 
@@ -52,7 +52,7 @@ static void finished(void *arg, enum status st)
 void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
 {
     static const struct relay_endpoint endpoint = {
-        .describe = add_headers, .over = finished, .asks_for_password = true};
+        .add_headers = add_headers, .done = finished, .asks_for_password = true};
     struct relayed_get *get = malloc(sizeof *get);
     if (!get) {
         http_reply_status(req, ST_NO_MEMORY, NULL);

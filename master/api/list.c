@@ -82,7 +82,7 @@ void list_start(struct worker *worker, struct http_request *req)
     list->req = req;
     list->pager = (struct pager){.merge = {.worker = worker,
                                            .start = &list->start,
-                                           .take = add_merged_key,
+                                           .add_row = add_merged_key,
                                            .done = list_send,
                                            .arg = list},
                                  .read = list_read,

@@ -32,10 +32,10 @@ static void add_entries(struct buf *out, const struct catalog *page, enum catalo
         if (entry->kind != kind)
             continue;
         buf_adds(out, comma);
-        buf_adds(out, kind == CATALOG_VALUE ? "{\"key\":\"" : "\"");
+        buf_adds(out, kind == CATALOG_OBJECT ? "{\"key\":\"" : "\"");
         key_encode(out, entry->key, entry->len);
         buf_addc(out, '"');
-        if (kind == CATALOG_VALUE)
+        if (kind == CATALOG_OBJECT)
             buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64 ",\"md5\":\"%s\"}", entry->size,
                      entry->time_ms, entry->md5);
         comma = ",";
@@ -55,7 +55,7 @@ static void send_page(void *arg, enum status st)
         buf_adds(&text, "{\"next\":\"");
         key_encode(&text, list->page.next.data, list->page.next.len);
         buf_adds(&text, "\",\"values\":[");
-        add_entries(&text, &list->page, CATALOG_VALUE);
+        add_entries(&text, &list->page, CATALOG_OBJECT);
         buf_adds(&text, "],\"folders\":[");
         add_entries(&text, &list->page, CATALOG_FOLDER);
         buf_adds(&text, "]}");
@@ -75,7 +75,7 @@ static enum status parse_shard_query(const struct http_request *req, struct cata
         return st ? st : ST_BAD_REQUEST;
     page->tail = (size_t)tail;
     page->names_only = http_request_has(req, "names");
-    page->own = http_request_has(req, "hidden");
+    page->internal = http_request_has(req, "hidden");
     return st;
 }
 
@@ -89,7 +89,7 @@ static void start(struct worker *worker, struct http_request *req, bool rows)
     }
     list->req = req;
     list->rows = rows;
-    list->page.here = rows || http_request_has(req, "own");
+    list->page.local = rows || http_request_has(req, "own");
     enum status st =
         rows ? parse_shard_query(req, &list->page) : input_prefix(req, &list->page.prefix);
     if (!input_number(req, "limit", &limit))

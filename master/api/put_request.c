@@ -73,7 +73,7 @@ enum status put_read_headers(struct buf *lines, const struct http_head *head)
         const char *name = stored_headers[i];
         struct buf value = BUF_INIT;
         for (size_t j = 0; j < head->header_count; j++) {
-            const struct http_header *header = &head->fields[j];
+            const struct http_header *header = &head->headers[j];
             if (!strcasecmp(header->name, name) && *header->value &&
                 (!value.len || (is_list(name) && strcmp(value.data, header->value) != 0)))
                 buf_addf(&value, "%s%s", value.len ? ", " : "", header->value);
@@ -98,7 +98,7 @@ static enum status read_headers(struct put_request *put)
         st = put_read_headers(&put->headers, http_request_head(put->req));
     put->op.source = put->body.length ? &put->body : NULL;
     put->op.type = http_request_header(put->req, "Content-Type");
-    put->op.fields = put->headers.data;
+    put->op.headers = put->headers.data;
     put->op.overwrite = config->overwrite;
     put->op.skip_md5 = !config->md5sum;
     put->op.unverified = !put->sha256 && !put->digests;

@@ -58,7 +58,7 @@ static void found(void *arg, enum status st)
 {
     struct rpc *rpc = arg;
     const struct key *key = &rpc->object.key;
-    if (st == ST_NOT_FOUND && !rpc->worker->master->vouched &&
+    if (st == ST_NOT_FOUND && !rpc->worker->master->index_accepted &&
         !strncmp(key->bytes, KEY_UPLOADS, strlen(KEY_UPLOADS)))
         st = ST_SHARD_UNAVAILABLE;
     if (!st)
@@ -72,7 +72,7 @@ static void find(void *arg, enum status st)
     if (st)
         found(rpc, st);
     else
-        stored_find(rpc->worker, &rpc->object, found, rpc);
+        stored_find_eager(rpc->worker, &rpc->object, found, rpc);
 }
 
 /* Looks up the key in an up-to-date index, even with --stale-reads. The caller removes an upload's
@@ -80,10 +80,10 @@ static void find(void *arg, enum status st)
 static void read_fresh(struct rpc *rpc)
 {
     struct cluster *cluster = rpc->worker->master->cluster;
-    rpc->wait = (struct read_index_wait){.loop = rpc->worker->loop, .through = find, .arg = rpc};
+    rpc->wait = (struct read_index_wait){.loop = rpc->worker->loop, .done = find, .arg = rpc};
     if (!cluster)
         find(rpc, ST_OK);
-    else if (cluster_why_void(cluster) || cluster_is_attaching(cluster))
+    else if (cluster_why_no_index(cluster) || cluster_is_attaching(cluster))
         find(rpc, ST_LAGGING);
     else
         read_index_pass(cluster, &rpc->wait, 0);
@@ -94,9 +94,9 @@ static void submit_edit(struct rpc *rpc)
     const struct http_head *head = http_request_head(rpc->req);
     struct edit_operation op = edit_operation_of(rpc->req, rpc_end, rpc);
     for (size_t i = 0; i < head->header_count; i++)
-        stored_headers_collect(&rpc->text, head->fields[i].name, head->fields[i].value);
+        stored_headers_collect(&rpc->text, head->headers[i].name, head->headers[i].value);
     rpc->put.type = http_head_header(head, "Content-Type");
-    rpc->put.fields = rpc->text.data;
+    rpc->put.headers = rpc->text.data;
     op.put = head->method == HTTP_PUT ? &rpc->put : NULL;
     if (!buf_ok(&rpc->text) ||
         edit_submit(rpc->worker, &rpc->object.key, op.put ? &put_flow : &delete_flow, &op))

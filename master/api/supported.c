@@ -92,7 +92,7 @@ static bool check_headers(struct http_request *req)
                       "aws-chunked bodies are not supported on this port. Send the object "
                       "unencoded (S3 clients: set x-amz-content-sha256: UNSIGNED-PAYLOAD)");
     for (size_t i = 0; i < head->header_count; i++) {
-        const struct http_header *header = &head->fields[i];
+        const struct http_header *header = &head->headers[i];
         if (!allow_is_amz(header->name, strlen(header->name)) || allow_header("", header))
             continue;
         (void)snprintf(why, sizeof why,

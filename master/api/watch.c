@@ -82,7 +82,7 @@ static enum status parse(struct watch *watch, struct watch_id *since)
     if ((last || n != -1) && (n == -2 || !watch_id_parse(since, last ? last : text)))
         return ST_BAD_REQUEST;
     if (since->last)
-        watch->watcher.seen = since->places[0].seen;
+        watch->watcher.seen = since->positions[0].seen;
     enum status st = watch->kind == WATCH_FEED ? input_text(watch->req, "prefix", &watch->prefix)
                                                : input_prefix(watch->req, &watch->prefix);
     watch->watcher.prefix = buf_text(&watch->prefix);
@@ -173,7 +173,7 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
     } else if (!admit(worker->master, kind)) {
         http_reply_status(req, ST_BUSY, "too many watches are open; try again later");
     } else if (merged) {
-        follow_start(worker, req, &watch->prefix, since.last ? &since : NULL, false);
+        merged_watch_start(worker, req, &watch->prefix, since.last ? &since : NULL, false);
     } else {
         http_reply_header(req, "Content-Type",
                           kind == WATCH_FEED ? MERGE_ROWS : "text/event-stream");
@@ -196,7 +196,7 @@ void watch_start(struct worker *worker, struct http_request *req)
 void watch_feed(struct worker *worker, struct http_request *req)
 {
     if (http_request_has(req, "range"))
-        follow_range(worker, req);
+        merged_watch_range(worker, req);
     else
         start(worker, req, WATCH_FEED);
 }
@@ -240,7 +240,7 @@ static bool add_item(void *arg, const struct changes_item *item)
 static bool has_left(struct shards *shards)
 {
     const struct shard_map *map = shards_hold(shards);
-    bool left = map->self && (map->leaves == map->self ? shard_map_has_given(map)
+    bool left = map->self && (map->leaves == map->self ? shard_map_sent_all(map)
                                                        : !shard_map_find(map, map->self));
     shards_release(shards);
     return left;
@@ -259,8 +259,8 @@ static void watch_pump(struct watch *watch)
     /* Check this after reading. If a shard has just joined, the read may have skipped markers, so
      * the merged watch starts from the position before the read. */
     if (needs_merge(watch)) {
-        const struct watch_id since = {.last = 1, .count = 1, .places = {{1, seen}}};
-        follow_start(watch->worker, watch->req, &watch->prefix, &since, true);
+        const struct watch_id since = {.last = 1, .count = 1, .positions = {{1, seen}}};
+        merged_watch_start(watch->worker, watch->req, &watch->prefix, &since, true);
         watch_free(watch);
     } else if (feeds && (st || (!more && (left || changes_stopped(changes))))) {
         /* After an error, just end the feed. If the reader has fallen behind, its next request gets

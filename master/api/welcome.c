@@ -33,7 +33,7 @@ static const char page[] =
     "shows more, and <code>larder help</code> lists all commands.\n"
     "</html>\n";
 
-bool welcome_answer(struct http_request *req)
+bool welcome_respond(struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
     if (head->path_len != 1 || head->path[0] != '/' || head->query_len ||

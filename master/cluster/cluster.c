@@ -58,7 +58,7 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
         return ST_NOT_LEADER;
     enum status st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
     if (!st)
-        log_gc_count(cluster, entry_last(&entry), ENTRY_HEAD + ops->len);
+        log_gc_count(cluster, entry_last(&entry), ENTRY_HEADER + ops->len);
     if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER)
         thread_wake(&cluster->threads[ELECTION]); /* the index ends the term after these errors */
     return st;
@@ -116,7 +116,7 @@ static enum status start_threads(struct cluster *cluster)
     for (int i = THREAD_COUNT; i--;) {
         struct etcd *etcd = etcd_new(endpoints->items, endpoints->count);
         cluster->etcds[i] = etcd;
-        if (etcd && thread_begin(&cluster->threads[i], runs[i], cluster))
+        if (etcd && thread_spawn(&cluster->threads[i], runs[i], cluster))
             continue;
         cluster->etcds[i] = NULL;
         etcd_free(etcd);
@@ -155,10 +155,10 @@ void cluster_stop(struct cluster *cluster)
          * interrupted must also see `ending`, and a thread that has seen `ending` must not be
          * interrupted during its final request. */
         (void)pthread_mutex_lock(&thread->lock);
-        thread->ending = true;
+        thread->stopping = true;
         etcd_interrupt(cluster->etcds[i]);
         (void)pthread_mutex_unlock(&thread->lock);
-        thread_end(thread);
+        thread_stop(thread);
     }
     read_index_end(cluster);
 }
@@ -202,7 +202,7 @@ bool cluster_has_epoch(struct cluster *cluster)
 
 /* An old poll could send clients to a master that is gone. It is better that they wait and
  * retry. */
-bool cluster_hears_etcd(struct cluster *cluster)
+bool cluster_reaches_etcd(struct cluster *cluster)
 {
     return cluster->polled_ms && loop_now_ms() - cluster->polled_ms < POLL_STALE_MS;
 }
@@ -215,14 +215,14 @@ bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
 {
     (void)pthread_mutex_lock(&cluster->lock);
     bool known = cluster->leader[0] && strcmp(cluster->leader, cluster->address) != 0 &&
-                 cluster_hears_etcd(cluster);
+                 cluster_reaches_etcd(cluster);
     if (known)
         memcpy(address, cluster->leader, CLUSTER_ADDRESS_MAX);
     (void)pthread_mutex_unlock(&cluster->lock);
     return known;
 }
 
-const char *cluster_why_void(struct cluster *cluster)
+const char *cluster_why_no_index(struct cluster *cluster)
 {
     if (cluster->state == FOLLOWER_REFUSED)
         return "the index of this master does not belong to the log in etcd; its log says why";

@@ -57,7 +57,7 @@ uint64_t cluster_term(struct cluster *cluster);
 bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
 /* Returns the reason why this master has no readable index, not even an outdated one. Returns NULL
  * if it has one. */
-const char *cluster_why_void(struct cluster *cluster);
+const char *cluster_why_no_index(struct cluster *cluster);
 /* Returns true until the index has been compared with the log. Linearizable reads must not be
  * served before that. */
 bool cluster_is_attaching(struct cluster *cluster);
@@ -66,13 +66,13 @@ bool cluster_is_attaching(struct cluster *cluster);
 enum status cluster_ready(struct cluster *cluster) MUST_CHECK;
 /* Returns true if etcd has responded in the last few seconds. If it has not, only stale reads are
  * served. */
-bool cluster_hears_etcd(struct cluster *cluster);
+bool cluster_reaches_etcd(struct cluster *cluster);
 
 /* A read that waits for the index to catch up. The caller owns the struct, and must not touch it
  * until `done` runs on `loop`. The status is ST_OK, or ST_LAGGING after at most 5 seconds. */
 struct read_index_wait {
     struct loop *loop;
-    void (*through)(void *arg, enum status st);
+    void (*done)(void *arg, enum status st);
     void *arg;
     /* Private to read_index.c: */
     uint64_t sequence, until_ms;

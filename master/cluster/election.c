@@ -64,7 +64,7 @@ static void drop_lease(struct election *election, const char *why)
 {
     struct cluster *cluster = election->cluster;
     int64_t lease = cluster->lease;
-    bool ending = thread_is_ending(&cluster->threads[ELECTION]);
+    bool ending = thread_is_stopping(&cluster->threads[ELECTION]);
     cluster->lease = 0;
     (void)pthread_mutex_lock(&cluster->lock);
     if (election->term)
@@ -88,7 +88,7 @@ static void drop_lease(struct election *election, const char *why)
 static void renew_lease(struct election *election)
 {
     struct cluster *cluster = election->cluster;
-    const struct etcd_answer *response = etcd_last(election->etcd);
+    const struct etcd_response *response = etcd_last(election->etcd);
     uint64_t now = loop_now_ms();
     if (!cluster->lease) {
         if (!etcd_command(election->etcd, ETCD_GRANT, election->ttl_ms / 1000, election->ttl_ms) &&
@@ -118,7 +118,7 @@ static void renew_lease(struct election *election)
 static void campaign(struct election *election)
 {
     struct cluster *cluster = election->cluster;
-    const char *key = cluster->keys.writer;
+    const char *key = cluster->keys.leader;
     const struct etcd_txn txn = {
         .compares = {{key, ETCD_CREATED, .number = 0}},
         .puts = {{key, cluster->address, .lease = cluster->lease}},
@@ -154,7 +154,7 @@ static void poll_leader(struct election *election)
      * lower. */
     uint64_t applied = index_sequence(index);
     bool following = cluster->state == FOLLOWER_ACTIVE;
-    enum status st = oplog_look(&cluster->keys, election->etcd, election->ttl_ms / 2, &view);
+    enum status st = oplog_read_view(&cluster->keys, election->etcd, election->ttl_ms / 2, &view);
     /* ST_CORRUPT means that the log has no head, which is normal until the log is created. */
     etcd_note_emptied(following && st == ST_CORRUPT);
     if (st)
@@ -167,7 +167,7 @@ static void poll_leader(struct election *election)
         return;
     }
     (void)pthread_mutex_lock(&cluster->lock);
-    memcpy(cluster->leader, view.writer, sizeof cluster->leader);
+    memcpy(cluster->leader, view.leader, sizeof cluster->leader);
     (void)pthread_mutex_unlock(&cluster->lock);
     cluster->polled_ms = loop_now_ms();
     follower_note_head(cluster, view.head);
@@ -184,7 +184,7 @@ static void poll_leader(struct election *election)
         drop_lease(election, "the index ended the term");
     else if (election->term && !election->begun && up_to_date)
         begin_term(election, view.head);
-    else if (!view.writer[0] && up_to_date && cluster->lease && cluster->state == FOLLOWER_ACTIVE)
+    else if (!view.leader[0] && up_to_date && cluster->lease && cluster->state == FOLLOWER_ACTIVE)
         campaign(election);
 }
 

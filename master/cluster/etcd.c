@@ -31,7 +31,7 @@ struct etcd {
     struct http_fetcher *fetcher;
     struct buf request;
     struct buf body; /* the response body */
-    struct etcd_answer response;
+    struct etcd_response response;
 };
 
 struct etcd *etcd_new(char *const *endpoints, size_t count)
@@ -53,7 +53,7 @@ void etcd_free(struct etcd *etcd)
     http_fetcher_free(etcd->fetcher);
     buf_free(&etcd->request);
     buf_free(&etcd->body);
-    etcd_answer_free(&etcd->response);
+    etcd_response_free(&etcd->response);
     free(etcd);
 }
 
@@ -67,7 +67,7 @@ void etcd_resume(struct etcd *etcd)
     http_fetcher_resume(etcd->fetcher);
 }
 
-const struct etcd_answer *etcd_last(const struct etcd *etcd)
+const struct etcd_response *etcd_last(const struct etcd *etcd)
 {
     return &etcd->response;
 }
@@ -78,8 +78,8 @@ const struct etcd_answer *etcd_last(const struct etcd *etcd)
  * still serves reads when it has reached its quota. An empty string means that there is no
  * problem. */
 static pthread_mutex_t trouble_lock = PTHREAD_MUTEX_INITIALIZER;
-static char outage[ETCD_TROUBLE_MAX]; /* set if etcd gives no valid response */
-static char full[ETCD_TROUBLE_MAX];   /* set if etcd rejects writes for lack of space */
+static char outage[ETCD_PROBLEM_MAX]; /* set if etcd gives no valid response */
+static char full[ETCD_PROBLEM_MAX];   /* set if etcd rejects writes for lack of space */
 static bool emptied;                  /* true if etcd responds but has lost the log */
 
 void etcd_note_emptied(bool is_emptied)
@@ -100,10 +100,10 @@ bool etcd_is_emptied(void)
     return is_emptied;
 }
 
-bool etcd_trouble(char text[ETCD_TROUBLE_MAX])
+bool etcd_problem(char text[ETCD_PROBLEM_MAX])
 {
     (void)pthread_mutex_lock(&trouble_lock);
-    (void)snprintf(text, ETCD_TROUBLE_MAX, "%s", *outage ? outage : emptied ? ETCD_EMPTIED : full);
+    (void)snprintf(text, ETCD_PROBLEM_MAX, "%s", *outage ? outage : emptied ? ETCD_EMPTIED : full);
     (void)pthread_mutex_unlock(&trouble_lock);
     return *text != 0;
 }
@@ -120,7 +120,7 @@ enum request {
  * if there was no response. An outage is logged at most twice: once for a missing response, and
  * once for an invalid one. */
 static void note_result(const char *endpoint, enum request kind, enum status st, int http,
-                        const struct etcd_answer *response)
+                        const struct etcd_response *response)
 {
     static int logged; /* 0 for nothing, 1 for a missing response, 2 for an invalid one */
     bool failed =
@@ -160,7 +160,7 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
 
 /* Sets the error message for an endpoint that did not respond, or whose response did not come from
  * etcd. */
-static void explain(struct etcd_answer *response, const char *endpoint, enum status st, int http)
+static void explain(struct etcd_response *response, const char *endpoint, enum status st, int http)
 {
     char *to = response->message;
     size_t size = sizeof response->message;
@@ -194,7 +194,7 @@ static bool write_body(void *arg, const char *data, size_t len)
 }
 
 /* Converts an error from etcd to one of the statuses listed in etcd.h. */
-static enum status error_status(const struct etcd_answer *response)
+static enum status error_status(const struct etcd_response *response)
 {
     switch (response->code) {
     case ETCD_EXHAUSTED:
@@ -214,14 +214,14 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
 {
     static const char *const headers[] = {"Content-Type: application/json", NULL};
     const char *endpoint = etcd->endpoints[etcd->current];
-    struct etcd_answer *response = &etcd->response;
+    struct etcd_response *response = &etcd->response;
     struct buf url = BUF_INIT;
     buf_addf(&url, "%s/v3/%s", endpoint, path);
     const struct http_call_spec spec = {
         .method = "POST",
         .url = buf_text(&url),
-        .fields = headers,
-        .foreign = true,
+        .headers = headers,
+        .no_signing = true,
         .has_body = true,
         .body_length = (int64_t)etcd->request.len,
         .body = etcd->request.data,
@@ -235,7 +235,7 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
     if (buf_ok(&url) && buf_ok(&etcd->request))
         st = http_fetch(etcd->fetcher, &spec);
     buf_free(&url);
-    etcd_answer_free(response);
+    etcd_response_free(response);
     /* The request certainly had no effect only if no connection was made. A connection that broke
      * may have delivered all of it. */
     if (st) {
@@ -249,7 +249,7 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
             return st;
         return st == ST_UNAVAILABLE || st == ST_NO_MEMORY ? ST_UNAVAILABLE : ST_OUTCOME_UNKNOWN;
     }
-    st = etcd_answer_parse(response, buf_text(&etcd->body), etcd->body.len);
+    st = etcd_response_parse(response, buf_text(&etcd->body), etcd->body.len);
     if (!st)
         return response->code ? error_status(response) : ST_OK;
     int http = http_fetch_status(etcd->fetcher);
@@ -268,7 +268,7 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
     uint64_t deadline_ms = loop_now_ms() + ms;
     enum status st = ST_UNAVAILABLE;
     const char *endpoint = etcd->endpoints[etcd->current];
-    etcd_answer_free(&etcd->response);
+    etcd_response_free(&etcd->response);
     for (size_t i = 0; i < etcd->count; i++) {
         uint64_t now = loop_now_ms();
         if (now >= deadline_ms)

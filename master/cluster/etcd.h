@@ -12,7 +12,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
-#include "common/format/etcd_answer.h"
+#include "common/format/etcd_response.h"
 
 struct etcd;
 
@@ -26,15 +26,15 @@ void etcd_free(struct etcd *etcd);
 void etcd_interrupt(struct etcd *etcd);
 void etcd_resume(struct etcd *etcd);
 
-/* etcd_trouble() describes the current problem with etcd for an operator: which address fails, why,
+/* etcd_problem() describes the current problem with etcd for an operator: which address fails, why,
  * and what to do if that is known. It returns false, with an empty text, if there is no problem. It
  * covers all clients in this process, and any thread may call it. The start and end of an outage
  * are also logged. */
-enum { ETCD_TROUBLE_MAX = 480 };
-bool etcd_trouble(char text[ETCD_TROUBLE_MAX]);
+enum { ETCD_PROBLEM_MAX = 480 };
+bool etcd_problem(char text[ETCD_PROBLEM_MAX]);
 
 /* Records whether etcd has lost the log that this master was following. While it has,
- * etcd_trouble() returns ETCD_EMPTIED. */
+ * etcd_problem() returns ETCD_EMPTIED. */
 #define ETCD_EMPTIED "etcd no longer has the log of this store, so it was emptied or replaced"
 #define ETCD_EMPTIED_ADVICE                                                                        \
     "Start a new log from the most recent index, as larder-cluster(7) describes"
@@ -56,7 +56,7 @@ bool etcd_is_emptied(void);
 
 /* Returns the response to the last request. It is valid until the next request. If the request
  * failed, `message` has the reason. */
-const struct etcd_answer *etcd_last(const struct etcd *etcd);
+const struct etcd_response *etcd_last(const struct etcd *etcd);
 
 struct etcd_range {
     const char *key;

@@ -37,7 +37,7 @@ struct follower {
 
 static bool is_ending(const struct follower *follower)
 {
-    return thread_is_ending(&follower->cluster->threads[FOLLOWER]);
+    return thread_is_stopping(&follower->cluster->threads[FOLLOWER]);
 }
 
 static void pause_for(const struct follower *follower, unsigned ms)
@@ -134,7 +134,7 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
     index_id(index, id);
     (void)snprintf(head, sizeof head, "%" PRIu64, index_sequence(index));
     (void)snprintf(store, sizeof store, "{\"id\":\"%s\",\"base\":%s,\"born\":%" PRIu64 "%s}", id,
-                   head, index_born_ms(index), blank ? ",\"blank\":true" : "");
+                   head, index_created_ms(index), blank ? ",\"blank\":true" : "");
     const struct etcd_txn txn = {
         .compares = {{keys->store, ETCD_CREATED, .number = 0},
                      {keys->head, ETCD_CREATED, .number = 0}},
@@ -197,7 +197,7 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
     for (unsigned i = 0; i < TRIES && st == ST_CONFLICT; i++) {
         uint64_t head = index_sequence(index);
         st = etcd_range(etcd, &range, REQUEST_MS);
-        const struct etcd_kv *kv = etcd_answer_find(etcd_last(etcd), keys->store);
+        const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), keys->store);
         if (!st && !kv) {
             *state = FOLLOWER_ACTIVE;
             st = publish(index, keys, etcd);
@@ -238,7 +238,7 @@ struct sources {
 
 /* Adds the other masters that have this role. */
 static void add_sources(struct sources *sources, const struct cluster *cluster,
-                        const struct etcd_answer *members, const char *role)
+                        const struct etcd_response *members, const char *role)
 {
     for (size_t i = 0; i < members->count && sources->count < MASTERS_MAX; i++) {
         const struct etcd_kv *member = &members->kvs[i];
@@ -291,7 +291,7 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
     struct cluster *cluster = follower->cluster;
     struct index *index = cluster->master->index;
     struct sources sources;
-    struct checkpoint_head head;
+    struct checkpoint_header head;
     struct buf why = BUF_INIT;
     enum status st = find_sources(&sources, follower);
     follower->began_ms = loop_now_ms();

@@ -94,7 +94,7 @@ static void read_members(struct log_gc *gc)
     size_t skip = strlen(range.key);
     if (etcd_range(gc->etcd, &range, REQUEST_MS))
         return;
-    const struct etcd_answer *response = etcd_last(gc->etcd);
+    const struct etcd_response *response = etcd_last(gc->etcd);
     (void)pthread_mutex_lock(&cluster->lock);
     buf_clear(&cluster->members);
     for (size_t i = 0; i < response->count; i++) {
@@ -116,7 +116,7 @@ static void read_members(struct log_gc *gc)
 static bool may_collect(struct cluster *cluster)
 {
     (void)pthread_mutex_lock(&cluster->lock);
-    bool leaderless = !cluster->leader[0] && cluster_hears_etcd(cluster);
+    bool leaderless = !cluster->leader[0] && cluster_reaches_etcd(cluster);
     (void)pthread_mutex_unlock(&cluster->lock);
     return cluster_may_write(cluster) || (leaderless && cluster->state == FOLLOWER_ACTIVE);
 }
@@ -173,7 +173,7 @@ static void collect(struct log_gc *gc)
     uint64_t retain_from = cluster->marks[cluster->oldest_mark];
     (void)pthread_mutex_unlock(&cluster->lock);
     uint64_t synced = cluster->synced;
-    const struct etcd_answer *positions = etcd_last(gc->etcd);
+    const struct etcd_response *positions = etcd_last(gc->etcd);
     const struct etcd_kv *last = NULL;
     uint64_t lowest = synced;
     if (!positions->count)

@@ -10,7 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
-#include "common/format/etcd_answer.h"
+#include "common/format/etcd_response.h"
 #include "master/cluster/etcd.h"
 
 enum {
@@ -31,7 +31,7 @@ bool oplog_keys_init(struct oplog_keys *keys, const char *prefix)
 {
     /* '0' is the character after '/', so "log0" ends the range of keys that start with "log/". */
     return strlen(prefix) <= OPLOG_PREFIX_MAX && make_key(keys->store, prefix, "store") &&
-           make_key(keys->head, prefix, "head") && make_key(keys->writer, prefix, "writer") &&
+           make_key(keys->head, prefix, "head") && make_key(keys->leader, prefix, "writer") &&
            make_key(keys->log, prefix, "log/") && make_key(keys->log_end, prefix, "log0") &&
            make_key(keys->members, prefix, "members/") &&
            make_key(keys->members_end, prefix, "members0") &&
@@ -56,7 +56,7 @@ enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t
     enum status st = etcd_range(etcd, &range, ms);
     if (st)
         return st;
-    const struct etcd_kv *kv = etcd_answer_find(etcd_last(etcd), keys->head);
+    const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), keys->head);
     if (kv && decimal_parse_bytes(kv->value, kv->value_len, head))
         return ST_OK;
     if (!revision)
@@ -67,17 +67,17 @@ enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t
 
 /* This uses two reads, the second at the revision of the first. A transaction would not do, because
  * some versions of etcd reject even read-only transactions when they are over their quota. */
-enum status oplog_look(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
-                       struct oplog_view *view)
+enum status oplog_read_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
+                            struct oplog_view *view)
 {
-    const struct etcd_range range = {.key = keys->writer};
+    const struct etcd_range range = {.key = keys->leader};
     memset(view, 0, sizeof *view);
     enum status st = etcd_range(etcd, &range, ms);
     if (st)
         return st;
-    const struct etcd_kv *kv = etcd_answer_find(etcd_last(etcd), keys->writer);
+    const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), keys->leader);
     if (kv) {
-        (void)snprintf(view->writer, sizeof view->writer, "%s", kv->value);
+        (void)snprintf(view->leader, sizeof view->leader, "%s", kv->value);
         view->term = kv->create_revision;
         view->lease = kv->lease;
     }
@@ -112,9 +112,9 @@ static enum status prepare(struct append *append, struct entry *entry)
 
 /* Returns true if the response contains the entry of this append, which means that an attempt has
  * succeeded. */
-static bool is_ours(const struct append *append, const struct etcd_answer *response)
+static bool is_ours(const struct append *append, const struct etcd_response *response)
 {
-    const struct etcd_kv *kv = etcd_answer_find(response, append->key);
+    const struct etcd_kv *kv = etcd_response_find(response, append->key);
     struct entry stored;
     return kv && !entry_decode(&stored, kv->value, kv->value_len) &&
            memcmp(stored.token, append->entry->token, ENTRY_TOKEN) == 0;
@@ -127,13 +127,13 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
     const struct oplog_keys *keys = append->keys;
     const struct etcd_txn txn = {
         .compares = {{keys->head, ETCD_VALUE, .value = append->before},
-                     {keys->writer, ETCD_CREATED, .number = append->claim->term},
-                     {keys->writer, ETCD_LEASE, .number = append->claim->lease}},
+                     {keys->leader, ETCD_CREATED, .number = append->claim->term},
+                     {keys->leader, ETCD_LEASE, .number = append->claim->lease}},
         .puts = {{append->key, append->bytes.data, append->bytes.len, 0},
                  {keys->head, append->after, 0, 0}},
         .otherwise = append->key, /* read in the same transaction, so no append can intervene */
     };
-    const struct etcd_answer *response = etcd_last(etcd);
+    const struct etcd_response *response = etcd_last(etcd);
     enum status st = etcd_txn(etcd, &txn, TRY_MS);
     if (!st)
         return response->succeeded || is_ours(append, response) ? ST_OK : ST_NOT_LEADER;
@@ -194,7 +194,7 @@ enum status oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64
     const struct etcd_range range = {
         .key = key, .end = keys->log_end, .limit = OPLOG_FETCH, .local = local};
     enum status st = etcd_range(etcd, &range, FETCH_MS);
-    const struct etcd_answer *response = etcd_last(etcd);
+    const struct etcd_response *response = etcd_last(etcd);
     *count = response->count;
     *revision = response->revision;
     for (size_t i = 0; i < response->count && !st; i++) {

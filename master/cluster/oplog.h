@@ -24,7 +24,7 @@ enum { OPLOG_PREFIX_MAX = 200, OPLOG_KEY_MAX = OPLOG_PREFIX_MAX + 320 };
 
 /* The etcd keys under the cluster's prefix. Each `…_end` member is the exclusive end of a range. */
 struct oplog_keys {
-    char store[OPLOG_KEY_MAX], head[OPLOG_KEY_MAX], writer[OPLOG_KEY_MAX];
+    char store[OPLOG_KEY_MAX], head[OPLOG_KEY_MAX], leader[OPLOG_KEY_MAX];
     char log[OPLOG_KEY_MAX], log_end[OPLOG_KEY_MAX];
     char members[OPLOG_KEY_MAX], members_end[OPLOG_KEY_MAX];
     char positions[OPLOG_KEY_MAX], positions_end[OPLOG_KEY_MAX];
@@ -41,17 +41,17 @@ void oplog_entry_key(const struct oplog_keys *keys, uint64_t first, char key[OPL
 enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t revision,
                        unsigned ms, uint64_t *head) MUST_CHECK;
 
-/* The leader and the head at a single moment. oplog_look() reads them linearizably, so if this
+/* The leader and the head at a single moment. oplog_read_view() reads them linearizably, so if this
  * master is the leader, no other master can have advanced the head since. It fails in the same ways
  * as oplog_head(). */
 struct oplog_view {
-    char writer[CLUSTER_ADDRESS_MAX]; /* the leader's address; "" if there is no leader */
+    char leader[CLUSTER_ADDRESS_MAX]; /* the leader's address; "" if there is no leader */
     int64_t term;                     /* the create revision of PREFIX/writer */
     int64_t lease;
     uint64_t head;
 };
-enum status oplog_look(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
-                       struct oplog_view *view) MUST_CHECK;
+enum status oplog_read_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
+                            struct oplog_view *view) MUST_CHECK;
 
 /* The term and lease that entitle a master to append. */
 struct oplog_claim {

@@ -23,7 +23,7 @@ enum {
 static void deliver(void *arg)
 {
     struct read_index_wait *wait = arg;
-    wait->through(wait->arg, wait->st);
+    wait->done(wait->arg, wait->st);
 }
 
 /* Posts the result to the read's event loop. The read must be on neither list, and must not be

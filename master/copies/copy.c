@@ -91,7 +91,7 @@ static enum status call_source(struct copy_job *job)
 {
     static const char *const headers[] = {"Larder-Check: none", NULL};
     const struct http_call_spec spec = {.method = "GET",
-                                        .fields = headers,
+                                        .headers = headers,
                                         .write = copy_arrived,
                                         .pause_after_write = true,
                                         .done = copy_source_ended,
@@ -159,14 +159,14 @@ static bool start_replicas(struct copy_job *job)
         .candidate_count = job->spec.target_count,
         .wanted = job->spec.target_count,
         .minimum = 1,
-        .impatient = true, /* The key is locked meanwhile, and the copy can be retried later. */
+        .drop_stalled = true, /* The key is locked meanwhile, and the copy can be retried later. */
         .length = length ? strtoll(length, NULL, 10) : -1,
         .type = type ? buf_text(&job->type) : NULL,
-        .fields = buf_text(&job->headers),
+        .headers = buf_text(&job->headers),
         .digest = !checked_there,
-        .checked_there = checked_there,
+        .volumes_verify = checked_there,
         .expected_md5 = job->spec.md5[0] ? job->spec.md5 : NULL,
-        .room = copy_resume,
+        .resume = copy_resume,
         .done = copy_replicated,
         .arg = job,
     };
@@ -232,7 +232,7 @@ static void copy_replicated(void *arg, enum status st)
 
 /* --- Copying directly between volumes --- */
 
-static void copy_fetched(void *arg, const struct fanout_answer *responses, size_t count)
+static void copy_fetched(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct copy_job *job = arg;
     bool any = false;

@@ -35,12 +35,12 @@ struct fanout {
     struct worker *worker;
     char request[32]; /* The request ID, for the log. */
     bool fetches;     /* The requests make volumes fetch a replica, which may take long. */
-    void (*done)(void *arg, const struct fanout_answer *responses, size_t count);
+    void (*done)(void *arg, const struct fanout_response *responses, size_t count);
     void *arg;
     /* Watches the volumes during fetches, and finishes a fanout in which no request was
      * started. */
     struct loop_timer *timer;
-    struct fanout_answer *responses;
+    struct fanout_response *responses;
     size_t count;
     size_t left; /* The number of responses still outstanding. */
     struct fanout_call calls[];
@@ -55,7 +55,7 @@ static void finish(struct fanout *fanout)
     free(fanout);
 }
 
-static void read_response(struct fanout_answer *response, const struct http_call *call)
+static void read_response(struct fanout_response *response, const struct http_call *call)
 {
     const char *length = http_call_header(call, "Content-Length");
     const char *md5 = http_call_header(call, "Content-MD5");
@@ -87,7 +87,7 @@ static void call_done(void *arg, struct http_call *call, enum status st)
 {
     struct fanout_call *slot = arg;
     struct fanout *fanout = slot->fanout;
-    struct fanout_answer *response = &fanout->responses[slot - fanout->calls];
+    struct fanout_response *response = &fanout->responses[slot - fanout->calls];
     slot->call = NULL;
     response->st = st;
     if (!st)
@@ -107,7 +107,7 @@ static void on_timer(void *arg)
     struct fanout *fanout = arg;
     for (size_t i = 0; i < fanout->count && fanout->left; i++) {
         struct fanout_call *slot = &fanout->calls[i];
-        if (!slot->call || !volumes_lost(fanout->worker->master->volumes, slot->place))
+        if (!slot->call || !volumes_unresponsive(fanout->worker->master->volumes, slot->place))
             continue;
         http_call_cancel(slot->call);
         slot->call = NULL;
@@ -126,9 +126,9 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
                           const struct fanout_item *item, unsigned timeout_ms)
 {
     struct worker *worker = slot->fanout->worker;
-    const char *const headers[] = {item->field, NULL};
+    const char *const headers[] = {item->header, NULL};
     const struct http_call_spec spec = {.method = method,
-                                        .fields = headers,
+                                        .headers = headers,
                                         .small = strcmp(method, "DELETE") == 0,
                                         .done = call_done,
                                         .arg = slot,
@@ -146,7 +146,7 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
 enum status
 fanout_start(struct worker *worker, const char *request, const char *method, const struct key *key,
              const struct fanout_item *items, size_t count, unsigned timeout_ms,
-             void (*done)(void *arg, const struct fanout_answer *responses, size_t count),
+             void (*done)(void *arg, const struct fanout_response *responses, size_t count),
              void *arg)
 {
     struct fanout *fanout = calloc(1, sizeof *fanout + count * sizeof fanout->calls[0]);

@@ -23,10 +23,10 @@ struct fanout_item {
     const char *place;
     uint64_t generation;
     enum naming naming;
-    const char *field; /* An extra "Name: value" header, or NULL. */
+    const char *header; /* An extra "Name: value" header, or NULL. */
 };
 
-struct fanout_answer {
+struct fanout_response {
     enum status st; /* ST_OK if there was a response, with any HTTP status. */
     int http;
     int64_t length;        /* The Content-Length, or -1 if there is none. */
@@ -47,7 +47,7 @@ struct fanout_answer {
 enum status
 fanout_start(struct worker *worker, const char *request, const char *method, const struct key *key,
              const struct fanout_item *items, size_t count, unsigned timeout_ms,
-             void (*done)(void *arg, const struct fanout_answer *responses, size_t count),
+             void (*done)(void *arg, const struct fanout_response *responses, size_t count),
              void *arg) MUST_CHECK;
 
 #endif

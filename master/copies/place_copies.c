@@ -62,10 +62,10 @@ struct place_copies {
     void *arg;
 };
 
-static void place_copies_checked(void *arg, const struct fanout_answer *responses, size_t count);
+static void place_copies_checked(void *arg, const struct fanout_response *responses, size_t count);
 static void place_copies_intent_saved(void *arg, enum status st);
 static void place_copies_copied(void *arg, enum status st, const bool *stored, uint64_t bytes);
-static void place_copies_unlinked(void *arg, const struct fanout_answer *responses, size_t count);
+static void place_copies_unlinked(void *arg, const struct fanout_response *responses, size_t count);
 static void place_copies_finish(struct place_copies *job, enum status st);
 
 /* --- Finding the wanted and the existing replicas --- */
@@ -124,7 +124,7 @@ static enum status choose_locations(struct place_copies *job)
  * of date and a source must be known to respond. */
 static enum status check_replicas(struct place_copies *job)
 {
-    struct fanout_item items[RECORD_COPIES_MAX];
+    struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0, readable = 0;
     for (bool check_all = job->check_all;; check_all = true) {
         readable = 0;
@@ -159,7 +159,7 @@ static void update_bad_replicas(struct place_copies *job)
 
 /* Records the results of the HEAD requests, and returns true if a good replica was found. A replica
  * is not considered missing merely because its volume did not respond. */
-static bool apply_responses(struct place_copies *job, const struct fanout_answer *response)
+static bool apply_responses(struct place_copies *job, const struct fanout_response *response)
 {
     const char *md5 = job->rec->md5;
     bool found = false;
@@ -290,9 +290,9 @@ static enum status update_record(struct place_copies *job)
     if (st)
         return st;
     update_bad_replicas(job);
-    rec->few_copies = kept < config->replicas || kept < count;
+    rec->under_replicated = kept < config->replicas || kept < count;
     rec->suspect = unconfirmed && (rec->suspect || count > config->replicas);
-    if (!rec->few_copies && !rec->suspect)
+    if (!rec->under_replicated && !rec->suspect)
         rec->since = 0;
     else if (!rec->since)
         rec->since = loop_wall_ms();
@@ -311,7 +311,7 @@ static bool has_last_resort(const struct place_copies *job)
     return false;
 }
 
-static void place_copies_checked(void *arg, const struct fanout_answer *responses,
+static void place_copies_checked(void *arg, const struct fanout_response *responses,
                                  size_t count UNUSED)
 {
     struct place_copies *job = arg;
@@ -373,7 +373,7 @@ static void place_copies_intent_saved(void *arg, enum status st)
 static void place_copies_copied(void *arg, enum status st, const bool *stored, uint64_t bytes)
 {
     struct place_copies *job = arg;
-    struct fanout_item items[RECORD_COPIES_MAX];
+    struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < job->count; i++) {
         struct location *loc = &job->locations[i];
@@ -395,7 +395,7 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
 }
 
 /* Finishes the job even if an UNLINK failed, because one marked replica is enough. */
-static void place_copies_unlinked(void *arg, const struct fanout_answer *responses UNUSED,
+static void place_copies_unlinked(void *arg, const struct fanout_response *responses UNUSED,
                                   size_t count UNUSED)
 {
     struct place_copies *job = arg;

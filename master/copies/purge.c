@@ -55,10 +55,10 @@ struct purge {
     void *arg;
 };
 
-static void purge_erased(void *arg, const struct fanout_answer *responses, size_t count);
+static void purge_erased(void *arg, const struct fanout_response *responses, size_t count);
 static void purge_intent_saved(void *arg, enum status st);
-static void purge_marked(void *arg, const struct fanout_answer *responses, size_t count);
-static void purge_unmarked(void *arg, const struct fanout_answer *responses, size_t count);
+static void purge_marked(void *arg, const struct fanout_response *responses, size_t count);
+static void purge_unmarked(void *arg, const struct fanout_response *responses, size_t count);
 static void purge_finish(struct purge *purge);
 
 /* Ends the purge after an error. The remaining work stays in the record for a later attempt. */
@@ -83,7 +83,7 @@ static enum status add_target(struct purge *purge, const char *place, uint64_t g
 }
 
 /* Returns true if the file is gone, which includes a 404. */
-static bool is_gone(const struct fanout_answer *response)
+static bool is_gone(const struct fanout_response *response)
 {
     return response->st == ST_OK &&
            (response->http == 204 || response->http == 200 || response->http == 404);
@@ -92,7 +92,7 @@ static bool is_gone(const struct fanout_answer *response)
 /* Sends a DELETE for each target. `header` is NULL to delete replicas, or a Larder-Tombstone header
  * to write or remove tombstones. */
 static enum status send_deletes(struct purge *purge, const char *header,
-                                void (*done)(void *, const struct fanout_answer *, size_t))
+                                void (*done)(void *, const struct fanout_response *, size_t))
 {
     struct fanout_item *items = calloc(purge->count + 1, sizeof *items);
     if (!items)
@@ -122,7 +122,7 @@ static void forget_removed(struct purge *purge)
     struct volumes *volumes = purge->worker->master->volumes;
     struct record *rec = purge->rec;
     for (size_t i = rec->garbage.count; i-- > 0;) {
-        const struct copy *copy = &rec->garbage.list[i];
+        const struct garbage_entry *copy = &rec->garbage.list[i];
         if (volumes_is_removed(volumes, copy->place))
             record_drop_garbage(rec, copy->generation, copy->place);
     }
@@ -139,13 +139,13 @@ static void forget_removed(struct purge *purge)
 static enum status erase(struct purge *purge)
 {
     struct volumes *volumes = purge->worker->master->volumes;
-    const struct copies *garbage = &purge->rec->garbage;
+    const struct garbage_list *garbage = &purge->rec->garbage;
     uint64_t now = loop_wall_ms();
     forget_removed(purge);
     size_t limit = purge->careful ? CAREFUL_MAX : garbage->count;
     enum status st = ST_OK;
     for (size_t i = 0; i < garbage->count && purge->count < limit && !st; i++) {
-        const struct copy *copy = &garbage->list[i];
+        const struct garbage_entry *copy = &garbage->list[i];
         if (copy->due <= now && volume_erasable(volumes_state(volumes, copy->place)) &&
             (!purge->careful || volumes_settled(volumes, copy->place)))
             st = add_target(purge, copy->place, copy->generation, copy->naming);
@@ -203,7 +203,7 @@ static enum status unmark(struct purge *purge)
 /* Drops the deleted files from the garbage list, and chooses the next step. After a 404, a file
  * stays on the list unless its volume has been up for a while. A volume that was hanging may still
  * complete an abandoned upload just after it recovers. */
-static void purge_erased(void *arg, const struct fanout_answer *responses, size_t count)
+static void purge_erased(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct purge *purge = arg;
     struct record *rec = purge->rec;
@@ -236,7 +236,7 @@ static void purge_intent_saved(void *arg, enum status st)
 }
 
 /* Makes each location that accepted the tombstone a holder. The others remain maybes. */
-static void purge_marked(void *arg, const struct fanout_answer *responses, size_t count)
+static void purge_marked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct purge *purge = arg;
     for (size_t i = 0; i < count; i++)
@@ -248,7 +248,7 @@ static void purge_marked(void *arg, const struct fanout_answer *responses, size_
 
 /* Forgets the locations that no longer have the tombstone. The others are retried by a later
  * purge. */
-static void purge_unmarked(void *arg, const struct fanout_answer *responses, size_t count)
+static void purge_unmarked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct purge *purge = arg;
     for (size_t i = 0; i < count; i++)

@@ -26,11 +26,11 @@ struct replicate_spec {
     const char *path;              /* The file's path below each location: "/aa/bb/NAME". */
     const char *const *candidates; /* The replica locations, best first. */
     size_t candidate_count;
-    size_t wanted;      /* The number of replicas to write. */
-    size_t minimum;     /* The number of replicas required for success. */
-    int64_t length;     /* The object's length, or -1 if it is unknown. */
-    const char *type;   /* The Content-Type to store, or NULL. */
-    const char *fields; /* Other headers to store, as lines (stored_headers.h), or NULL. */
+    size_t wanted;       /* The number of replicas to write. */
+    size_t minimum;      /* The number of replicas required for success. */
+    int64_t length;      /* The object's length, or -1 if it is unknown. */
+    const char *type;    /* The Content-Type to store, or NULL. */
+    const char *headers; /* Other headers to store, as lines (stored_headers.h), or NULL. */
     /* If this is not NULL, replicate_end() replaces `headers` with the lines that it points to,
      * unless the headers were sent already. `type` must then stay valid until that call. */
     const char *const *last_headers;
@@ -40,18 +40,18 @@ struct replicate_spec {
     const char *expected_md5;
     /* The volumes check `expected_md5` instead of the master. All candidates must be
      * larder-volumes. */
-    bool checked_there;
+    bool volumes_verify;
     /* The caller may still reject the object before replicate_end(), so the last byte is held
      * back. */
     bool checked_late;
-    bool impatient; /* A stalled volume is dropped even if it is needed to reach `minimum`. */
+    bool drop_stalled; /* A stalled volume is dropped even if it is needed to reach `minimum`. */
     /* If this is not NULL, it is a list of parts that each candidate already has and is to join
      * (larder-protocol(7), 'Parts'). The caller then supplies no bytes, and calls only
      * replicate_end(). The string must stay valid until replicate_free(). */
     const char *parts;
     /* Called when the buffer has space again, after replicate_data() accepted only part of its
      * input. */
-    void (*room)(void *arg);
+    void (*resume)(void *arg);
     /* Called once, when the write has ended. ST_OK means that at least `minimum` replicas are
      * durable. Errors include ST_DIGEST, ST_UNAVAILABLE, ST_NO_SPACE, ST_TOO_LARGE, ST_NOT_LEADER,
      * and ST_PEER if the volumes report different MD5s. The caller can then use replicate_result(),

@@ -43,7 +43,7 @@ void cors_expose(const struct config *config, struct http_request *req, const ch
         http_reply_header(req, "Access-Control-Expose-Headers", name);
 }
 
-bool cors_answer(const struct config *config, struct http_request *req)
+bool cors_respond(const struct config *config, struct http_request *req)
 {
     if (!config->cors.count)
         return false;

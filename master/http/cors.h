@@ -18,6 +18,6 @@ const char *cors_origin(const struct config *config, const struct http_request *
 void cors_expose(const struct config *config, struct http_request *req, const char *name);
 /* Adds the CORS headers to the future response. If the request is a preflight (OPTIONS), this also
  * responds to it and returns true. */
-bool cors_answer(const struct config *config, struct http_request *req) MUST_CHECK;
+bool cors_respond(const struct config *config, struct http_request *req) MUST_CHECK;
 
 #endif

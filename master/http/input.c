@@ -10,7 +10,7 @@
 
 enum { TEXT_MAX = 4096 };
 
-bool input_lists(const char *list, const char *item, size_t len)
+bool input_list_has(const char *list, const char *item, size_t len)
 {
     while (*list) {
         size_t part = strcspn(list, ",");

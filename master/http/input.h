@@ -17,7 +17,7 @@ struct key;
 struct worker;
 
 /* Returns whether the comma-separated `list` contains the `len` bytes at `item`. */
-bool input_lists(const char *list, const char *item, size_t len) MUST_CHECK;
+bool input_list_has(const char *list, const char *item, size_t len) MUST_CHECK;
 /* Parses a string that consists only of decimal digits, and returns false for any other string.
  * Unlike decimal_parse(), it accepts a number that is too large, and yields UINT64_MAX. */
 bool input_is_number(const char *text, uint64_t *number) MUST_CHECK;

@@ -43,7 +43,7 @@ static void relay_end(struct relay *relay, enum status st)
 {
     if (relay->started)
         http_reply_end(relay->req, !st);
-    relay->endpoint->over(relay->arg, relay->started ? ST_OK : st);
+    relay->endpoint->done(relay->arg, relay->started ? ST_OK : st);
     reader_free(relay->source);
     stored_free(&relay->object);
     free(relay);
@@ -56,9 +56,9 @@ static enum status start_response(struct relay *relay)
     struct buf lines = BUF_INIT;
     char date[DATE_SIZE];
     size_t len;
-    if (!stored_headers_find(meta->fields, "Content-Type", &len))
+    if (!stored_headers_find(meta->headers, "Content-Type", &len))
         buf_adds(&lines, "Content-Type: " META_TYPE_DEFAULT "\n");
-    buf_adds(&lines, meta->fields);
+    buf_adds(&lines, meta->headers);
     relay->started = buf_ok(&lines);
     if (relay->started) {
         date_format((time_t)(meta->time_ms / 1000), date);
@@ -70,7 +70,7 @@ static enum status start_response(struct relay *relay)
                                relay->offset, relay->offset + relay->length - 1, meta->size);
         sandbox_response(relay->worker->master, req, lines.data,
                          relay->endpoint->asks_for_password);
-        relay->endpoint->describe(relay->arg, &relay->object, lines.data, relay->status);
+        relay->endpoint->add_headers(relay->arg, &relay->object, lines.data, relay->status);
         http_reply_start_length(req, relay->status, relay->length);
     }
     buf_free(&lines);
@@ -111,7 +111,7 @@ static void relay_ended(void *arg, enum status st)
     }
     reader_free(relay->source);
     relay->source = NULL;
-    stored_find(relay->worker, &relay->object, relay_found, relay);
+    stored_find_eager(relay->worker, &relay->object, relay_found, relay);
 }
 
 static enum status plan_response(struct relay *relay)
@@ -145,8 +145,8 @@ static void relay_found(void *arg, enum status st)
         return;
     }
     relay->source = reader_new(&(struct reader_spec){.worker = relay->worker,
-                                                     .request = http_request_id(relay->req),
-                                                     .value = &relay->object,
+                                                     .request_id = http_request_id(relay->req),
+                                                     .object = &relay->object,
                                                      .offset = relay->offset,
                                                      .length = relay->length});
     if (relay->source)
@@ -160,10 +160,10 @@ void relay_start(struct worker *worker, struct http_request *req, const struct k
 {
     struct relay *relay = malloc(sizeof *relay);
     if (!relay) {
-        endpoint->over(arg, ST_NO_MEMORY);
+        endpoint->done(arg, ST_NO_MEMORY);
         return;
     }
     *relay = (struct relay){
         .worker = worker, .req = req, .endpoint = endpoint, .arg = arg, .object.key = *key};
-    stored_find(worker, &relay->object, relay_found, relay);
+    stored_find_eager(worker, &relay->object, relay_found, relay);
 }

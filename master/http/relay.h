@@ -22,10 +22,10 @@ struct relay_endpoint {
     enum status (*narrow)(void *arg, const struct stored *object, struct conditions *conditions);
     /* Adds the object's stored headers to the response. `lines` contains them in the form that
      * stored_headers_next() reads. */
-    void (*describe)(void *arg, const struct stored *object, char *lines, int status);
+    void (*add_headers)(void *arg, const struct stored *object, char *lines, int status);
     /* Called once at the end. ST_OK means that a response was sent. With any other status, the
      * endpoint must send the error response. */
-    void (*over)(void *arg, enum status st);
+    void (*done)(void *arg, enum status st);
     bool asks_for_password; /* This is passed to sandbox_response(). */
 };
 

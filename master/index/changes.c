@@ -200,7 +200,7 @@ static void wake(struct changes *changes, const struct changes_item *item)
 void changes_publish(struct changes *changes, uint64_t sequence)
 {
     if (changes->staged_lost) {
-        changes_lose(changes, sequence);
+        changes_reset(changes, sequence);
         return;
     }
     (void)pthread_mutex_lock(&changes->lock);
@@ -223,7 +223,7 @@ void changes_publish(struct changes *changes, uint64_t sequence)
     drop_staged(changes);
 }
 
-void changes_lose(struct changes *changes, uint64_t sequence)
+void changes_reset(struct changes *changes, uint64_t sequence)
 {
     (void)pthread_mutex_lock(&changes->lock);
     drop_all(changes, sequence);

@@ -56,7 +56,7 @@ void changes_publish(struct changes *changes, uint64_t sequence);
 /* Drops all events, including staged ones, and continues at `sequence`. Watchers that have not
  * reached that number must start over. This is used when the preceding changes are unknown, such as
  * at startup or after a failed write. */
-void changes_lose(struct changes *changes, uint64_t sequence);
+void changes_reset(struct changes *changes, uint64_t sequence);
 
 /* --- For watchers. These functions are thread-safe. --- */
 

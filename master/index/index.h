@@ -76,13 +76,13 @@ void index_close(struct index *index);
 enum status index_get(struct index *index, const struct key *key, struct record *rec) MUST_CHECK;
 /* Reads a key's current version as index_get() does, but into a view, and uses the record cache. On
  * a cache hit, `view` points to strings that live as long as the index. Otherwise it points into
- * the caller's buffer `text`. `ticket` is filled in for index_keep(). */
-enum status index_look(struct index *index, const struct key *key, struct buf *text,
-                       struct record_view *view, struct record_cache_ticket *ticket) MUST_CHECK;
-/* Caches the unmodified view that index_look() returned, together with ticket->stamp
+ * the caller's buffer `text`. `ticket` is filled in for index_cache_view(). */
+enum status index_get_view(struct index *index, const struct key *key, struct buf *text,
+                           struct record_view *view, struct record_cache_ticket *ticket) MUST_CHECK;
+/* Caches the unmodified view that index_get_view() returned, together with ticket->stamp
  * (record_cache.h). */
-void index_keep(struct index *index, const struct key *key, const struct record_view *view,
-                const struct record_cache_ticket *ticket);
+void index_cache_view(struct index *index, const struct key *key, const struct record_view *view,
+                      const struct record_cache_ticket *ticket);
 /* Reads a key's version and its work. If neither exists, returns ST_OK and a KEY_ABSENT record. */
 enum status index_get_all(struct index *index, const struct key *key,
                           struct record *rec) MUST_CHECK;
@@ -118,7 +118,7 @@ struct index_change {
     /* If set, the committer is woken at the end of this iteration of the event loop. The changes of
      * one iteration then finish together, and their requests to volumes share batches.
      * index_commit() must be called on the thread of `loop`. */
-    bool at_end_of_pass;
+    bool at_end_of_iteration;
     /* The remaining members are private. */
     bool refused; /* One of the records violates an invariant. */
     enum status st;
@@ -255,12 +255,12 @@ enum status index_scan_states(
     bool (*fn)(void *arg, const char *key, size_t len, enum key_state state), void *arg) MUST_CHECK;
 /* Scans all keys as index_scan() does, but skips records that do not contain `text`. They are not
  * decoded, which cuts the cost to a third. */
-enum status index_scan_naming(struct index *index, const char *text,
-                              bool (*fn)(void *arg, const char *key, size_t len,
-                                         const struct record *rec),
-                              void *arg) MUST_CHECK;
+enum status index_scan_containing(struct index *index, const char *text,
+                                  bool (*fn)(void *arg, const char *key, size_t len,
+                                             const struct record *rec),
+                                  void *arg) MUST_CHECK;
 /* Scans the keys that have work. Each record holds only the work. Work that cannot be parsed is
- * skipped and counted in index_damaged(). The scan then continues, but finally returns
+ * skipped and counted in index_corrupt_count(). The scan then continues, but finally returns
  * ST_CORRUPT. */
 enum status index_scan_work(struct index *index, const struct buf *start,
                             bool (*fn)(void *arg, const char *key, size_t len,
@@ -295,7 +295,7 @@ const char *index_path(const struct index *index);
  * may change it. */
 void index_id(struct index *index, char id[IDENTITY_SIZE + 1]);
 /* Returns when the index was created, or first opened by larder, in Unix milliseconds. */
-uint64_t index_born_ms(const struct index *index);
+uint64_t index_created_ms(const struct index *index);
 size_t index_queued(struct index *index);
 /* Returns the result of the committer's last write. */
 enum status index_health(struct index *index);
@@ -307,9 +307,9 @@ bool index_has_spare(const struct index *index, uint64_t bytes) MUST_CHECK;
 /* Returns true while the thread of index_warm() is reading. */
 bool index_warming(struct index *index);
 /* Reports the record cache's hits, misses and number of keys. */
-void index_recalled(struct index *index, uint64_t *hits, uint64_t *misses, uint64_t *keys);
+void index_cache_counters(struct index *index, uint64_t *hits, uint64_t *misses, uint64_t *keys);
 /* Returns the number of keys with unparsable records that were found since startup, up to 64. */
-uint64_t index_damaged(struct index *index);
+uint64_t index_corrupt_count(struct index *index);
 /* Reports how many changes the committer has handled, and in how many writes. */
 void index_counters(struct index *index, uint64_t *changes, uint64_t *writes);
 

@@ -44,7 +44,7 @@ void index_change_begin(struct index_change *change, struct loop *loop,
                         void (*committed)(void *arg, enum status st), void *arg)
 {
     buf_clear(&change->ops);
-    change->lazy = change->at_end_of_pass = change->refused = false;
+    change->lazy = change->at_end_of_iteration = change->refused = false;
     change->loop = loop;
     change->committed = committed;
     change->arg = arg;
@@ -284,10 +284,10 @@ static enum status reopen(struct index *index)
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
     /* Reopening may have made the failed write visible. */
     if (index->record_cache)
-        record_cache_forget(index->record_cache);
+        record_cache_clear(index->record_cache);
     /* While the database is closed, another process could replace it. */
     if (st && index->key_filter)
-        key_filter_void(index->key_filter);
+        key_filter_disable(index->key_filter);
     (void)pthread_rwlock_unlock(&index->db_lock);
     log_event(st ? LOG_ERROR : LOG_WARN, "index", "event=reopened status=\"%s\" error=\"%s\"",
               status_text(st), error ? error : "");
@@ -335,7 +335,7 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
     /* Reopening may have made a failed write visible without any events, so watchers must start
      * over. */
     if (changes && (st || index->reopened))
-        changes_lose(changes, sequence);
+        changes_reset(changes, sequence);
     else if (changes)
         changes_publish(changes, sequence);
     index->reopened = index->reopened && st;
@@ -462,7 +462,7 @@ void index_commit(struct index *index, struct index_change *change)
         loop_post(change->loop, result_of(change, change->refused ? ST_INTERNAL : ST_NO_MEMORY));
         return;
     }
-    bool deferred = change->at_end_of_pass;
+    bool deferred = change->at_end_of_iteration;
     if (deferred) {
         change->wake = (struct loop_later){.fn = wake_committer, .arg = index};
         loop_later(change->loop, &change->wake);
@@ -598,7 +598,7 @@ enum status index_open(struct index **to, const struct index_options *options)
         index->key_filter = make_filter(index);
         index_recheck_suspects(index);
         if (options->changes)
-            changes_lose(options->changes, index->sequence); /* The ring starts empty. */
+            changes_reset(options->changes, index->sequence); /* The ring starts empty. */
         st = thread_start(&index->committer, committer, index) ? ST_OK : ST_NO_MEMORY;
     }
     if (st) {
@@ -640,7 +640,7 @@ void index_close(struct index *index)
         return;
     index_stop(index);
     if (!index->options.log)
-        index_note_end(index);
+        index_note_shutdown(index);
     flush_tables(index);
     free_index(index);
 }

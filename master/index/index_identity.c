@@ -183,7 +183,7 @@ enum status index_load(struct index *index)
     return st;
 }
 
-void index_note_end(struct index *index)
+void index_note_shutdown(struct index *index)
 {
     if (index->broken)
         return;
@@ -290,7 +290,7 @@ void index_id(struct index *index, char id[IDENTITY_SIZE + 1])
     (void)pthread_mutex_unlock(&index->lock);
 }
 
-uint64_t index_born_ms(const struct index *index)
+uint64_t index_created_ms(const struct index *index)
 {
     return index->born_ms;
 }

@@ -255,14 +255,14 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
     (void)pthread_rwlock_wrlock(&index->db_lock);
     index_drop_snapshots(index);
     if (index->key_filter)
-        key_filter_void(index->key_filter);
+        key_filter_disable(index->key_filter);
     ldb_close(index->db);
     index->db = NULL;
     enum status st = swap(arg, index->path);
     (void)pthread_mutex_lock(&index->lock); /* The sequence number and IDs are about to change. */
     enum status opened = index_open_db(index);
     if (index->record_cache) /* No reader has seen the new database yet. */
-        record_cache_forget(index->record_cache);
+        record_cache_clear(index->record_cache);
     if (!st && !opened)
         index->sequence = index->recorded;
     (void)pthread_mutex_unlock(&index->lock);
@@ -272,7 +272,7 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
         st = opened;
     if (!st) {
         if (index->options.changes) /* The events between the old and new states are unknown. */
-            changes_lose(index->options.changes, index->sequence);
+            changes_reset(index->options.changes, index->sequence);
         st = note_following(index, index->sequence);
     }
     (void)pthread_mutex_unlock(&index->write_lock);

@@ -55,7 +55,7 @@ static enum status report_if_corrupt(struct index *index, enum status st, const 
     return st;
 }
 
-uint64_t index_damaged(struct index *index)
+uint64_t index_corrupt_count(struct index *index)
 {
     (void)pthread_mutex_lock(&index->corrupt_lock);
     uint64_t count = index->corrupt_count;
@@ -74,7 +74,7 @@ static enum status get(struct index *index, const char *prefix, const struct key
     (void)pthread_rwlock_rdlock(&index->db_lock);
     enum status st = ST_IO;
     if (index->db)
-        st = (once ? ldb_get_once : ldb_get)(index->db, full, prefix_len + key->len, out);
+        st = (once ? ldb_get_uncached : ldb_get)(index->db, full, prefix_len + key->len, out);
     (void)pthread_rwlock_unlock(&index->db_lock);
     if (st && st != ST_NOT_FOUND)
         log_event(LOG_ERROR, "index", "event=read-failed status=\"%s\"", status_text(st));
@@ -121,13 +121,13 @@ enum status index_get_meta(struct index *index, const struct key *key, const str
 {
     buf_clear(text);
     enum status st = get(index, INDEX_META, key, false, text);
-    return st || meta_look(meta, buf_text(text), rec->generation, rec->md5) ? st : ST_NOT_FOUND;
+    return st || meta_decode(meta, buf_text(text), rec->generation, rec->md5) ? st : ST_NOT_FOUND;
 }
 
-enum status index_look(struct index *index, const struct key *key, struct buf *text,
-                       struct record_view *view, struct record_cache_ticket *ticket)
+enum status index_get_view(struct index *index, const struct key *key, struct buf *text,
+                           struct record_view *view, struct record_cache_ticket *ticket)
 {
-    *ticket = (struct record_cache_ticket){.known = false};
+    *ticket = (struct record_cache_ticket){.found = false};
     if (index->record_cache && record_cache_find(index->record_cache, key, view, ticket))
         return ST_OK;
     if (index->key_filter && key_filter_lacks(index->key_filter, key->bytes, key->len))
@@ -139,14 +139,14 @@ enum status index_look(struct index *index, const struct key *key, struct buf *t
                                   key->bytes, key->len);
 }
 
-void index_keep(struct index *index, const struct key *key, const struct record_view *view,
-                const struct record_cache_ticket *ticket)
+void index_cache_view(struct index *index, const struct key *key, const struct record_view *view,
+                      const struct record_cache_ticket *ticket)
 {
     if (index->record_cache)
-        record_cache_keep(index->record_cache, key, view, ticket);
+        record_cache_put(index->record_cache, key, view, ticket);
 }
 
-void index_recalled(struct index *index, uint64_t *hits, uint64_t *misses, uint64_t *keys)
+void index_cache_counters(struct index *index, uint64_t *hits, uint64_t *misses, uint64_t *keys)
 {
     *hits = *misses = *keys = 0;
     if (index->record_cache)
@@ -194,10 +194,10 @@ enum status index_scan(struct index *index, const struct buf *prefix, const stru
     return scan(index, prefix, start, NULL, fn, arg);
 }
 
-enum status index_scan_naming(struct index *index, const char *text,
-                              bool (*fn)(void *arg, const char *key, size_t len,
-                                         const struct record *rec),
-                              void *arg)
+enum status index_scan_containing(struct index *index, const char *text,
+                                  bool (*fn)(void *arg, const char *key, size_t len,
+                                             const struct record *rec),
+                                  void *arg)
 {
     return scan(index, NULL, NULL, text, fn, arg);
 }

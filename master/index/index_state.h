@@ -114,7 +114,7 @@ void index_put_number(struct index *index, const char *key, uint64_t number);
 enum status index_load(struct index *index) MUST_CHECK;
 /* Records a clean shutdown after the last commit, so that sequence numbers continue without a gap.
  * If this or the previous write fails, the next start skips ahead, which is harmless. */
-void index_note_end(struct index *index);
+void index_note_shutdown(struct index *index);
 
 /* --- Other files --- */
 

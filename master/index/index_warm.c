@@ -35,7 +35,7 @@ static void cache_record(struct index *index, const struct index_cursor *cursor,
         return;
     const struct record_cache_ticket ticket = {
         .time = time, .stamp = index->stamp(index->stamp_arg, &name, &view)};
-    record_cache_keep(index->record_cache, &name, &view, &ticket);
+    record_cache_put(index->record_cache, &name, &view, &ticket);
 }
 
 static void *warm(void *arg)

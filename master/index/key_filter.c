@@ -84,7 +84,7 @@ void key_filter_complete(struct key_filter *key_filter)
     (void)atomic_compare_exchange_strong(&key_filter->state, &filling, KEY_FILTER_COMPLETE);
 }
 
-void key_filter_void(struct key_filter *key_filter)
+void key_filter_disable(struct key_filter *key_filter)
 {
     atomic_store(&key_filter->state, KEY_FILTER_DISABLED);
 }

@@ -28,7 +28,7 @@ void key_filter_add(struct key_filter *key_filter, const char *key, size_t len);
 /* Enables the filter, after all existing keys have been added. */
 void key_filter_complete(struct key_filter *key_filter);
 /* Disables the filter permanently, because the database may be replaced. */
-void key_filter_void(struct key_filter *key_filter);
+void key_filter_disable(struct key_filter *key_filter);
 
 /* Returns true if the key is certainly not in the index. */
 bool key_filter_lacks(const struct key_filter *key_filter, const char *key, size_t len) MUST_CHECK;

@@ -102,12 +102,12 @@ bool keylock_try(struct keylock *locks, const struct key *key)
     return try_lock(locks, key, false);
 }
 
-bool keylock_try_quietly(struct keylock *locks, const struct key *key)
+bool keylock_try_background(struct keylock *locks, const struct key *key)
 {
     return try_lock(locks, key, true);
 }
 
-bool keylock_is_quiet(struct keylock *locks, const struct key *key)
+bool keylock_is_background(struct keylock *locks, const struct key *key)
 {
     const struct held *held = *lock_and_find(locks, key);
     bool background = held && held->background;

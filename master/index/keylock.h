@@ -26,9 +26,9 @@ void keylock_guard(struct keylock *locks, bool (*closed)(const void *arg, const 
  * out. Thread-safe. */
 bool keylock_try(struct keylock *locks, const struct key *key) MUST_CHECK;
 /* Locks a key as keylock_try() does, but on behalf of background work. */
-bool keylock_try_quietly(struct keylock *locks, const struct key *key) MUST_CHECK;
+bool keylock_try_background(struct keylock *locks, const struct key *key) MUST_CHECK;
 /* Returns true if background work holds the key's lock. */
-bool keylock_is_quiet(struct keylock *locks, const struct key *key);
+bool keylock_is_background(struct keylock *locks, const struct key *key);
 /* Releases a lock that the caller holds. Any thread may do this. */
 void keylock_release(struct keylock *locks, const struct key *key);
 /* Calls fn for each locked key. fn must not call into this module. */

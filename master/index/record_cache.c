@@ -66,7 +66,7 @@ struct entry {
 union draft {
     struct entry entry;
     char bytes[sizeof(struct entry) + KEY_CAPACITY + sizeof(uint64_t) + MD5_SIZE +
-               RECORD_COPIES_MAX * sizeof(uint16_t) + UNIT];
+               RECORD_REPLICAS_MAX * sizeof(uint16_t) + UNIT];
 };
 
 _Static_assert(BYTES_MIN / SHARDS - BYTES_MIN / SHARDS / 8 >= sizeof(union draft),
@@ -261,7 +261,7 @@ bool record_cache_find(struct record_cache *cache, const struct key *key, struct
     if (*lookup.link) {
         struct entry *entry = entry_of(lookup.shard, *lookup.link);
         entry->bits |= USED;
-        ticket->known = true;
+        ticket->found = true;
         ticket->stamp = entry->stamp;
         read_entry(entry, cache->places, view);
         lookup.shard->hits++;
@@ -269,11 +269,11 @@ bool record_cache_find(struct record_cache *cache, const struct key *key, struct
         lookup.shard->misses++;
     }
     (void)pthread_mutex_unlock(&lookup.shard->lock);
-    return ticket->known;
+    return ticket->found;
 }
 
-void record_cache_keep(struct record_cache *cache, const struct key *key,
-                       const struct record_view *view, const struct record_cache_ticket *ticket)
+void record_cache_put(struct record_cache *cache, const struct key *key,
+                      const struct record_view *view, const struct record_cache_ticket *ticket)
 {
     union draft draft;
     if (!write_entry(&draft, key, view, ticket->stamp, cache->places))
@@ -331,7 +331,7 @@ static void empty(const struct record_cache *cache, struct shard *shard)
 }
 
 /* A shard that has a change in progress keeps its `changing` flag. */
-void record_cache_forget(struct record_cache *cache)
+void record_cache_clear(struct record_cache *cache)
 {
     for (size_t i = 0; i < SHARDS; i++) {
         struct shard *shard = &cache->shards[i];

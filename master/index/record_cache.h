@@ -25,11 +25,11 @@
 
 struct record_cache;
 
-/* State that a reader carries from record_cache_find() to record_cache_keep(). */
+/* State that a reader carries from record_cache_find() to record_cache_put(). */
 struct record_cache_ticket {
     uint64_t time;  /* The value of record_cache_now() before the index was read. */
     uint64_t stamp; /* A value that the caller caches along with the record, or 0. */
-    bool known;     /* The key was found in the cache. */
+    bool found;     /* The key was found in the cache. */
 };
 
 /* Creates a cache of the given size, but at least 2 MiB. Returns NULL if out of memory. */
@@ -49,8 +49,8 @@ uint64_t record_cache_now(const struct record_cache *record_cache) MUST_CHECK;
 /* Caches a record that was read from the index after ticket->time, together with ticket->stamp. If
  * the key is already cached, only updates its stamp. Does nothing if the key may have changed since
  * that time, or if memory runs out. Thread-safe. */
-void record_cache_keep(struct record_cache *record_cache, const struct key *key,
-                       const struct record_view *view, const struct record_cache_ticket *ticket);
+void record_cache_put(struct record_cache *record_cache, const struct key *key,
+                      const struct record_view *view, const struct record_cache_ticket *ticket);
 
 /* These functions are steps 1 and 3 above. Only one thread at a time may use them.
  * record_cache_changed() ends the changes of all keys that were announced since its last call. */
@@ -58,7 +58,7 @@ void record_cache_changing(struct record_cache *record_cache, const char *key, s
 void record_cache_changed(struct record_cache *record_cache);
 /* Empties the cache and invalidates all tickets. When the database is reopened or replaced, call
  * this before readers can see the new one. Thread-safe. */
-void record_cache_forget(struct record_cache *record_cache);
+void record_cache_clear(struct record_cache *record_cache);
 
 /* Reports the numbers of hits, misses and cached keys. Thread-safe. */
 void record_cache_counters(struct record_cache *record_cache, uint64_t *hits, uint64_t *misses,

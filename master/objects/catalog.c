@@ -22,7 +22,7 @@ enum { LOOKUPS_AT_ONCE = 32 };
 
 static void describe(struct catalog_entry *entry, const struct meta *meta, const char *md5)
 {
-    entry->kind = CATALOG_VALUE;
+    entry->kind = CATALOG_OBJECT;
     entry->size = meta->size;
     entry->time_ms = meta->time_ms;
     memcpy(entry->md5, md5, strlen(md5) + 1);
@@ -77,7 +77,7 @@ static void read_metadata(struct scan *scan, struct catalog_entry *entry,
     if (!index_cursor_seek(cursor, key) || cursor->key_len != key->len ||
         memcmp(cursor->key, key->data, key->len) != 0)
         return;
-    if (meta_look(&meta, cursor->value, view->generation, view->md5))
+    if (meta_decode(&meta, cursor->value, view->generation, view->md5))
         describe(entry, &meta, view->md5);
     (void)!index_cursor_next(cursor);
 }
@@ -115,7 +115,7 @@ static bool scan_key(struct scan *scan)
     struct catalog *page = scan->page;
     struct index_cursor *cursor = &scan->keys;
     struct record_view view;
-    if (key_is_internal(cursor->key, cursor->key_len) && !page->own)
+    if (key_is_internal(cursor->key, cursor->key_len) && !page->internal)
         return skip_prefix(scan, strlen(KEY_INTERNAL));
     if ((scan->st = record_view_decode(&view, cursor->value, cursor->value_len)))
         return false;
@@ -168,7 +168,7 @@ void catalog_add_rows(const struct catalog *page, struct buf *rows)
     for (const struct catalog_entry *entry = page->entries; entry < page->entries + page->count;
          entry++) {
         char text[ROW_MAX] = {entry->kind == CATALOG_FOLDER ? '/' : 0};
-        if (entry->kind == CATALOG_VALUE)
+        if (entry->kind == CATALOG_OBJECT)
             (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %s,%s", entry->size,
                            entry->time_ms, entry->md5, entry->etag);
         entry_add_op(rows, "", entry->key, entry->len, text, strlen(text));
@@ -185,7 +185,7 @@ static bool add_merged_row(void *arg, const struct entry_op *row)
     if (entry && comma &&
         sscanf(text, "%" SCNu64 " %" SCNu64 " %32[^,]", &entry->size, &entry->time_ms,
                entry->md5) >= 2) {
-        entry->kind = CATALOG_VALUE;
+        entry->kind = CATALOG_OBJECT;
         (void)snprintf(entry->etag, sizeof entry->etag, "%s", comma + 1);
     }
     return entry != NULL;
@@ -195,7 +195,7 @@ static void prepare_merge(void *arg, struct buf *path)
 {
     struct catalog *page = arg;
     buf_addf(path, "/admin/catalog?tail=%zu%s%s", page->tail, page->names_only ? "&names" : "",
-             page->own ? "&hidden" : "");
+             page->internal ? "&hidden" : "");
     merge_add_key(path, "prefix", &page->prefix);
     /* A longer delimiter cannot occur in any key. */
     if (page->prefix.len + page->delimiter.len <= KEY_CAPACITY)
@@ -277,10 +277,10 @@ void catalog_start(struct catalog *page, struct worker *worker,
     page->pager = (struct pager){.merge = {.worker = worker,
                                            .start = &page->start,
                                            .expected = page->limit,
-                                           .take = add_merged_row,
+                                           .add_row = add_merged_row,
                                            .done = page_read,
                                            .arg = page},
-                                 .local = page->here,
+                                 .local = page->local,
                                  .read = read_page,
                                  .prepare_merge = prepare_merge};
     clear(page);

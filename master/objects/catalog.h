@@ -19,7 +19,7 @@
 #include "master/shards/pager.h"
 
 enum catalog_kind {
-    CATALOG_VALUE,
+    CATALOG_OBJECT,
     CATALOG_FOLDER, /* A folder, which represents all keys that begin with its name. */
     /* A key without metadata. Either `names_only` is set, or the object was deleted while the page
      * was being read. */
@@ -45,8 +45,8 @@ struct catalog {
     size_t tail;
     size_t limit;    /* The maximum number of entries. */
     bool names_only; /* Omits sizes, times and ETags. */
-    bool own;        /* Includes internal keys. */
-    bool here;       /* Lists only the keys of the local shard. */
+    bool internal;   /* Includes internal keys. */
+    bool local;      /* Lists only the keys of the local shard. */
     /* These members hold the result. Entries are sorted bytewise. */
     struct catalog_entry *entries;
     size_t count;

@@ -50,7 +50,7 @@ static void delete_recorded(void *arg, enum status st)
 {
     struct edit *edit = arg;
     if (!st)
-        st = purge_start(edit->worker, edit->op.request, &edit->key, &edit->rec, false,
+        st = purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
                          delete_purged, edit);
     if (st)
         edit_end(edit, st, NULL);
@@ -84,7 +84,7 @@ static void delete_finished(void *arg, enum status st UNUSED)
     struct edit *edit = arg;
     bool risk = at_risk(edit);
     if (risk)
-        log_event(LOG_WARN, "delete", "request=%s event=no-tombstone copies=%zu", edit->op.request,
-                  edit->rec.garbage.count);
+        log_event(LOG_WARN, "delete", "request=%s event=no-tombstone copies=%zu",
+                  edit->op.request_id, edit->rec.garbage.count);
     edit_end(edit, risk ? ST_UNAVAILABLE : ST_OK, NULL);
 }

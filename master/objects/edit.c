@@ -47,7 +47,7 @@ enum {
 static void edit_try(void *arg);
 static void edit_lock(struct edit *edit);
 static void edit_check_conditions(struct edit *edit);
-static void edit_heads_done(void *arg, const struct fanout_answer *responses, size_t count);
+static void edit_heads_done(void *arg, const struct fanout_response *responses, size_t count);
 static void edit_begin(struct edit *edit, enum status st);
 
 static enum status edit_new(struct worker *worker, const struct key *key,
@@ -65,7 +65,7 @@ static enum status edit_new(struct worker *worker, const struct key *key,
     if (eager)
         edit_try(edit);
     else
-        edit_again(edit);
+        edit_restart(edit);
     return ST_OK;
 }
 
@@ -81,7 +81,7 @@ enum status edit_submit_eager(struct worker *worker, const struct key *key,
     return edit_new(worker, key, flow, op, true);
 }
 
-void edit_again(struct edit *edit)
+void edit_restart(struct edit *edit)
 {
     edit->wait_start_ms = loop_now_ms();
     edit->message = (struct loop_message){.fn = edit_try, .arg = edit};
@@ -109,12 +109,12 @@ static void edit_try(void *arg)
 {
     struct edit *edit = arg;
     const struct master *master = edit->worker->master;
-    if (master->noting_restored || index_restored(master->index)) {
+    if (master->marking_restored || index_restored(master->index)) {
         edit_end(edit, ST_READ_ONLY, NULL);
         return;
     }
     bool settling = volumes_settling(master->volumes, master->config->replicas);
-    bool blocked = settling || keylock_is_quiet(master->locks, &edit->key);
+    bool blocked = settling || keylock_is_background(master->locks, &edit->key);
     if (!blocked || !retry_later(edit, settling ? VOLUMES_WAIT_MS : BACKGROUND_WAIT_MS))
         edit_lock(edit);
 }
@@ -132,7 +132,7 @@ static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
     enum index_doubt doubt = shards_doubt(master->shards);
-    if (doubt == DOUBT_NO_QUORUM || doubt > DOUBT_ASKING) { /* This may be the wrong index. */
+    if (doubt == DOUBT_NO_QUORUM || doubt > DOUBT_CHECKING) { /* This may be the wrong index. */
         edit_end(edit, ST_UNAVAILABLE, NULL);
         return;
     }
@@ -187,8 +187,8 @@ static void add_condition(struct edit *edit, const char *name, const char *value
 static enum status send_heads(struct edit *edit)
 {
     struct volumes *volumes = edit->worker->master->volumes;
-    struct fanout_item items[2 * RECORD_COPIES_MAX];
-    const char *places[RECORD_COPIES_MAX];
+    struct fanout_item items[2 * RECORD_REPLICAS_MAX];
+    const char *places[RECORD_REPLICAS_MAX];
     size_t replicas = 0;
     size_t count = 0;
     for (size_t i = 0; i < edit->rec.place_count; i++)
@@ -202,8 +202,8 @@ static enum status send_heads(struct edit *edit)
             items[count++] = (struct fanout_item){.place = places[i],
                                                   .generation = edit->rec.generation,
                                                   .naming = edit->rec.naming,
-                                                  .field = header};
-    return fanout_start(edit->worker, edit->op.request, "HEAD", &edit->key, items, count,
+                                                  .header = header};
+    return fanout_start(edit->worker, edit->op.request_id, "HEAD", &edit->key, items, count,
                         HEAD_TIMEOUT_MS, edit_heads_done, edit);
 }
 
@@ -218,7 +218,7 @@ static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
     if (known)
         meta_etag(&meta, edit->rec.md5, etag);
     buf_free(&text);
-    return known && conditions_name(tags, etag, weak);
+    return known && conditions_match(tags, etag, weak);
 }
 
 static void edit_check_conditions(struct edit *edit)
@@ -248,7 +248,7 @@ static void edit_check_conditions(struct edit *edit)
 
 /* Evaluates the replicas' responses to one condition. If `excluded` is set (If-None-Match), a
  * failure on any replica fails the condition. Otherwise, success on any replica satisfies it. */
-static enum status evaluate(const struct fanout_answer *responses, size_t count, bool excluded)
+static enum status evaluate(const struct fanout_response *responses, size_t count, bool excluded)
 {
     size_t holds = 0;
     size_t fails = 0;
@@ -262,7 +262,7 @@ static enum status evaluate(const struct fanout_answer *responses, size_t count,
     return (excluded ? fails > 0 : holds == 0) ? ST_CONDITION : ST_OK;
 }
 
-static void edit_heads_done(void *arg, const struct fanout_answer *responses, size_t count)
+static void edit_heads_done(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct edit *edit = arg;
     const char *header = edit->conditions.data;
@@ -290,7 +290,7 @@ static void edit_begin(struct edit *edit, enum status st)
 static void begin_change(struct edit *edit, void (*committed)(void *edit, enum status st))
 {
     index_change_begin(&edit->change, edit->worker->loop, committed, edit);
-    edit->change.at_end_of_pass = true;
+    edit->change.at_end_of_iteration = true;
     index_change_record(&edit->change, &edit->key, &edit->rec);
     if (edit->rec.state == KEY_DELETED)
         index_change_meta(&edit->change, &edit->key, &edit->rec, NULL);

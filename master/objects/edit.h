@@ -39,7 +39,7 @@ struct rebalance_result {
 /* The caller's description of an edit. It is copied, but everything that it points to must stay
  * valid until `done` is called. */
 struct edit_operation {
-    const char *request; /* the request's ID, for log lines */
+    const char *request_id; /* the request's ID, for log lines */
     /* The values of If-Match, If-None-Match and If-Unmodified-Since. Each may be NULL. */
     const char *match, *none_match, *unmodified;
     const struct put_operation *put;    /* the object that put_flow stores */
@@ -100,11 +100,11 @@ void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enu
 void edit_publish(struct edit *edit, enum changes_event event, const struct meta *meta,
                   void (*committed)(void *edit, enum status st));
 
-/* edit_yield() unlocks the key and discards the record. edit_again() then repeats all steps up to
+/* edit_yield() unlocks the key and discards the record. edit_restart() then repeats all steps up to
  * the flow's `check` and `begin`, starting in the next iteration of the event loop. The flow must
  * not call edit_end() while that is in progress. */
 void edit_yield(struct edit *edit);
-void edit_again(struct edit *edit);
+void edit_restart(struct edit *edit);
 
 /* Unlocks the key, calls the operation's `done`, and frees the edit. `why` explains an error to the
  * client. If it is NULL, a problem of the entire store is reported instead, if there is one. */

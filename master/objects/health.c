@@ -54,7 +54,7 @@ bool health_is_ready(const struct health *health)
     return health_effect(health) < HEALTH_WRITES;
 }
 
-void health_sentence(const struct health *health, char text[HEALTH_TEXT])
+void health_summary(const struct health *health, char text[HEALTH_TEXT])
 {
     static const char *const prefixes[] = {
         "ready",
@@ -82,7 +82,7 @@ static const char *const effects[] = {
 void health_json(const struct health *health, struct buf *out)
 {
     char sentence[HEALTH_TEXT];
-    health_sentence(health, sentence);
+    health_summary(health, sentence);
     buf_addf(out, "\"ready\":%s,", health_is_ready(health) ? "true" : "false");
     add_text(out, "verdict", sentence);
     buf_adds(out, ",\"problems\":[");
@@ -97,8 +97,8 @@ void health_json(const struct health *health, struct buf *out)
     buf_adds(out, "],\n");
 }
 
-void health_adopt(struct health *health, const struct json *problems, unsigned shard,
-                  const char *address)
+void health_merge_shard(struct health *health, const struct json *problems, unsigned shard,
+                        const char *address)
 {
     for (size_t i = 0; i < json_count(problems); i++) {
         const struct json *problem = json_item(problems, i);
@@ -138,20 +138,20 @@ static void check_shard(struct master *master, const struct shard_view *view, st
         health_add(health, HEALTH_WARNING,
                    "Point clients and volumes at another master, then stop this one",
                    "this master has no keys: its shard %u was removed", view->name);
-    if (view->cramped)
+    if (view->low_on_space)
         health_add(health, HEALTH_WARNING, "Free up space on that disk",
                    "shard %u accepts no keys: its index disk is nearly full", view->name);
     if (view->wanted[0])
         health_add(health, HEALTH_WARNING, "Restart that shard's master with matching options",
                    "shard %u runs with '%s', but the first shard with '%s'", view->name,
                    view->settings, view->wanted);
-    if (view->awaited && view->still_ms >= AWAITED_MS)
+    if (view->awaited && view->stalled_ms >= AWAITED_MS)
         health_add(
             health, HEALTH_WARNING,
             "The move resumes when that shard is up and can reach the volumes (their --base) and "
             "all masters (their --advertise). A new shard that has received no keys can be removed",
             "the move of keys is waiting for shard %u", view->awaited);
-    else if (view->still_ms >= STILL_MS)
+    else if (view->stalled_ms >= STILL_MS)
         health_add(health, HEALTH_WARNING,
                    "A long upload can delay the move. Otherwise, check that master's log",
                    "the move of keys from shard %u has been stalled for over a minute", view->name);
@@ -183,7 +183,7 @@ static void check_doubt(enum index_doubt doubt, enum health_effect partial, stru
     const char *advice;
     const char *cause = shards_explain_doubt(doubt, &advice);
     if (cause)
-        health_add(health, doubt < DOUBT_ASKING ? partial : HEALTH_ALL, advice, "%s", cause);
+        health_add(health, doubt < DOUBT_CHECKING ? partial : HEALTH_ALL, advice, "%s", cause);
 }
 
 /* Reports problems with etcd or the leader. Being a follower is not a problem, because changes are
@@ -192,9 +192,9 @@ static void check_cluster(struct master *master, struct health *health)
 {
     struct cluster *cluster = master->cluster;
     enum status st = cluster_ready(cluster);
-    char trouble[ETCD_TROUBLE_MAX];
-    const char *why_void = st ? cluster_why_void(cluster) : NULL;
-    bool no_etcd = st && !cluster_hears_etcd(cluster);
+    char trouble[ETCD_PROBLEM_MAX];
+    const char *why_void = st ? cluster_why_no_index(cluster) : NULL;
+    bool no_etcd = st && !cluster_reaches_etcd(cluster);
     enum health_effect unusable = master->config->stale_reads ? HEALTH_WRITES : HEALTH_ALL;
     if (why_void)
         health_add(health, HEALTH_ALL, "Use another master", "%s", why_void);
@@ -203,13 +203,13 @@ static void check_cluster(struct master *master, struct health *health)
     else if (no_etcd)
         health_add(health, unusable,
                    "Check that a majority of etcd's nodes are up. GETs with ?stale still work",
-                   "%s", etcd_trouble(trouble) ? trouble : "etcd is not responding");
+                   "%s", etcd_problem(trouble) ? trouble : "etcd is not responding");
     else if (st == ST_LAGGING)
         health_add(health, HEALTH_WRITES, "Wait, or use another master",
                    "this master has not caught up with the log in etcd yet");
     else if (st)
         health_add(health, HEALTH_WRITES, "Another master will take over within --session-ttl",
-                   "%s", etcd_trouble(trouble) ? trouble : "there is currently no leader");
+                   "%s", etcd_problem(trouble) ? trouble : "there is currently no leader");
 }
 
 /* Checks the index. A write that failed for lack of space on the index disk is not reported,
@@ -219,11 +219,11 @@ static void check_cluster(struct master *master, struct health *health)
 static void check_index(struct master *master, struct health *health)
 {
     enum status st = index_health(master->index);
-    uint64_t damaged = index_damaged(master->index);
+    uint64_t damaged = index_corrupt_count(master->index);
     const char *path = index_path(master->index);
     uint64_t reserve = master->config->reserve_bytes;
     struct statvfs disk;
-    char trouble[ETCD_TROUBLE_MAX];
+    char trouble[ETCD_PROBLEM_MAX];
     if (statvfs(path, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < reserve)
         health_add(health, master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING,
                    "Free up space on that disk; writes then resume automatically",
@@ -232,7 +232,7 @@ static void check_index(struct master *master, struct health *health)
     else if (st == ST_NO_SPACE && master->cluster)
         health_add(health, HEALTH_WRITES,
                    "Free up space in etcd: etcdctl compact, etcdctl defrag, etcdctl alarm disarm",
-                   "%s", etcd_trouble(trouble) ? trouble : "etcd is out of space");
+                   "%s", etcd_problem(trouble) ? trouble : "etcd is out of space");
     else if (st && st != ST_NO_SPACE)
         health_add(health, HEALTH_WRITES, "See the master's log for the error",
                    "the index in %s cannot be written: %s", path, status_text(st));
@@ -383,7 +383,7 @@ static void summarize_warnings(struct volume_summary *summary, const struct volu
     bool no_xattrs = false;
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         quarantined += volume->subvolumes[i].quarantined;
-        no_xattrs = no_xattrs || volume->subvolumes[i].plain_files;
+        no_xattrs = no_xattrs || volume->subvolumes[i].no_xattrs;
     }
     for (size_t i = 0; i < VOLUME_DISKS; i++) {
         char disk[DISK_NAME];
@@ -597,7 +597,7 @@ static void report_replicas(const struct census_count *count, const char *what, 
                             bool down, struct health *health)
 {
     uint64_t below = census_below(count, wanted);
-    uint64_t none = count->copies[0];
+    uint64_t none = count->replicas[0];
     if (none)
         health_add(
             health, HEALTH_SOME_READS,
@@ -626,12 +626,12 @@ static void report_replicas(const struct census_count *count, const char *what, 
 
 /* The counts are used even if they cover only some of the keys, since a sample also reveals missing
  * replicas. */
-void health_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
-                      struct health *health)
+void health_of_replicas(struct volumes *volumes, const struct census_report *census,
+                        unsigned wanted, struct health *health)
 {
     bool down = any_is_down(volumes);
     report_replicas(&census->count, "keys", wanted, down, health);
-    report_replicas(&census->own, "buckets and upload parts", wanted, down, health);
+    report_replicas(&census->internal, "buckets and upload parts", wanted, down, health);
 }
 
 void health_of_master(struct master *master, struct health *health)
@@ -655,12 +655,12 @@ void health_assess(struct master *master, struct health *health)
     struct census_report census;
     struct shard_view view;
     char why[SHARDS_WHY];
-    census_look(master->census, &census);
+    census_get_report(master->census, &census);
     health_of_master(master, health);
-    if (shards_view(master->shards, &view) && view.away)
-        health_add(health, view.away < view.count ? HEALTH_SOME_KEYS : HEALTH_ALL, NULL, "%s",
-                   shards_why(master->shards, view.first_away, why));
-    health_of_copies(master->volumes, &census, master->config->replicas, health);
+    if (shards_view(master->shards, &view) && view.unavailable)
+        health_add(health, view.unavailable < view.count ? HEALTH_SOME_KEYS : HEALTH_ALL, NULL,
+                   "%s", shards_why(master->shards, view.first_unavailable, why));
+    health_of_replicas(master->volumes, &census, master->config->replicas, health);
 }
 
 const char *health_explain(struct master *master, enum status st, char text[HEALTH_TEXT])
@@ -672,7 +672,7 @@ const char *health_explain(struct master *master, enum status st, char text[HEAL
     if (health_effect(&health) < HEALTH_SOME_WRITES)
         return NULL;
     const char *advice = health.list[0].advice;
-    health_sentence(&health, text);
+    health_summary(&health, text);
     size_t len = strlen(text);
     if (*advice)
         (void)snprintf(text + len, HEALTH_TEXT - len, ". %s", advice);

@@ -61,7 +61,7 @@ bool health_is_ready(const struct health *health);
 /* Writes the worst finding as one sentence without a final period, such as "ready", "ready, but …"
  * or "writes are refused: …". The sentence starts with "ready" only if health_is_ready() is
  * true. */
-void health_sentence(const struct health *health, char text[HEALTH_TEXT]);
+void health_summary(const struct health *health, char text[HEALTH_TEXT]);
 
 /* Explains to a client why its change failed with `st`. Writes the summary sentence and its advice
  * to `text`, and returns `text`. Returns NULL if the store's health is not the cause. */
@@ -78,11 +78,11 @@ void health_add(struct health *health, enum health_effect effect, const char *ad
 /* Adds a finding if a drain cannot finish because there are too few other volumes. */
 void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *health);
 /* Adds findings for keys that are unreadable or under-replicated. */
-void health_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
-                      struct health *health);
+void health_of_replicas(struct volumes *volumes, const struct census_report *census,
+                        unsigned wanted, struct health *health);
 /* Adds the findings from a shard's "problems" array that `health` does not contain yet. A shard
  * holds only some of the keys, so an effect on all keys is reduced to an effect on some. */
-void health_adopt(struct health *health, const struct json *problems, unsigned shard,
-                  const char *address);
+void health_merge_shard(struct health *health, const struct json *problems, unsigned shard,
+                        const char *address);
 
 #endif

@@ -60,7 +60,7 @@ struct put {
     struct ranked *ranked;
     /* The candidate locations, which point into `ranked`. The array is large enough because
      * --replicas is at most 16. */
-    const char *candidates[RECORD_COPIES_MAX];
+    const char *candidates[RECORD_REPLICAS_MAX];
     size_t candidate_count;
     struct replicate *rep;
     struct buf why; /* a specific error message for the client, or empty */
@@ -81,7 +81,7 @@ struct put {
     struct record part_at; /* the locations of the files in `part` */
     /* The following members are used only for replacing a hidden object. */
     struct stored *staged; /* the new object, as first stored under a later generation */
-    enum replica_end staged_ends[RECORD_COPIES_MAX]; /* each candidate's result for `staged` */
+    enum replica_end staged_ends[RECORD_REPLICAS_MAX]; /* each candidate's result for `staged` */
     /* the source from which `staged` is copied to generation 0, or NULL */
     struct http_source *reader;
 };
@@ -104,8 +104,8 @@ enum status copy_object_headers(struct put_operation *put, const struct stored *
                                 const struct checksum_value *checksum, struct buf *text)
 {
     size_t len = 0;
-    const char *type = stored_headers_find(original->meta.fields, "Content-Type", &len);
-    char *lines = strdup(original->meta.fields);
+    const char *type = stored_headers_find(original->meta.headers, "Content-Type", &len);
+    char *lines = strdup(original->meta.headers);
     char *at = lines;
     buf_clear(text);
     /* Internal headers are left out, because they describe how the original was stored. */
@@ -118,7 +118,7 @@ enum status copy_object_headers(struct put_operation *put, const struct stored *
     buf_add(text, type ? type : "", len);
     enum status st = lines && buf_ok(text) ? ST_OK : ST_NO_MEMORY;
     free(lines);
-    put->fields = buf_text(text);
+    put->headers = buf_text(text);
     put->type = type && !st ? text->data + text->len - len : NULL;
     return st;
 }
@@ -129,7 +129,7 @@ static bool undoes_change(const struct put *put)
 {
     const struct stored *original = put->op.original;
     return original && !strcmp(original->key.bytes, put->edit.key.bytes) &&
-           !stored_is_in(original, &put->edit.rec);
+           !stored_is_current(original, &put->edit.rec);
 }
 
 static enum status put_check(void *arg)
@@ -159,7 +159,7 @@ static enum status choose_candidates(struct put *put)
     const struct master *master = put->edit.worker->master;
     size_t count;
     bool full = false;
-    const struct key *key = put->op.beside ? put->op.beside : &put->edit.key;
+    const struct key *key = put->op.placement_key ? put->op.placement_key : &put->edit.key;
     enum status st = volumes_rank(master->volumes, key, &put->ranked, &count);
     if (st || !put->ranked)
         return st ? st : ST_UNAVAILABLE;
@@ -189,8 +189,8 @@ static void put_begin(void *arg)
         st = ST_EXISTS;
     } else if (rec->garbage.count > GARBAGE_MAX) {
         /* The key is being overwritten faster than the janitor can remove its old versions. */
-        log_event(LOG_WARN, "put", "request=%s event=much-garbage copies=%zu", put->edit.op.request,
-                  rec->garbage.count);
+        log_event(LOG_WARN, "put", "request=%s event=much-garbage copies=%zu",
+                  put->edit.op.request_id, rec->garbage.count);
         buf_addf(&put->why,
                  "%zu replicas of earlier versions of this object are waiting to be removed. Try "
                  "again later",
@@ -208,7 +208,7 @@ static enum status add_intent(struct put *put, uint64_t generation)
 {
     enum status st = ST_OK;
     put->generation = generation;
-    put->naming = name_naming(&put->edit.key, generation);
+    put->naming = name_choose_naming(&put->edit.key, generation);
     for (size_t i = 0; i < put->candidate_count && !st; i++)
         st = record_add_garbage(&put->edit.rec, generation, put->naming, put->candidates[i]);
     return st;
@@ -242,12 +242,12 @@ static enum status start_replicas(struct put *put)
     /* Unless this is set, the last byte is held back until the source has ended. The source could
      * still reject the data, or the PUT could yield its key. */
     bool may_complete_early = put->op.unverified && put->edit.op.exclusive;
-    struct buf *path = &put->edit.worker->texts[0]; /* This scratch buffer saves an allocation. */
+    struct buf *path = &put->edit.worker->scratch[0]; /* This scratch buffer saves an allocation. */
     buf_clear(path);
     enum status st = name_path(path, &put->edit.key, put->generation, put->naming);
     const struct replicate_spec spec = {
         .worker = put->edit.worker,
-        .request = put->edit.op.request,
+        .request = put->edit.op.request_id,
         .path = buf_text(path),
         .candidates = put->candidates,
         .candidate_count = put->candidate_count,
@@ -255,13 +255,13 @@ static enum status start_replicas(struct put *put)
         .minimum = config->min_replicas,
         .length = put->length,
         .type = put->op.type,
-        .fields = put->op.fields,
-        .last_headers = put->op.last_headers ? &put->op.fields : NULL,
+        .headers = put->op.headers,
+        .last_headers = put->op.last_headers ? &put->op.headers : NULL,
         .digest = !put->op.skip_md5,
         .expected_md5 = put->op.md5[0] ? put->op.md5 : NULL,
         .checked_late = put->reader || (put->op.source && !may_complete_early),
         .parts = put->op.parts,
-        .room = put_resume,
+        .resume = put_resume,
         .done = put_replicated,
         .arg = put,
     };
@@ -310,7 +310,7 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
 static void end_replicas(struct put *put)
 {
     if (put->op.last_headers)
-        put->op.fields = put->op.last_headers(put->edit.op.arg);
+        put->op.headers = put->op.last_headers(put->edit.op.arg);
     replicate_end(put->rep);
 }
 
@@ -358,7 +358,7 @@ static void put_yielded(void *arg, enum status st)
  * time. */
 static size_t set_due(struct put *put, uint64_t due)
 {
-    const struct copies *garbage = &put->edit.rec.garbage;
+    const struct garbage_list *garbage = &put->edit.rec.garbage;
     size_t count = 0;
     for (size_t i = 0; i < garbage->count; i++)
         if (garbage->list[i].generation == put->generation && garbage->list[i].due == put->due) {
@@ -403,7 +403,7 @@ static void request_lock(struct put *put)
     put->wants_lock = true;
     if (put->lock == YIELDED) {
         put->lock = RELOCKING;
-        edit_again(&put->edit);
+        edit_restart(&put->edit);
     }
 }
 
@@ -497,8 +497,8 @@ static void put_copy_staged(void *arg, enum status st)
     static const struct http_body_sink sink = {staged_data, staged_ended};
     struct put *put = arg;
     const struct reader_spec spec = {.worker = put->edit.worker,
-                                     .request = put->edit.op.request,
-                                     .value = put->staged,
+                                     .request_id = put->edit.op.request_id,
+                                     .object = put->staged,
                                      .length = put->received};
     if (st || !(put->reader = reader_new(&spec)) || start_replicas(put))
         put_keep_staged(put);
@@ -524,7 +524,7 @@ static void put_hidden_dropped(void *arg, enum status st)
     struct edit *edit = &put->edit;
     (void)set_due(put, UINT64_MAX); /* The purge must spare the staged files. */
     if (!st)
-        st = purge_start(edit->worker, edit->op.request, &edit->key, &edit->rec, false,
+        st = purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
                          put_hidden_purged, put);
     if (st) {
         (void)set_due(put, 0);
@@ -568,7 +568,7 @@ static bool should_stage(const struct put *put)
     if (rec->state != KEY_UNLINKED || rec->has_tombstone)
         return false;
     for (size_t i = 0; i < rec->garbage.count; i++) {
-        const struct copy *copy = &rec->garbage.list[i];
+        const struct garbage_entry *copy = &rec->garbage.list[i];
         if (copy->generation > rec->generation && copy->due > loop_wall_ms())
             return false;
     }
@@ -636,7 +636,7 @@ static enum status update_record(struct put *put)
 {
     const struct master *master = put->edit.worker->master;
     struct record *rec = &put->edit.rec;
-    const char *stored[RECORD_COPIES_MAX];
+    const char *stored[RECORD_REPLICAS_MAX];
     size_t count = 0;
     size_t kept = 0;
     enum status st = retire_old_version(put);
@@ -656,9 +656,9 @@ static enum status update_record(struct put *put)
     record_move(rec, KEY_LIVE);
     rec->generation = put->generation;
     rec->naming = put->naming;
-    rec->few_copies = kept < master->config->replicas;
+    rec->under_replicated = kept < master->config->replicas;
     rec->suspect = false;
-    rec->since = rec->few_copies ? loop_wall_ms() : 0;
+    rec->since = rec->under_replicated ? loop_wall_ms() : 0;
     const char *md5 = put->rep ? replicate_md5(put->rep) : put->staged->rec.md5;
     (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->op.skip_md5 ? "" : md5);
     return st;
@@ -670,13 +670,13 @@ static void put_publish(struct put *put)
     enum status st = update_record(put);
     struct buf lines = BUF_INIT;
     meta_add_type(&lines, put->op.type);
-    if (put->op.fields)
-        buf_adds(&lines, put->op.fields);
-    if (!st && put->op.note)
-        put->op.note(put->edit.op.arg, &lines);
+    if (put->op.headers)
+        buf_adds(&lines, put->op.headers);
+    if (!st && put->op.add_index_headers)
+        put->op.add_index_headers(put->edit.op.arg, &lines);
     const struct meta meta = {.size = put->op.parts ? (uint64_t)put->length : put->received,
                               .time_ms = loop_wall_ms(),
-                              .fields = buf_text(&lines)};
+                              .headers = buf_text(&lines)};
     if (st || !buf_ok(&lines))
         put_end(put, st ? st : ST_NO_MEMORY);
     else
@@ -709,13 +709,13 @@ static void put_committed(void *arg, enum status st)
 {
     struct put *put = arg;
     const struct record *rec = &put->edit.rec;
-    if (!st && rec->few_copies)
+    if (!st && rec->under_replicated)
         log_event(LOG_WARN, "put", "request=%s event=few-copies stored=%zu wanted=%u",
-                  put->edit.op.request, rec->place_count,
+                  put->edit.op.request_id, rec->place_count,
                   put->edit.worker->master->config->replicas);
     if (st || !put->reader ||
-        purge_start(put->edit.worker, put->edit.op.request, &put->edit.key, &put->edit.rec, false,
-                    put_staged_purged, put))
+        purge_start(put->edit.worker, put->edit.op.request_id, &put->edit.key, &put->edit.rec,
+                    false, put_staged_purged, put))
         put_end(put, st);
 }
 

@@ -19,14 +19,14 @@ struct stored;
 struct put_operation {
     struct http_source *source; /* the object's bytes, or NULL for an empty object */
     const char *type;           /* the Content-Type, or NULL */
-    const char *fields;         /* the stored headers as lines (stored_headers.h), or NULL */
+    const char *headers;        /* the stored headers as lines (stored_headers.h), or NULL */
     /* If not NULL, this is called with the edit_operation's `arg` when the source has ended. It
      * returns the lines that replace `headers`. The volumes receive those lines only if the object
      * is small, because a larger one is already being sent. */
     const char *(*last_headers)(void *arg);
     /* If not NULL, this is called with the edit_operation's `arg` before the final commit. It may
      * append headers that are stored only in the index. */
-    void (*note)(void *arg, struct buf *lines);
+    void (*add_index_headers)(void *arg, struct buf *lines);
     char md5[MD5_HEX + 1]; /* the MD5 that the object must have, or "" */
     bool overwrite;
     bool skip_md5; /* The record gets no MD5. S3 never sets this, because its ETags are MD5s. */
@@ -40,7 +40,7 @@ struct put_operation {
      * before the key is locked, the PUT fails with ST_CONFLICT rather than undo that change. */
     const struct stored *original;
     /* If not NULL, the replicas go to the locations that placement chooses for this key. */
-    const struct key *beside;
+    const struct key *placement_key;
     /* If `parts` is not NULL, the volumes assemble the object from that list of parts
      * (replicate.h), and `source` supplies only the length. `parts_at` lists the locations that
      * have all of the parts. */

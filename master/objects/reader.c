@@ -90,7 +90,7 @@ static size_t send_to_sink(struct reader *reader, const char *data, size_t len)
 
 static bool reads_entire_object(const struct reader *reader)
 {
-    return !reader->received && reader->spec.length == reader->spec.value->meta.size;
+    return !reader->received && reader->spec.length == reader->spec.object->meta.size;
 }
 
 static bool is_expected_response(const struct reader *reader, const struct http_call *call)
@@ -98,7 +98,7 @@ static bool is_expected_response(const struct reader *reader, const struct http_
     const char *length = http_call_header(call, "Content-Length");
     return http_call_status(call) == (reads_entire_object(reader) ? 200 : 206) && length &&
            strtoull(length, NULL, 10) == reader->spec.length - reader->received &&
-           stored_is_answered(reader->spec.value, call);
+           stored_matches_response(reader->spec.object, call);
 }
 
 /*
@@ -127,7 +127,7 @@ static bool verify_md5(struct reader *reader, const char *data, size_t len)
     if (reader->md5_error)
         return false;
     md5_hex(digest, hex);
-    return !strcmp(hex, reader->spec.value->rec.md5);
+    return !strcmp(hex, reader->spec.object->rec.md5);
 }
 
 static bool data_received(void *arg, const char *data, size_t len)
@@ -141,7 +141,7 @@ static bool data_received(void *arg, const char *data, size_t len)
         if (reader->declined)
             return false;
         reader->responded = true;
-        reader->resumable = verified && reader->spec.value->rec.md5[0];
+        reader->resumable = verified && reader->spec.object->rec.md5[0];
     }
     if (reader->spec.next && !verify_md5(reader, data, len)) {
         reader->resumable = false;
@@ -163,18 +163,18 @@ static void report_failure(const struct reader *reader, int http, enum status st
 {
     const struct reader_spec *spec = &reader->spec;
     const struct master *master = spec->worker->master;
-    unsigned shard = shards_other(master->shards, &spec->value->key);
-    if (!shard && stored_may_be_outdated(master, spec->value))
+    unsigned shard = shards_other(master->shards, &spec->object->key);
+    if (!shard && stored_may_be_outdated(master, spec->object))
         return;
     log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
-              spec->request, reader->place, http, reader->received,
+              spec->request_id, reader->place, http, reader->received,
               st && st != ST_CLOSED ? status_text(st) : "the volume did not return the object");
     if (st == ST_UNAVAILABLE)
         volumes_failed(master->volumes, reader->place);
     else if (http && http < 500 && shard)
-        shard_client_mark_suspect(spec->worker, shard, &spec->value->key);
+        shard_client_mark_suspect(spec->worker, shard, &spec->object->key);
     else if (http && http < 500 && master_may_write(master))
-        (void)flag_start(spec->worker, &spec->value->key, FLAG_SUSPECT, NULL, NULL);
+        (void)flag_start(spec->worker, &spec->object->key, FLAG_SUSPECT, NULL, NULL);
 }
 
 static void call_done(void *arg, struct http_call *call, enum status st)
@@ -196,19 +196,19 @@ static enum status give_up(const struct reader *reader)
     const struct reader_spec *spec = &reader->spec;
     if (spec->failure)
         *spec->failure =
-            reader->absent == spec->value->rec.place_count ? READER_LOST : READER_UNAVAILABLE;
+            reader->absent == spec->object->rec.place_count ? READER_LOST : READER_UNAVAILABLE;
     return ST_UNAVAILABLE;
 }
 
 static enum status request_next_replica(struct reader *reader)
 {
     const struct reader_spec *read = &reader->spec;
-    uint64_t verify_ms = read->value->meta.size / VERIFIED_BYTES_PER_MS;
+    uint64_t verify_ms = read->object->meta.size / VERIFIED_BYTES_PER_MS;
     char range[64];
     const char *const headers[] = {reads_entire_object(reader) ? NULL : range, NULL};
     const struct http_call_spec spec = {
         .method = "GET",
-        .fields = headers,
+        .headers = headers,
         .small = read->length <= HTTP_BATCH_OBJECT_MAX && verify_ms <= VERIFY_IN_BATCH_MS,
         .write = data_received,
         .pause_after_write = true,
@@ -218,10 +218,10 @@ static enum status request_next_replica(struct reader *reader)
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64,
                    read->offset + reader->received, read->offset + read->length - 1);
     reader->responded = reader->declined = false;
-    reader->place = stored_next_place(read->worker, read->value, spec.small, &reader->tried);
+    reader->place = stored_next_place(read->worker, read->object, spec.small, &reader->tried);
     if (!reader->place)
         return give_up(reader);
-    reader->call = stored_call(read->worker, read->value, reader->place, &spec);
+    reader->call = stored_call(read->worker, read->object, reader->place, &spec);
     return reader->call ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -231,11 +231,11 @@ static enum status continue_reading(struct reader *reader)
 {
     struct reader_spec *spec = &reader->spec;
     while (reader->received == spec->length) {
-        if (!(spec->value = spec->next(spec->arg)))
+        if (!(spec->object = spec->next(spec->arg)))
             return ST_UNAVAILABLE;
         spec->offset = reader->received = reader->tried = 0;
         reader->absent = 0;
-        spec->length = spec->value->meta.size;
+        spec->length = spec->object->meta.size;
     }
     return reader->received && !reader->resumable ? give_up(reader) : request_next_replica(reader);
 }
@@ -269,7 +269,7 @@ static void advance(void *arg)
     if (!flush_pending(reader))
         return;
     if (reader->call && may_change_replica(reader) &&
-        volumes_lost(reader->spec.worker->master->volumes, reader->place)) {
+        volumes_unresponsive(reader->spec.worker->master->volumes, reader->place)) {
         http_call_cancel(reader->call);
         reader->call = NULL;
     }

@@ -15,7 +15,7 @@ struct worker;
 
 /* The reason why an object could not be read. */
 enum reader_failure {
-    READER_FINE,
+    READER_OK,
     READER_UNAVAILABLE, /* No replica could be read, but one may be intact. */
     READER_LOST /* The volume of every replica has responded that it does not have the object. */
 };
@@ -23,8 +23,8 @@ enum reader_failure {
 /* Describes what to read. Everything that it points to must stay valid until reader_free(). */
 struct reader_spec {
     struct worker *worker;
-    const char *request; /* the request's ID, for log lines */
-    const struct stored *value;
+    const char *request_id; /* the request's ID, for log lines */
+    const struct stored *object;
     uint64_t offset, length;
     /* To read several objects in sequence, set this instead of `object`. Each call returns the next
      * object, or NULL on failure. `length` is then the total size of all the objects. */

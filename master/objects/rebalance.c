@@ -27,7 +27,7 @@ static enum status rebalance_check(void *arg)
 static void rebalance_begin(void *arg)
 {
     struct edit *edit = arg;
-    enum status st = place_copies_start(edit->worker, edit->op.request, &edit->key, &edit->rec,
+    enum status st = place_copies_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec,
                                         rebalance_placed, edit);
     if (st)
         edit_end(edit, st, NULL);
@@ -47,7 +47,7 @@ static void rebalance_placed(void *arg, enum status st, uint64_t moved)
     /* The key exists, so this is not a 404. Corruption gets the same response whether the source
      * volume or the destination detects it first. */
     if (st == ST_NOT_FOUND || (st == ST_CORRUPT && edit->rec.bad.corrupt))
-        edit_end(edit, ST_UNAVAILABLE, STORED_OUT_OF_REACH);
+        edit_end(edit, ST_UNAVAILABLE, STORED_UNAVAILABLE);
     else if (st)
         edit_end(edit, st, NULL);
     else

@@ -72,7 +72,7 @@ static void responded(void *arg, struct http_call *call, enum status st)
 {
     struct shard_request *request = arg;
     size_t len;
-    bool from_shard = !st && (request->hops || shards_answered(call, request->shard));
+    bool from_shard = !st && (request->hops || shards_response_version(call, request->shard));
     const char *result = from_shard ? http_call_header(call, SHARD_RPC_RESULT) : NULL;
     for (size_t i = 0; result && i < sizeof status_names / sizeof status_names[0]; i++)
         if (!strcmp(result, shard_client_status_name((enum status)i))) {
@@ -99,7 +99,7 @@ static void locate(void *arg)
 {
     struct shard_request *request = arg;
     if (buf_ok(&request->path) && buf_ok(&request->lines))
-        shards_locate(request->worker, &request->key, located, request);
+        shards_locate_eager(request->worker, &request->key, located, request);
     else
         finish(request, ST_NO_MEMORY, NULL);
 }
@@ -128,7 +128,7 @@ enum status shard_client_request(struct worker *worker, const char *method, cons
     request->spec =
         (struct http_call_spec){.method = method,
                                 .url = write_path(&request->path, key),
-                                .fields = request->fields,
+                                .headers = request->fields,
                                 .done = responded,
                                 .arg = request,
                                 .timeout_ms = strcmp(method, "GET") ? CHANGE_MS : READ_MS};
@@ -177,7 +177,7 @@ static enum status send_edit(struct shard_edit *edit)
         buf_addf(&lines, "If-Unmodified-Since: %s\n", op->unmodified);
     if (op->put) {
         meta_add_type(&lines, op->put->type);
-        buf_adds(&lines, op->put->fields ? op->put->fields : "");
+        buf_adds(&lines, op->put->headers ? op->put->headers : "");
     }
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&lines))

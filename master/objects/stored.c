@@ -57,7 +57,8 @@ enum status stored_exists(struct worker *worker, const struct key *key)
     struct record_cache_ticket ticket;
     if (!shards_is_here(worker->master->shards, key))
         return ST_WRONG_SHARD;
-    enum status st = index_look(worker->master->index, key, &worker->texts[0], &view, &ticket);
+    enum status st =
+        index_get_view(worker->master->index, key, &worker->scratch[0], &view, &ticket);
     return unless_moved(worker->master, key, st || view.state == KEY_LIVE ? st : ST_NOT_FOUND);
 }
 
@@ -77,7 +78,7 @@ bool stored_may_be_outdated(const struct master *master, const struct stored *ob
 {
     struct record current;
     enum status st = index_get(master->index, &object->key, &current);
-    bool outdated = st == ST_NOT_FOUND || (!st && !stored_is_in(object, &current));
+    bool outdated = st == ST_NOT_FOUND || (!st && !stored_is_current(object, &current));
     record_free(&current);
     return outdated || !shards_is_here(master->shards, &object->key);
 }
@@ -127,7 +128,7 @@ struct http_call *stored_call(struct worker *worker, const struct stored *object
 }
 
 /* A larder volume's ETag is an MD5. An nginx ETag contains a '-', and cannot be compared. */
-bool stored_is_answered(const struct stored *object, const struct http_call *call)
+bool stored_matches_response(const struct stored *object, const struct http_call *call)
 {
     const char *tag = http_call_header(call, "ETag");
     bool is_md5 = tag && strlen(tag) == MD5_HEX + 2 && !strchr(tag, '-');
@@ -163,8 +164,8 @@ static enum status decode(struct stored *object, const char *text)
     buf_adds(&object->text, end + 1);
     if (!buf_ok(&object->text))
         return ST_NO_MEMORY;
-    bool valid =
-        meta_look(&object->meta, buf_text(&object->text), object->rec.generation, object->rec.md5);
+    bool valid = meta_decode(&object->meta, buf_text(&object->text), object->rec.generation,
+                             object->rec.md5);
     return valid ? ST_OK : ST_CORRUPT;
 }
 
@@ -202,11 +203,12 @@ static void save_meta(struct lookup *lookup)
     struct buf text = BUF_INIT;
     struct record current;
     struct meta meta;
-    if (!master_may_write(master) || !keylock_try_quietly(master->locks, &object->key)) {
+    if (!master_may_write(master) || !keylock_try_background(master->locks, &object->key)) {
         finish(lookup, ST_OK);
         return;
     }
-    if (!index_get_all(master->index, &object->key, &current) && stored_is_in(object, &current) &&
+    if (!index_get_all(master->index, &object->key, &current) &&
+        stored_is_current(object, &current) &&
         index_get_meta(master->index, &object->key, &current, &text, &meta) == ST_NOT_FOUND) {
         index_change_begin(&lookup->change, lookup->worker->loop, meta_saved, lookup);
         index_change_meta(&lookup->change, &object->key, &current, &object->meta);
@@ -224,7 +226,7 @@ static bool read_response(struct stored *object, const struct http_call *call)
     const char *length = http_call_header(call, "Content-Length");
     const char *modified = http_call_header(call, "Last-Modified");
     time_t when = 0;
-    if (http_call_status(call) != 200 || !length || !stored_is_answered(object, call))
+    if (http_call_status(call) != 200 || !length || !stored_matches_response(object, call))
         return false;
     buf_clear(&object->text);
     http_call_each_header(call, stored_headers_collect, &object->text);
@@ -232,9 +234,9 @@ static bool read_response(struct stored *object, const struct http_call *call)
     object->meta = (struct meta){
         .size = strtoull(length, NULL, 10),
         .time_ms = modified && date_parse(modified, &when) && when > 0 ? (uint64_t)when * 1000 : 0,
-        .fields = buf_text(&object->text)};
+        .headers = buf_text(&object->text)};
     /* A crash can leave an empty file on a server that does not sync. */
-    return buf_ok(&object->text) && (object->meta.size || !strcmp(object->rec.md5, MD5_OF_NOTHING));
+    return buf_ok(&object->text) && (object->meta.size || !strcmp(object->rec.md5, MD5_OF_EMPTY));
 }
 
 static void head_next_replica(struct lookup *lookup);
@@ -298,14 +300,14 @@ static void find(struct worker *worker, const struct key *key, struct stored *ob
         finish(lookup, ST_NO_MEMORY);
 }
 
-void stored_check(struct worker *worker, const struct key *key,
-                  void (*found)(void *arg, enum status st), void *arg)
+void stored_check_eager(struct worker *worker, const struct key *key,
+                        void (*found)(void *arg, enum status st), void *arg)
 {
     find(worker, key, NULL, found, arg);
 }
 
-void stored_find(struct worker *worker, struct stored *object,
-                 void (*found)(void *arg, enum status st), void *arg)
+void stored_find_eager(struct worker *worker, struct stored *object,
+                       void (*found)(void *arg, enum status st), void *arg)
 {
     find(worker, &object->key, object, found, arg);
 }

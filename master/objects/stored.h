@@ -20,7 +20,7 @@ struct master;
 struct worker;
 
 #define STORED_LOST "the object has no intact replica: all are missing or corrupt. Store it again"
-#define STORED_OUT_OF_REACH                                                                        \
+#define STORED_UNAVAILABLE                                                                         \
     "no intact replica is available: its volumes are down, or its replicas are missing or "        \
     "corrupt. Try again later; 'larder status' shows the cause"
 
@@ -42,12 +42,12 @@ enum status stored_read(const struct master *master, struct stored *object) MUST
 /* Checks whether an object exists, on whichever shard has the key. Calls `found` once, usually
  * before it returns if the key is on this shard. The status is ST_SHARD_UNAVAILABLE if the other
  * shard does not respond, and ST_LAGGING if the index cannot be trusted. */
-void stored_check(struct worker *worker, const struct key *key,
-                  void (*found)(void *arg, enum status st), void *arg);
-/* Works like stored_check(), but also fills in `object`. If the index has no metadata, it is
+void stored_check_eager(struct worker *worker, const struct key *key,
+                        void (*found)(void *arg, enum status st), void *arg);
+/* Works like stored_check_eager(), but also fills in `object`. If the index has no metadata, it is
  * fetched from the volumes, and the status is ST_UNAVAILABLE if none of them provides it. */
-void stored_find(struct worker *worker, struct stored *object,
-                 void (*found)(void *arg, enum status st), void *arg);
+void stored_find_eager(struct worker *worker, struct stored *object,
+                       void (*found)(void *arg, enum status st), void *arg);
 
 /* Appends the form in which the object is described to another shard: one line with the record,
  * followed by the metadata. */
@@ -55,7 +55,7 @@ enum status stored_encode(const struct stored *object, struct buf *out) MUST_CHE
 /* Frees the record and the metadata. The struct can then be filled in again. */
 void stored_free(struct stored *object);
 /* Returns whether `rec`, a record of the same key, is live and describes the same version. */
-static inline bool stored_is_in(const struct stored *object, const struct record *rec)
+static inline bool stored_is_current(const struct stored *object, const struct record *rec)
 {
     return rec->state == KEY_LIVE && rec->generation == object->rec.generation &&
            strcmp(rec->md5, object->rec.md5) == 0;
@@ -74,6 +74,6 @@ struct http_call *stored_call(struct worker *worker, const struct stored *object
                               const struct http_call_spec *spec) MUST_CHECK;
 /* Returns false if a volume's response is for a different object. That can happen because a key
  * that is deleted and stored again reuses the same file name. */
-bool stored_is_answered(const struct stored *object, const struct http_call *call);
+bool stored_matches_response(const struct stored *object, const struct http_call *call);
 
 #endif

@@ -18,7 +18,7 @@
 enum { TIMEOUT_MS = 5000 };
 
 static void unlink_recorded(void *arg, enum status st);
-static void unlink_marked(void *arg, const struct fanout_answer *responses, size_t count);
+static void unlink_marked(void *arg, const struct fanout_response *responses, size_t count);
 
 static enum status unlink_check(void *arg)
 {
@@ -41,7 +41,7 @@ static void unlink_recorded(void *arg, enum status st)
     struct edit *edit = arg;
     const struct record *rec = &edit->rec;
     struct volumes *volumes = edit->worker->master->volumes;
-    struct fanout_item items[RECORD_COPIES_MAX];
+    struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < rec->place_count; i++)
         if (volume_erasable(volumes_state(volumes, rec->places[i])) &&
@@ -49,7 +49,7 @@ static void unlink_recorded(void *arg, enum status st)
             items[count++] =
                 (struct fanout_item){rec->places[i], rec->generation, rec->naming, NULL};
     if (!st)
-        st = fanout_start(edit->worker, edit->op.request, "UNLINK", &edit->key, items, count,
+        st = fanout_start(edit->worker, edit->op.request_id, "UNLINK", &edit->key, items, count,
                           TIMEOUT_MS, unlink_marked, edit);
     if (st)
         edit_end(edit, st, NULL);
@@ -57,7 +57,7 @@ static void unlink_recorded(void *arg, enum status st)
 
 /* The edit succeeds even if no replica was marked. That case is logged, because only the index then
  * records that the key is hidden. */
-static void unlink_marked(void *arg, const struct fanout_answer *responses, size_t count)
+static void unlink_marked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct edit *edit = arg;
     size_t marked = 0;
@@ -66,6 +66,6 @@ static void unlink_marked(void *arg, const struct fanout_answer *responses, size
     if (marked == 0)
         log_event(LOG_WARN, "unlink",
                   "request=%s event=not-noted-on-volumes advice=\"a rebuild would show the key\"",
-                  edit->op.request);
+                  edit->op.request_id);
     edit_end(edit, ST_OK, NULL);
 }

@@ -68,6 +68,6 @@ bool window_find(struct window *window, size_t i, const struct key *key)
         return false;
     }
     *lookup = (struct lookup){window, i, {.key = *key}};
-    stored_find(window->worker, &lookup->object, looked_up, lookup);
+    stored_find_eager(window->worker, &lookup->object, looked_up, lookup);
     return true;
 }

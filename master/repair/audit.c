@@ -81,7 +81,7 @@ static void key_flagged(void *arg, enum status st UNUSED)
 
 /* Returns true if the replica is missing or has the wrong MD5. An error or a timeout proves
  * nothing, so it does not count. */
-static bool is_bad(const struct record *rec, const struct fanout_answer *response)
+static bool is_bad(const struct record *rec, const struct fanout_response *response)
 {
     if (response->st || (response->http != 200 && response->http != 404))
         return false;
@@ -89,7 +89,7 @@ static bool is_bad(const struct record *rec, const struct fanout_answer *respons
            (rec->md5[0] && response->md5[0] && strcmp(rec->md5, response->md5) != 0);
 }
 
-static void replicas_checked(void *arg, const struct fanout_answer *responses, size_t count)
+static void replicas_checked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct key_check *check = arg;
     struct audit *audit = check->audit;
@@ -109,7 +109,7 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
 {
     struct audit *audit = arg;
     struct master *master = audit->worker->master;
-    struct fanout_item items[RECORD_COPIES_MAX];
+    struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0;
     struct key_check *check = calloc(1, sizeof *check);
     if (!check)
@@ -155,7 +155,7 @@ static void orphans_ended(void *arg, const struct orphans_counts *counts)
     atomic_store(&audit->files, counts->files);
     atomic_store(&audit->orphan_count, counts->orphans);
     audit->orphans = NULL; /* The scan frees itself when this callback returns. */
-    end_pass(audit, counts->whole && !audit->stopped && !audit->st);
+    end_pass(audit, counts->complete && !audit->stopped && !audit->st);
 }
 
 /* Starts the second phase. The orphan scan does not depend on the walk, so it runs even if part of
@@ -173,7 +173,7 @@ static void start_orphan_scan(void *arg, enum status st)
 /* Switches between full speed and the slow background pace. */
 static void set_pace(struct audit *audit, bool demanded)
 {
-    audit->walk.at_once = demanded ? CONCURRENCY : 1;
+    audit->walk.concurrency = demanded ? CONCURRENCY : 1;
     audit->walk.pause_ms = demanded ? 0 : PACE_MS;
 }
 
@@ -196,19 +196,19 @@ static void begin_pass(void *arg)
     key_walk_start(&audit->walk);
 }
 
-void audit_demand(struct audit *audit)
+void audit_request(struct audit *audit)
 {
     atomic_store(&audit->demanded, true);
 }
 
 /* If a pass is in progress, it finishes at full speed, and then the requested pass begins. */
-void audit_poke(struct audit *audit)
+void audit_tick(struct audit *audit)
 {
     if (!atomic_load(&audit->demanded) || audit->stopped)
         return;
     set_pace(audit, true);
     if (atomic_load(&audit->running))
-        key_walk_hurry(&audit->walk);
+        key_walk_advance(&audit->walk);
     else
         loop_timer_set(audit->timer, 0);
 }

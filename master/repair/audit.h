@@ -23,11 +23,11 @@ struct worker;
 
 /* Creates the audit. The first pass begins a minute later. Returns NULL if out of memory. */
 struct audit *audit_new(struct worker *worker) MUST_CHECK;
-/* Requests a pass at full speed, which the next audit_poke() acts on. May be called from any
+/* Requests a pass at full speed, which the next audit_tick() acts on. May be called from any
  * thread. */
-void audit_demand(struct audit *audit);
+void audit_request(struct audit *audit);
 /* Starts a pass if one has been requested. Call it regularly. */
-void audit_poke(struct audit *audit);
+void audit_tick(struct audit *audit);
 /* Stops starting new work. audit_idle() returns true once the work in progress has ended. */
 void audit_stop(struct audit *audit);
 bool audit_idle(const struct audit *audit);

@@ -24,7 +24,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/repair/key_walk.h"
-#include "master/repair/tally.h"
+#include "master/repair/replica_counts.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
@@ -66,7 +66,7 @@ struct census {
     struct census_count now, internal_now;
     struct census_report report;      /* The last complete count. Its `age_ms` is not used. */
     uint64_t report_ms, report_state; /* `began_ms` and `state` of the count in `report`. */
-    _Atomic uint64_t findings;        /* The number of calls to census_outdate(). */
+    _Atomic uint64_t findings;        /* The number of calls to census_invalidate(). */
     /* The value of `findings` at the start of the latest count, and of the count in `report`. */
     uint64_t findings_now, findings_reported;
 };
@@ -93,10 +93,11 @@ static void count_live(struct census *census, struct census_count *count,
     struct meta meta;
     if (seek_entry(census, &census->work, INDEX_WORK, entry))
         (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
-    struct replica_tally replicas = tally_replicas(volumes, view->places, view->place_count, &work);
-    bool queued = work.suspect || work.few_copies;
+    struct replica_counts replicas =
+        count_replicas(volumes, view->places, view->place_count, &work);
+    bool queued = work.suspect || work.under_replicated;
     bool sized = seek_entry(census, &census->metas, INDEX_META, entry) &&
-                 meta_look(&meta, census->metas.value, view->generation, view->md5);
+                 meta_decode(&meta, census->metas.value, view->generation, view->md5);
     (void)pthread_mutex_lock(&census->lock);
     count->keys++;
     count->doubtful += replicas.intact < replicas.reachable;
@@ -104,7 +105,7 @@ static void count_live(struct census *census, struct census_count *count,
     count->reported += (record_bad_bits(&work) && !queued) || (work.bad.corrupt && !view->md5[0]);
     count->sized += sized;
     count->bytes += sized ? meta.size : 0;
-    count->copies[replicas.intact < CENSUS_COPIES ? replicas.intact : CENSUS_COPIES]++;
+    count->replicas[replicas.intact < CENSUS_REPLICAS ? replicas.intact : CENSUS_REPLICAS]++;
     (void)pthread_mutex_unlock(&census->lock);
     record_free(&work);
 }
@@ -119,7 +120,7 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
         index_recheck_suspects(census->worker->master->index);
     census->rechecked = true;
     if (record_view_decode(&view, entry->value, entry->value_len))
-        return KEY_WALK_DAMAGED;
+        return KEY_WALK_CORRUPT;
     struct census_count *count =
         key_is_internal(entry->key, entry->key_len) ? &census->internal_now : &census->now;
     if (view.state == KEY_LIVE) {
@@ -129,7 +130,7 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
         count->unlinked++;
         (void)pthread_mutex_unlock(&census->lock);
     }
-    return KEY_WALK_PASS;
+    return KEY_WALK_SKIP;
 }
 
 /* Returns a number that changes whenever the index does. It is the sum of two counters, because one
@@ -146,7 +147,7 @@ static struct sharding sharding_of(struct shards *shards)
     if (!shards_active(shards))
         return (struct sharding){0};
     const struct shard_map *map = shards_hold(shards);
-    struct sharding now = {map->number - shard_map_moves(map), map->moved};
+    struct sharding now = {map->number - shard_map_is_moving(map), map->moved};
     shards_release(shards);
     return now;
 }
@@ -155,7 +156,8 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
 {
     struct index *index = census->worker->master->index;
     bool moved = reach != census->reach || list != census->list;
-    census->walk.rest = list != census->list && census->began_ms ? PAUSE_FACTOR_FAST : PAUSE_FACTOR;
+    census->walk.pause_factor =
+        list != census->list && census->began_ms ? PAUSE_FACTOR_FAST : PAUSE_FACTOR;
     census->began_ms = loop_now_ms();
     census->rechecked = false;
     census->findings_now = atomic_load(&census->findings);
@@ -164,8 +166,8 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
     census->reach = reach;
     census->list = list;
     census->now = census->internal_now = (struct census_count){0};
-    census->report.whole = census->report.whole && !moved;
-    if (!census->report.whole)
+    census->report.complete = census->report.complete && !moved;
+    if (!census->report.complete)
         census->report_ms = census->began_ms;
     (void)pthread_mutex_unlock(&census->lock);
     index_cursor_begin(&census->metas, index, INDEX_META, strlen(INDEX_META), NULL);
@@ -178,7 +180,7 @@ static void copy_totals(struct census_report *report)
     report->keys = report->count.keys;
     report->sized = report->count.sized;
     report->bytes = report->count.bytes;
-    report->exact = report->whole && report->sized == report->keys;
+    report->exact = report->complete && report->sized == report->keys;
 }
 
 /* Publishes the count. If part of the index could not be read, keeps the previous report instead,
@@ -201,10 +203,10 @@ static void count_finished(void *arg, enum status st)
     uint64_t below = census_below(&census->now, wanted);
     if (!below || below == census_below(&census->report.count, wanted))
         atomic_store(&census->hurried, false);
-    census->report.given = given;
+    census->report.moved = given;
     census->report.count = census->now;
-    census->report.own = census->internal_now;
-    census->report.whole = true;
+    census->report.internal = census->internal_now;
+    census->report.complete = true;
     copy_totals(&census->report);
     census->report_ms = census->began_ms;
     census->report_state = census->state;
@@ -219,7 +221,7 @@ static void census_tick(void *arg)
     uint64_t reach = volumes_reach_stamp(master->volumes);
     uint64_t list = sharding_of(master->shards).list;
     bool moved = reach != census->reach || list != census->list;
-    bool changed = !census->report.whole || census->report_state != index_version(master->index);
+    bool changed = !census->report.complete || census->report_state != index_version(master->index);
     bool outdated = census->findings_reported != atomic_load(&census->findings);
     if (moved)
         key_walk_stop(&census->walk);
@@ -227,7 +229,7 @@ static void census_tick(void *arg)
         (moved || outdated || (changed && loop_now_ms() >= census->next_ms)))
         begin_count(census, reach, list);
     if (outdated || atomic_load(&census->hurried))
-        census->walk.rest = PAUSE_FACTOR_FAST;
+        census->walk.pause_factor = PAUSE_FACTOR_FAST;
     loop_timer_set(census->timer, census->report.count.doubtful ? CHECK_SOON_MS : CHECK_MS);
 }
 
@@ -239,10 +241,10 @@ struct census *census_new(struct worker *worker)
     census->worker = worker;
     census->walk = (struct key_walk){.worker = worker,
                                      .prefix = "/",
-                                     .judge = count_key,
+                                     .select = count_key,
                                      .ended = count_finished,
                                      .arg = census,
-                                     .rest = PAUSE_FACTOR};
+                                     .pause_factor = PAUSE_FACTOR};
     census->timer = loop_timer_new(worker->loop, census_tick, census);
     (void)pthread_mutex_init(&census->lock, NULL);
     if (!key_walk_init(&census->walk) || !census->timer) {
@@ -284,7 +286,7 @@ void census_free(void *job)
 
 /* --- reports --- */
 
-void census_outdate(struct census *census)
+void census_invalidate(struct census *census)
 {
     if (census)
         atomic_fetch_add(&census->findings, 1);
@@ -296,22 +298,22 @@ void census_hurry(struct census *census)
 }
 
 /* If there is no complete, current count, reports the keys that have been counted so far. */
-void census_look(struct census *census, struct census_report *report)
+void census_get_report(struct census *census, struct census_report *report)
 {
     uint64_t state = index_version(census->worker->master->index);
     uint64_t list = sharding_of(census->worker->master->shards).list;
     uint64_t reach = volumes_reach_stamp(census->worker->master->volumes);
     (void)pthread_mutex_lock(&census->lock);
     *report = census->report;
-    report->whole &= list == census->list && reach == census->reach;
-    if (!report->whole) {
+    report->complete &= list == census->list && reach == census->reach;
+    if (!report->complete) {
         report->count = census->now;
-        report->own = census->internal_now;
+        report->internal = census->internal_now;
     }
     if (report->keys < report->count.keys)
         copy_totals(report);
-    report->whole &= census->findings_reported == atomic_load(&census->findings);
-    bool same = report->whole && state == census->report_state;
+    report->complete &= census->findings_reported == atomic_load(&census->findings);
+    bool same = report->complete && state == census->report_state;
     report->age_ms = same || !census->report_ms ? 0 : loop_now_ms() - census->report_ms;
     (void)pthread_mutex_unlock(&census->lock);
 }
@@ -319,8 +321,8 @@ void census_look(struct census *census, struct census_report *report)
 uint64_t census_below(const struct census_count *count, unsigned wanted)
 {
     uint64_t below = 0;
-    for (unsigned i = 0; i < wanted && i < CENSUS_COPIES; i++)
-        below += count->copies[i];
+    for (unsigned i = 0; i < wanted && i < CENSUS_REPLICAS; i++)
+        below += count->replicas[i];
     return below;
 }
 
@@ -335,14 +337,14 @@ void census_json(const struct census_report *report, unsigned wanted, struct buf
              ",\"wanted\":%u,\"below\":%" PRIu64 ",\"own\":%" PRIu64 ",\"own_below\":%" PRIu64
              ",\"doubtful\":%" PRIu64 ",\"own_doubtful\":%" PRIu64 ",\"reported\":%" PRIu64
              ",\"own_reported\":%" PRIu64 ",\"copies\":[",
-             report->keys, count->unlinked, report->whole ? "true" : "false", count->keys,
-             report->age_ms / 1000, wanted, census_below(count, wanted), report->own.keys,
-             census_below(&report->own, wanted), count->doubtful, report->own.doubtful,
-             count->reported, report->own.reported);
-    unsigned last = CENSUS_COPIES;
-    while (last > wanted && !count->copies[last])
+             report->keys, count->unlinked, report->complete ? "true" : "false", count->keys,
+             report->age_ms / 1000, wanted, census_below(count, wanted), report->internal.keys,
+             census_below(&report->internal, wanted), count->doubtful, report->internal.doubtful,
+             count->reported, report->internal.reported);
+    unsigned last = CENSUS_REPLICAS;
+    while (last > wanted && !count->replicas[last])
         last--;
     for (unsigned i = 0; i <= last; i++)
-        buf_addf(out, "%s%" PRIu64, i ? "," : "", count->copies[i]);
+        buf_addf(out, "%s%" PRIu64, i ? "," : "", count->replicas[i]);
     buf_adds(out, "]},\n");
 }

@@ -15,7 +15,7 @@ struct buf;
 struct census;
 struct worker;
 
-enum { CENSUS_COPIES = 8 }; /* Keys with this many replicas or more are counted together. */
+enum { CENSUS_REPLICAS = 8 }; /* Keys with this many replicas or more are counted together. */
 
 struct census_count {
     uint64_t keys;         /* Live keys, which are those that readers can see. */
@@ -23,22 +23,23 @@ struct census_count {
     uint64_t unlinked;     /* Keys that are soft-deleted. */
     uint64_t doubtful;     /* Keys with a replica that was lost or corrupted on a working disk. */
     uint64_t reported;     /* Keys with a bad replica that is not being repaired. */
-    uint64_t copies[CENSUS_COPIES + 1]; /* Element N counts the keys with N available replicas. */
+    uint64_t
+        replicas[CENSUS_REPLICAS + 1]; /* Element N counts the keys with N available replicas. */
 };
 
 struct census_report {
-    struct census_count count; /* The counts for clients' keys. */
-    struct census_count own;   /* The counts for internal keys; see key_is_internal(). */
+    struct census_count count;    /* The counts for clients' keys. */
+    struct census_count internal; /* The counts for internal keys; see key_is_internal(). */
     /* The counts cover all keys and are current. After a start, or a change of volumes or shards,
      * this is false and the counts cover only the keys seen since then. See also
-     * census_outdate(). */
-    bool whole;
+     * census_invalidate(). */
+    bool complete;
     /* Totals from the last complete count, or from the count in progress if that has seen more
      * keys. */
     uint64_t keys, sized, bytes;
     bool exact; /* `bytes` includes every key. */
     /* The keys that the current move had sent to other shards when the count ended. */
-    uint64_t given;
+    uint64_t moved;
     uint64_t age_ms; /* The time since the counts were last known to be accurate. */
 };
 
@@ -60,10 +61,10 @@ void census_hurry(struct census *census);
 /* Records that the bad replicas of a key have changed. The keys are counted again without delay,
  * and the report is not `complete` until then. May be called from any thread. Does nothing if
  * `census` is NULL. */
-void census_outdate(struct census *census);
+void census_invalidate(struct census *census);
 
 /* Copies the latest counts to `report`. May be called from any thread. */
-void census_look(struct census *census, struct census_report *report);
+void census_get_report(struct census *census, struct census_report *report);
 /* Returns the number of keys that have fewer than `wanted` available replicas. */
 uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
 

@@ -78,7 +78,7 @@ static bool set_bad_replicas(struct flag *flag, const char *fingerprint)
     if (!rec->place_count || rec->generation != flag->generation ||
         strcmp(fingerprint, flag->fingerprint) != 0)
         return false;
-    uint64_t places = UINT64_MAX >> (RECORD_COPIES_MAX - rec->place_count);
+    uint64_t places = UINT64_MAX >> (RECORD_REPLICAS_MAX - rec->place_count);
     rec->bad = (struct bad_replicas){flag->bad.missing & places, flag->bad.corrupt & places};
     return !bad_replicas_equal(before, rec->bad);
 }
@@ -87,7 +87,7 @@ static bool set_bad_replicas(struct flag *flag, const char *fingerprint)
 static bool set_flag(struct flag *flag)
 {
     struct record *rec = &flag->entry.rec;
-    bool *bit = flag->reason == FLAG_FEW ? &rec->few_copies : &rec->suspect;
+    bool *bit = flag->reason == FLAG_UNDER_REPLICATED ? &rec->under_replicated : &rec->suspect;
     if ((rec->state != KEY_LIVE && rec->state != KEY_UNLINKED) || *bit)
         return false;
     *bit = true;
@@ -118,7 +118,8 @@ static void flag_try(void *arg)
         flag_finish(flag, st);
 }
 
-/* FLAG_FEW does not wake the janitor, because the sweep does that once for all its keys. */
+/* FLAG_UNDER_REPLICATED does not wake the janitor, because the sweep does that once for all its
+ * keys. */
 static void flag_committed(void *arg, enum status st)
 {
     struct flag *flag = arg;
@@ -132,7 +133,7 @@ static void flag_finish(struct flag *flag, enum status st)
 {
     locked_record_close(&flag->entry);
     if (flag->is_report && !st)
-        census_outdate(flag->entry.worker->master->census);
+        census_invalidate(flag->entry.worker->master->census);
     if (flag->flagged)
         flag->flagged(flag->arg, st);
     free(flag);

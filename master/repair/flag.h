@@ -12,8 +12,8 @@ struct key;
 struct worker;
 
 enum flag_reason {
-    FLAG_FEW,    /* The key has too few replicas on volumes that still count. */
-    FLAG_SUSPECT /* A reader or a scrub found a replica that is missing or corrupt. */
+    FLAG_UNDER_REPLICATED, /* The key has too few replicas on volumes that still count. */
+    FLAG_SUSPECT           /* A reader or a scrub found a replica that is missing or corrupt. */
 };
 
 /*

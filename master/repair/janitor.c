@@ -113,7 +113,8 @@ struct janitor {
 static unsigned pass_of(const struct janitor *janitor, const struct record *work)
 {
     unsigned last = janitor->worker->master->config->replicas;
-    unsigned pass = work->few_copies && work->few_left < last ? work->few_left : last;
+    unsigned pass =
+        work->under_replicated && work->replicas_left < last ? work->replicas_left : last;
     return pass > janitor->round.first ? pass : janitor->round.first;
 }
 
@@ -125,10 +126,10 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
     struct round *round = &janitor->round;
     struct record work = {0};
     if (record_decode(&work, NULL, 0, entry->value, entry->value_len))
-        return KEY_WALK_DAMAGED;
-    unsigned reason = KEY_WALK_PASS;
+        return KEY_WALK_CORRUPT;
+    unsigned reason = KEY_WALK_SKIP;
     if (pass_of(janitor, &work) == round->pass) {
-        bool needs_repair = work.few_copies || work.suspect;
+        bool needs_repair = work.under_replicated || work.suspect;
         if (!needs_repair && record_bad_bits(&work) && round->repairs_reported) {
             needs_repair = true;
             round->reported++;
@@ -150,7 +151,7 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
 /* --- working on keys, on the event loop --- */
 
 static void count_outcome(struct janitor *janitor, struct outcomes *outcomes,
-                          enum repair_key_end end)
+                          enum repair_key_result end)
 {
     if (end == REPAIR_KEY_DONE || end == REPAIR_KEY_MORE)
         outcomes->done++;
@@ -163,16 +164,16 @@ static void count_outcome(struct janitor *janitor, struct outcomes *outcomes,
     key_walk_done(&janitor->walk);
 }
 
-static void key_cleared(void *arg, enum repair_key_end end)
+static void key_cleared(void *arg, enum repair_key_result end)
 {
     struct janitor *janitor = arg;
     count_outcome(janitor, &janitor->round.cleared, end);
 }
 
-static void key_repaired(void *arg, enum repair_key_end end)
+static void key_repaired(void *arg, enum repair_key_result end)
 {
     struct janitor *janitor = arg;
-    janitor->round.unrepairable += end == REPAIR_KEY_HOPELESS;
+    janitor->round.unrepairable += end == REPAIR_KEY_UNREPAIRABLE;
     count_outcome(janitor, &janitor->round.repaired, end);
 }
 
@@ -225,7 +226,7 @@ static bool is_settled_leader(struct janitor *janitor)
         atomic_store(&janitor->unrepairable, 0);
         atomic_store(&janitor->oldest_ms, 0);
         janitor->leader_since_ms = 0;
-        sweep_forget(janitor->sweep);
+        sweep_invalidate(janitor->sweep);
         return false;
     }
     if (!janitor->leader_since_ms)
@@ -253,7 +254,7 @@ static void begin_round(void *arg)
     round->first = round->pass = by_urgency ? 1 : master->config->replicas;
     janitor->pausing = janitor->round_requested = false;
     sweep_tick(janitor->sweep);
-    audit_poke(janitor->audit);
+    audit_tick(janitor->audit);
     key_walk_start(&janitor->walk);
 }
 
@@ -363,7 +364,7 @@ static void watch_tick(void *arg)
     size_t writable, checked, full;
     uint64_t now = loop_now_ms();
     uint64_t loss_count = volumes_loss_count(master->volumes);
-    volumes_tally(master->volumes, &writable, &checked, &full);
+    volumes_count_states(master->volumes, &writable, &checked, &full);
     bool changed = loss_count != janitor->loss_count || writable != janitor->writable;
     bool settled = janitor->settled_at_ms && now >= janitor->settled_at_ms;
     if (changed || settled) {
@@ -376,9 +377,9 @@ static void watch_tick(void *arg)
     master->client_rate = (requests - janitor->requests) * 1000 / WATCH_MS;
     janitor->requests = requests;
     bool busy = master->client_rate >= BUSY_RATE;
-    janitor->walk.at_once =
+    janitor->walk.concurrency =
         busy ? CONCURRENCY_BUSY : MIN(CONCURRENCY * master->worker_count, CONCURRENCY_MAX);
-    key_walk_hurry(&janitor->walk);
+    key_walk_advance(&janitor->walk);
     loop_timer_set(janitor->watch, WATCH_MS);
 }
 
@@ -393,11 +394,11 @@ struct janitor *janitor_new(struct worker *worker)
     janitor->wakeup = (struct loop_message){.fn = woken, .arg = janitor};
     janitor->walk = (struct key_walk){.worker = worker,
                                       .prefix = INDEX_WORK "/",
-                                      .judge = classify_key,
+                                      .select = classify_key,
                                       .begin = begin_key,
                                       .ended = end_pass,
                                       .arg = janitor,
-                                      .at_once = CONCURRENCY};
+                                      .concurrency = CONCURRENCY};
     bool walks = key_walk_init(&janitor->walk);
     janitor->timer = loop_timer_new(worker->loop, begin_round, janitor);
     janitor->watch = loop_timer_new(worker->loop, watch_tick, janitor);
@@ -450,16 +451,16 @@ void janitor_free(void *job)
 
 /* --- requests and statistics --- */
 
-void janitor_demand_sweep(struct janitor *janitor)
+void janitor_request_sweep(struct janitor *janitor)
 {
     atomic_store(&janitor->repairs_reported, true);
-    sweep_demand(janitor->sweep);
+    sweep_request(janitor->sweep);
     janitor_wake(janitor);
 }
 
-void janitor_demand_audit(struct janitor *janitor)
+void janitor_request_audit(struct janitor *janitor)
 {
-    audit_demand(janitor->audit);
+    audit_request(janitor->audit);
     janitor_wake(janitor);
 }
 

@@ -33,8 +33,8 @@ void janitor_wake(struct janitor *janitor);
 /* These two functions handle an operator's requests, and may be called from any thread. The first
  * searches the index for keys that need repair (sweep.h), and also repairs the bad replicas that
  * `larder verify` has reported. The second compares the index with the volumes (audit.h). */
-void janitor_demand_sweep(struct janitor *janitor);
-void janitor_demand_audit(struct janitor *janitor);
+void janitor_request_sweep(struct janitor *janitor);
+void janitor_request_audit(struct janitor *janitor);
 
 /* janitor_json() appends the JSON members "repair", "sweep" and "audit". janitor_metrics() appends
  * the repair metrics in the Prometheus text format. */

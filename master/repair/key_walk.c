@@ -1,7 +1,7 @@
 /*
  * Implements a walk over the index. See key_walk.h.
  *
- * read_page() collects a page of keys on the thread pool, and key_walk_hurry() starts them on the
+ * read_page() collects a page of keys on the thread pool, and key_walk_advance() starts them on the
  * event loop. The next page is read as soon as the last key of the current page has been started,
  * so a large object that takes minutes to copy does not delay the other keys.
  */
@@ -30,7 +30,7 @@ struct key_walk_key {
 bool key_walk_init(struct key_walk *walk)
 {
     walk->page = calloc(PAGE_KEYS, sizeof *walk->page);
-    walk->timer = loop_timer_new(walk->worker->loop, key_walk_hurry, walk);
+    walk->timer = loop_timer_new(walk->worker->loop, key_walk_advance, walk);
     return walk->page && walk->timer;
 }
 
@@ -49,11 +49,11 @@ static void select_key(struct key_walk *walk)
     const struct index_cursor *entry = &walk->cursor;
     size_t skip = strlen(walk->prefix) - 1; /* The final '/' of the prefix is part of the key. */
     struct key_walk_key *slot = &walk->page[walk->count];
-    unsigned reason = walk->judge ? walk->judge(walk->arg, entry) : KEY_WALK_FIRST;
-    if (reason == KEY_WALK_PASS ||
+    unsigned reason = walk->select ? walk->select(walk->arg, entry) : KEY_WALK_FIRST;
+    if (reason == KEY_WALK_SKIP ||
         key_from_bytes(&slot->key, entry->key + skip, entry->key_len - skip))
         return;
-    if (reason == KEY_WALK_DAMAGED) {
+    if (reason == KEY_WALK_CORRUPT) {
         struct record rec = {0};
         (void)!index_get_all(walk->worker->master->index, &slot->key, &rec);
         record_free(&rec);
@@ -83,10 +83,10 @@ static void page_read(void *arg)
     struct key_walk *walk = arg;
     walk->reading = false;
     walk->reading_ms += walk->page_ms;
-    if (walk->rest && !walk->stopped)
-        loop_timer_set(walk->timer, walk->rest * walk->page_ms + 1);
+    if (walk->pause_factor && !walk->stopped)
+        loop_timer_set(walk->timer, walk->pause_factor * walk->page_ms + 1);
     else
-        key_walk_hurry(walk);
+        key_walk_advance(walk);
 }
 
 static void next_page(struct key_walk *walk)
@@ -100,20 +100,20 @@ static void next_page(struct key_walk *walk)
 }
 
 /* Runs whenever a page has been read, a key has finished or a pause has ended. */
-void key_walk_hurry(void *arg)
+void key_walk_advance(void *arg)
 {
     struct key_walk *walk = arg;
     if (walk->reading || !walk->running)
         return;
-    while (!walk->stopped && walk->next < walk->count && walk->under_way < walk->at_once) {
+    while (!walk->stopped && walk->next < walk->count && walk->in_progress < walk->concurrency) {
         const struct key_walk_key *key = &walk->page[walk->next++];
-        walk->under_way += walk->begin(walk->arg, &key->key, key->reason);
+        walk->in_progress += walk->begin(walk->arg, &key->key, key->reason);
     }
     if (!walk->stopped && walk->next < walk->count)
         return;
     if (!walk->stopped && !walk->last) {
         next_page(walk);
-    } else if (walk->under_way == 0) {
+    } else if (walk->in_progress == 0) {
         walk->running = false;
         loop_timer_clear(walk->timer);
         walk->ended(walk->arg, index_cursor_end(&walk->cursor));
@@ -132,15 +132,15 @@ void key_walk_start(struct key_walk *walk)
 
 void key_walk_done(struct key_walk *walk)
 {
-    walk->under_way--;
+    walk->in_progress--;
     if (walk->pause_ms && !walk->stopped)
         loop_timer_set(walk->timer, walk->pause_ms);
     else
-        key_walk_hurry(walk);
+        key_walk_advance(walk);
 }
 
 void key_walk_stop(struct key_walk *walk)
 {
     walk->stopped = true;
-    key_walk_hurry(walk);
+    key_walk_advance(walk);
 }

@@ -23,9 +23,9 @@ struct worker;
 
 /* The results of the `select` callback. */
 enum {
-    KEY_WALK_PASS, /* Skip the key. */
+    KEY_WALK_SKIP, /* Skip the key. */
     /* Skip the key, and read it through the index so that its corrupt record is reported. */
-    KEY_WALK_DAMAGED,
+    KEY_WALK_CORRUPT,
     /* This and higher values select the key, and are passed to `begin` as the reason. */
     KEY_WALK_FIRST
 };
@@ -37,7 +37,7 @@ struct key_walk {
     /* Decides what to do with the entry at the cursor. It runs on the thread pool, for one entry at
      * a time, possibly while the loop works on earlier keys. If it is NULL, all keys are
      * selected. */
-    unsigned (*judge)(void *arg, const struct index_cursor *at);
+    unsigned (*select)(void *arg, const struct index_cursor *at);
     /* Starts work on a key, and returns false if that is not possible. If it returns true,
      * key_walk_done() must be called later, when the work has ended. */
     bool (*begin)(void *arg, const struct key *key, unsigned reason);
@@ -46,9 +46,9 @@ struct key_walk {
     void (*ended)(void *arg, enum status st);
     void *arg;
     /* The caller may change the following members at any time. */
-    size_t at_once;    /* The maximum number of keys in progress. */
-    uint64_t pause_ms; /* The pause after each key. */
-    unsigned rest;     /* The pause after each page, as a multiple of its reading time. */
+    size_t concurrency;    /* The maximum number of keys in progress. */
+    uint64_t pause_ms;     /* The pause after each key. */
+    unsigned pause_factor; /* The pause after each page, as a multiple of its reading time. */
 
     /* The caller may read the remaining members, but must not change them. */
     struct loop_timer *timer; /* Ends a pause. */
@@ -56,7 +56,7 @@ struct key_walk {
     struct index_cursor cursor;
     struct key_walk_key *page;
     size_t count, next; /* The number of keys in `page`, and the index of the next one to start. */
-    size_t under_way;
+    size_t in_progress;
     bool running, reading, last, stopped;
     uint64_t page_ms;    /* The time spent reading the last page. */
     uint64_t reading_ms; /* The time spent reading all pages of this walk. */
@@ -71,7 +71,7 @@ void key_walk_start(struct key_walk *walk);
 void key_walk_done(struct key_walk *walk);
 /* Starts as many keys as the limit allows, without waiting for the current pause to end. `arg` is
  * the walk. Call it after raising `concurrency` or shortening a pause. */
-void key_walk_hurry(void *arg);
+void key_walk_advance(void *arg);
 /* Ends the walk early. No more keys are started, and `ended` is called when those in progress have
  * finished. */
 void key_walk_stop(struct key_walk *walk);

@@ -6,7 +6,7 @@
 enum status locked_record_open(struct locked_record *entry)
 {
     struct master *master = entry->worker->master;
-    entry->locked = keylock_try_quietly(master->locks, &entry->key);
+    entry->locked = keylock_try_background(master->locks, &entry->key);
     return entry->locked ? index_get_all(master->index, &entry->key, &entry->rec) : ST_BUSY;
 }
 

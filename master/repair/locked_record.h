@@ -2,8 +2,8 @@
  * Gives background work exclusive access to one key: lock the key, read its record, optionally
  * commit a change, and unlock.
  *
- * The lock is taken with keylock_try_quietly(), so a client that writes the same key waits for it
- * instead of being refused. Call all of these functions on the event loop of `worker`.
+ * The lock is taken with keylock_try_background(), so a client that writes the same key waits for
+ * it instead of being refused. Call all of these functions on the event loop of `worker`.
  */
 #ifndef LARDER_MASTER_LOCKED_RECORD_H
 #define LARDER_MASTER_LOCKED_RECORD_H

@@ -81,7 +81,7 @@ static bool find_key(struct orphans *orphans, const char *file)
         st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->generation,
                         &orphans->naming);
     if (st && st != ST_NOT_FOUND)
-        orphans->counts.whole = false;
+        orphans->counts.complete = false;
     (void)snprintf(orphans->place, sizeof orphans->place, "%s%.*s", orphans->name, (int)sub, below);
     buf_free(&path);
     return st == ST_OK;
@@ -110,7 +110,7 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
  * returned under a different name. */
 static bool lacks_replicas(struct volumes *volumes, const struct record *rec)
 {
-    if (rec->few_copies || rec->suspect)
+    if (rec->under_replicated || rec->suspect)
         return true;
     for (size_t i = 0; i < rec->place_count; i++)
         if (volume_readable(volumes_state(volumes, rec->places[i])))
@@ -139,7 +139,7 @@ static bool must_keep(const struct orphans *orphans, const struct record *rec)
 }
 
 /* Ignores the response. If the file still exists, the next scan finds it again. */
-static void removed(void *arg, const struct fanout_answer *responses UNUSED, size_t count UNUSED)
+static void removed(void *arg, const struct fanout_response *responses UNUSED, size_t count UNUSED)
 {
     struct orphans *orphans = arg;
     locked_record_close(&orphans->file);
@@ -223,7 +223,7 @@ static void next_entry(struct orphans *orphans)
 /* Records that a directory was skipped. The scan continues, but does not count as complete. */
 static void log_skipped(struct orphans *orphans)
 {
-    orphans->counts.whole = false;
+    orphans->counts.complete = false;
     log_event(LOG_WARN, "audit",
               "error=\"skipped a directory: out of memory, or its listing is invalid\"");
 }
@@ -266,7 +266,7 @@ static bool list_directory(struct orphans *orphans)
     const struct http_call_spec spec = {
         .method = "GET",
         .url = buf_text(&url),
-        .fields = headers,
+        .headers = headers,
         .write = listing_data,
         .done = listing_arrived,
         .arg = orphans,
@@ -314,7 +314,7 @@ static void next_directory(void *arg)
     struct orphans *orphans = arg;
     orphans->pausing = false;
     if (orphans->stopped || !pop_directory(orphans)) {
-        orphans->counts.whole = orphans->counts.whole && !orphans->stopped;
+        orphans->counts.complete = orphans->counts.complete && !orphans->stopped;
         orphans->ended(orphans->arg, &orphans->counts);
         buf_free(&orphans->stack);
         buf_free(&orphans->path);
@@ -338,7 +338,7 @@ struct orphans *orphans_start(struct worker *worker, const uint64_t *pause_ms,
     }
     orphans->worker = orphans->file.worker = worker;
     orphans->pause_ms = pause_ms;
-    orphans->counts.whole = true;
+    orphans->counts.complete = true;
     orphans->ended = ended;
     orphans->arg = arg;
     pause_walk(orphans);

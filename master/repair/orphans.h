@@ -20,7 +20,7 @@ struct worker;
 struct orphans_counts {
     uint64_t files, orphans;
     /* False if the scan was stopped, ran out of memory or received an invalid listing. */
-    bool whole;
+    bool complete;
 };
 
 /* Starts a scan, which pauses for `*pause_ms` between listings. The caller may change that value at

@@ -40,8 +40,8 @@ struct repair {
     struct bad_replicas bad_before;
     bool checked_replicas; /* The replicas were checked, and may have changed. */
     bool no_progress;      /* Checking the replicas did not improve anything. */
-    enum repair_key_end end;
-    void (*done)(void *arg, enum repair_key_end end);
+    enum repair_key_result end;
+    void (*done)(void *arg, enum repair_key_result end);
     void *arg;
 };
 
@@ -62,11 +62,11 @@ static void notify_caller(void *arg)
 
 /* Frees everything that belongs to the worker's loop, and then posts the result to the
  * janitor's. */
-static void finish(struct repair *repair, enum repair_key_end end)
+static void finish(struct repair *repair, enum repair_key_result end)
 {
     if (end == REPAIR_KEY_LATER && repair->fix_replicas &&
         place_copies_is_hopeless(repair->entry.worker, &repair->entry.rec))
-        end = REPAIR_KEY_HOPELESS;
+        end = REPAIR_KEY_UNREPAIRABLE;
     locked_record_close(&repair->entry);
     buf_free(&repair->before);
     repair->end = end;
@@ -119,7 +119,7 @@ static void try_lock(void *arg)
 }
 
 bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key,
-                      bool fix_replicas, void (*done)(void *arg, enum repair_key_end end),
+                      bool fix_replicas, void (*done)(void *arg, enum repair_key_result end),
                       void *arg)
 {
     struct repair *repair = calloc(1, sizeof *repair);
@@ -149,7 +149,7 @@ static void cleared(void *arg)
     repair->checked_replicas =
         repair->fix_replicas && (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) &&
         (rec->suspect ||
-         (rec->few_copies && place_copies_would_help(worker, &repair->entry.key, rec)));
+         (rec->under_replicated && place_copies_would_help(worker, &repair->entry.key, rec)));
     if (repair->checked_replicas)
         st = place_copies_start(worker, request, &repair->entry.key, rec, placed, repair);
     if (!repair->checked_replicas || st)
@@ -182,7 +182,7 @@ static void placed(void *arg, enum status st, uint64_t moved)
         record_move(rec, KEY_ABSENT);
     /* A repair makes no progress if volumes are offline or no replica is intact. */
     repair->no_progress =
-        repair->checked_replicas && (st || (!moved && (rec->suspect || rec->few_copies)));
+        repair->checked_replicas && (st || (!moved && (rec->suspect || rec->under_replicated)));
     /* If only garbage was removed, the commit can be lazy: should it be lost, the next round finds
      * that the files are already gone. A copy that failed halfway has changed only the intent,
      * which is already in the index. */
@@ -199,7 +199,7 @@ static void committed(void *arg, enum status st)
     bool more = record_encode_work(&repair->entry.rec, &work);
     buf_free(&work);
     if (!bad_replicas_equal(repair->bad_before, repair->entry.rec.bad))
-        census_outdate(repair->entry.worker->master->census);
+        census_invalidate(repair->entry.worker->master->census);
     if (st || (more && repair->no_progress))
         finish(repair, REPAIR_KEY_LATER);
     else

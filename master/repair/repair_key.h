@@ -13,14 +13,14 @@
 struct loop;
 struct worker;
 
-enum repair_key_end {
+enum repair_key_result {
     REPAIR_KEY_DONE, /* The key has no work left. */
     REPAIR_KEY_MORE, /* The work that was due is done, but more remains. */
     /* No progress was possible: a volume is offline, no replica is intact, or nothing is due
      * yet. */
     REPAIR_KEY_LATER,
-    REPAIR_KEY_HOPELESS, /* See place_copies_is_hopeless(). */
-    REPAIR_KEY_BUSY      /* The key's lock was not available. */
+    REPAIR_KEY_UNREPAIRABLE, /* See place_copies_is_hopeless(). */
+    REPAIR_KEY_BUSY          /* The key's lock was not available. */
 };
 
 /*
@@ -31,7 +31,7 @@ enum repair_key_end {
  * loop `home`. Returns false if out of memory, in which case `done` is not called.
  */
 bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key,
-                      bool fix_replicas, void (*done)(void *arg, enum repair_key_end end),
+                      bool fix_replicas, void (*done)(void *arg, enum repair_key_result end),
                       void *arg) MUST_CHECK;
 
 #endif

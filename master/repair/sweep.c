@@ -58,8 +58,8 @@ struct sweep {
     struct flush_loops flush;
     struct key_walk walk;
     bool stopped;
-    bool failed;              /* A key could not be flagged, or sweep_forget() was called. */
-    bool was_demanded;        /* The current sweep was started by sweep_demand(). */
+    bool failed;              /* A key could not be flagged, or sweep_invalidate() was called. */
+    bool was_demanded;        /* The current sweep was started by sweep_request(). */
     size_t wanted;            /* The number of replicas that a key should have. */
     uint64_t loss_count;      /* volumes_loss_count() when the current sweep began. */
     uint64_t list;            /* settled_list() when the current sweep began. */
@@ -85,13 +85,13 @@ static unsigned needs_repair(void *arg, const struct index_cursor *entry)
     bool doubt = false;
     atomic_fetch_add(&sweep->scanned, 1);
     if (record_view_decode(&view, entry->value, entry->value_len))
-        return KEY_WALK_DAMAGED;
+        return KEY_WALK_CORRUPT;
     for (size_t i = 0; i < view.place_count; i++) {
         kept += volumes_keeps(sweep->worker->master->volumes, view.places[i]);
         doubt = doubt || volumes_in_doubt(sweep->worker->master->volumes, view.places[i], 0);
     }
     if (!doubt && kept == view.place_count && kept >= sweep->wanted)
-        return KEY_WALK_PASS;
+        return KEY_WALK_SKIP;
     atomic_fetch_add(&sweep->flagged, 1);
     return doubt ? IN_DOUBT : FEW;
 }
@@ -103,7 +103,7 @@ static void drop_pending(struct pending_flag *pending, bool failed)
     struct sweep *sweep = pending->sweep;
     sweep->failed = sweep->failed || failed;
     if (failed && sweep->retrying)
-        sweep_demand(sweep);
+        sweep_request(sweep);
     free(pending);
 }
 
@@ -142,8 +142,10 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
         sweep->failed = true;
         return false;
     }
-    *pending = (struct pending_flag){
-        .sweep = sweep, .key = *key, .reason = reason == FEW ? FLAG_FEW : FLAG_SUSPECT};
+    *pending =
+        (struct pending_flag){.sweep = sweep,
+                              .key = *key,
+                              .reason = reason == FEW ? FLAG_UNDER_REPLICATED : FLAG_SUSPECT};
     return flag_key(pending);
 }
 
@@ -213,7 +215,7 @@ static uint64_t settled_list(struct shards *shards)
     if (!shards_active(shards))
         return 0;
     const struct shard_map *map = shards_hold(shards);
-    uint64_t list = shard_map_moves(map) ? MOVING : map->number;
+    uint64_t list = shard_map_is_moving(map) ? MOVING : map->number;
     shards_release(shards);
     return list;
 }
@@ -247,7 +249,7 @@ static void report_end(struct sweep *sweep)
     if (list == sweep->list)
         volumes_swept(master->volumes, sweep->loss_count_done);
     else
-        sweep_demand(sweep);
+        sweep_request(sweep);
 }
 
 void sweep_tick(struct sweep *sweep)
@@ -264,13 +266,13 @@ void sweep_tick(struct sweep *sweep)
 }
 
 /* A sweep in progress may also have missed the other master's writes, so it is marked as failed. */
-void sweep_forget(struct sweep *sweep)
+void sweep_invalidate(struct sweep *sweep)
 {
     sweep->loss_count_done = VOLUMES_FIRST_LOSS_COUNT;
     sweep->failed = true;
 }
 
-void sweep_demand(struct sweep *sweep)
+void sweep_request(struct sweep *sweep)
 {
     atomic_store(&sweep->demanded, true);
 }
@@ -283,11 +285,11 @@ struct sweep *sweep_new(struct worker *worker)
     sweep->worker = worker;
     sweep->walk = (struct key_walk){.worker = worker,
                                     .prefix = "/",
-                                    .judge = needs_repair,
+                                    .select = needs_repair,
                                     .begin = begin_key,
                                     .ended = swept,
                                     .arg = sweep,
-                                    .at_once = CONCURRENCY};
+                                    .concurrency = CONCURRENCY};
     sweep->pause_ms = RETRY_MS;
     /* Volumes that were lost before the start become lost again after --down-after, which triggers
      * a sweep. For a drained or removed volume, there is no record of whether its sweep

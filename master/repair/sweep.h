@@ -24,10 +24,10 @@ struct sweep *sweep_new(struct worker *worker) MUST_CHECK;
 void sweep_tick(struct sweep *sweep);
 /* Discards the results of earlier sweeps. Call it when another master may have changed the
  * index. */
-void sweep_forget(struct sweep *sweep);
+void sweep_invalidate(struct sweep *sweep);
 /* Requests a sweep at the next tick, or after the one in progress. May be called from any
  * thread. */
-void sweep_demand(struct sweep *sweep);
+void sweep_request(struct sweep *sweep);
 /* Stops starting new work. sweep_idle() returns true once the work in progress has ended. */
 void sweep_stop(struct sweep *sweep);
 bool sweep_idle(const struct sweep *sweep);

@@ -34,15 +34,15 @@ static void attributes_clear(void *state)
 static bool is_requested(const struct s3 *s3, const char *attribute)
 {
     for (size_t i = 0; i < s3->head->header_count; i++)
-        if (!strcasecmp(s3->head->fields[i].name, "x-amz-object-attributes") &&
-            strstr(s3->head->fields[i].value, attribute))
+        if (!strcasecmp(s3->head->headers[i].name, "x-amz-object-attributes") &&
+            strstr(s3->head->headers[i].value, attribute))
             return true;
     return false;
 }
 
 static void add_checksum(struct s3 *s3, const struct meta *meta)
 {
-    const struct stored_checksum saved = stored_checksum_of(meta->fields);
+    const struct stored_checksum saved = stored_checksum_of(meta->headers);
     struct checksum_value checksum = saved.value;
     if (!checksum.base64[0])
         return;
@@ -56,17 +56,17 @@ static void add_checksum(struct s3 *s3, const struct meta *meta)
 static void add_parts(const struct attributes *attributes)
 {
     struct s3 *s3 = attributes->s3;
-    struct joined cursor = joined_of(&attributes->object.meta);
+    struct part_cursor cursor = part_cursor_begin(&attributes->object.meta);
     uint64_t max_parts = attributes->max_parts < LISTED_MAX ? attributes->max_parts : LISTED_MAX;
     uint64_t last = attributes->after;
-    struct stored_checksum saved = stored_checksum_of(attributes->object.meta.fields);
+    struct stored_checksum saved = stored_checksum_of(attributes->object.meta.headers);
     struct checksum_value checksum;
     if (!cursor.count)
         return;
     for (uint64_t skipped = 0; skipped < last && stored_checksum_next_part(&saved, &checksum);)
         skipped++;
     buf_adds(&s3->xml, "<ObjectParts>");
-    while (last - attributes->after < max_parts && joined_seek(&cursor, last + 1)) {
+    while (last - attributes->after < max_parts && part_cursor_seek(&cursor, last + 1)) {
         buf_adds(&s3->xml, "<Part>");
         s3_xml_number(s3, "PartNumber", ++last);
         s3_xml_number(s3, "Size", cursor.size);
@@ -109,7 +109,7 @@ static void object_found(void *arg, enum status st)
         s3_xml(s3, "StorageClass", "STANDARD");
     if (is_requested(s3, "ObjectSize"))
         s3_xml_number(s3, "ObjectSize", meta->size);
-    s3_answer(s3, 200);
+    s3_respond(s3, 200);
 }
 
 void s3_get_attributes(struct s3 *s3)
@@ -126,5 +126,5 @@ void s3_get_attributes(struct s3 *s3)
         s3_refuse(s3, S3_InvalidArgument,
                   "x-amz-max-parts and x-amz-part-number-marker must be numbers");
     else
-        stored_find(s3->worker, &attributes->object, object_found, attributes);
+        stored_find_eager(s3->worker, &attributes->object, object_found, attributes);
 }

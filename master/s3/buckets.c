@@ -39,7 +39,7 @@ static void change_marker(struct s3 *s3, bool exists, edit_done *done)
 {
     static struct put_operation empty; /* s3_edit() does not modify it for an internal key. */
     struct key marker;
-    names_bucket(&marker, &s3->key);
+    names_bucket_marker(&marker, &s3->key);
     s3_edit(s3, &marker, exists ? &empty : NULL, done, s3);
 }
 
@@ -133,16 +133,16 @@ static void marker_checked(void *arg, enum status st)
 {
     struct search *search = arg;
     search->marker = st;
-    search->page.here = st != ST_NOT_FOUND;
+    search->page.local = st != ST_NOT_FOUND;
     catalog_start(&search->page, search->s3->worker,
-                  search->page.here ? witness_searched : searched, search);
+                  search->page.local ? witness_searched : searched, search);
 }
 
 void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
                           void (*found)(struct s3 *s3, enum status st))
 {
     struct key marker;
-    names_bucket(&marker, key);
+    names_bucket_marker(&marker, key);
     enum status st = stored_exists(s3->worker, &marker);
     /* A witness is not enough for CreateBucket, which must make sure that the marker exists. */
     if (st == ST_WRONG_SHARD && (!will_mark || key->len > s3->bucket_len) &&
@@ -154,7 +154,7 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
     }
     struct search *search = search_new(s3, key, will_mark, found);
     if (search && st == ST_WRONG_SHARD)
-        stored_check(s3->worker, &marker, marker_checked, search);
+        stored_check_eager(s3->worker, &marker, marker_checked, search);
     else if (search)
         marker_checked(search, st);
 }
@@ -169,7 +169,7 @@ void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st)
     if (st == ST_NOT_FOUND)
         s3_find_bucket_eager(s3, key, false, refuse_missing);
     else
-        s3_fail(s3, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+        s3_fail(s3, st, st == ST_UNAVAILABLE ? STORED_UNAVAILABLE : NULL);
 }
 
 /* Sends the response. A failure to write the marker is ignored, so that deletes still work on a
@@ -178,19 +178,19 @@ static void marker_written(void *arg, enum status st UNUSED, const char *why UNU
                            const char *md5 UNUSED)
 {
     struct s3 *s3 = arg;
-    s3_answer(s3, s3->status);
+    s3_respond(s3, s3->status);
 }
 
-void s3_answer_change(struct s3 *s3, int status)
+void s3_respond_to_change(struct s3 *s3, int status)
 {
     s3->status = status;
     if (s3->bucket_unmarked)
         change_marker(s3, true, marker_written);
     else
-        s3_answer(s3, status);
+        s3_respond(s3, status);
 }
 
-void s3_keep_bucket(struct s3 *s3, edit_done *done)
+void s3_keep_bucket_eager(struct s3 *s3, edit_done *done)
 {
     bool unmarked = s3->bucket_unmarked;
     s3->bucket_unmarked = false;
@@ -203,7 +203,7 @@ void s3_keep_bucket(struct s3 *s3, edit_done *done)
 void s3_head_bucket(struct s3 *s3)
 {
     http_reply_header(s3->req, "x-amz-bucket-region", "us-east-1");
-    s3_answer(s3, 200);
+    s3_respond(s3, 200);
 }
 
 /* --- CreateBucket, DeleteBucket --- */
@@ -226,7 +226,7 @@ static void created(void *arg, enum status st, const char *why, const char *md5 
     if (st != ST_EXISTS && !s3_check(s3, st, why))
         return;
     http_reply_headerf(s3->req, "Location", "%.*s", (int)s3->bucket_len - 1, s3->key.bytes);
-    s3_answer_change(s3, 200);
+    s3_respond_to_change(s3, 200);
 }
 
 static void create_unless_in_host(struct s3 *s3, enum status st)
@@ -306,7 +306,7 @@ void s3_create_bucket(struct s3 *s3)
         .may_be_empty = true,
         .checksums = true,
         .element = configuration_element,
-        .read = configuration_read};
+        .done = configuration_read};
     struct creation *creation = s3_state(s3, sizeof *creation, NULL);
     if (creation && http_request_has_body(s3->req))
         s3_read_document(s3, &document);
@@ -374,7 +374,8 @@ static void abort_uploads(struct s3 *s3)
                                          .each = upload_aborted,
                                          .done = page_aborted,
                                          .arg = deletion};
-    deletion->uploads = (struct catalog){.limit = UPLOADS_PAGE, .names_only = true, .own = true};
+    deletion->uploads =
+        (struct catalog){.limit = UPLOADS_PAGE, .names_only = true, .internal = true};
     buf_addf(&deletion->uploads.prefix, NAMES_UPLOADS "%s", s3->key.bytes);
     catalog_start(&deletion->uploads, s3->worker, uploads_listed, deletion);
 }

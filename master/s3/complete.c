@@ -144,7 +144,7 @@ static void marker_deleted(void *arg, enum status st UNUSED, const char *why UNU
     s3_xml_checksum(s3, &complete->checksum);
     s3_xml_checksum_type(s3, &complete->checksum);
     buf_free(&url);
-    s3_answer_change(s3, 200);
+    s3_respond_to_change(s3, 200);
 }
 
 #define WRONG_SIZE          "x-amz-mp-object-size is not the total size of the parts listed in the request"
@@ -174,7 +174,7 @@ static bool stored_parts_match(const struct complete *complete, struct stored_ch
 /* Handles a repeated request, by checking it against the object that the first request stored. */
 static void respond_to_retry(struct complete *complete, const struct meta *meta)
 {
-    const struct stored_checksum saved = stored_checksum_of(meta->fields);
+    const struct stored_checksum saved = stored_checksum_of(meta->headers);
     complete->checksum = saved.value;
     if (complete->has_size && complete->size != meta->size)
         s3_refuse(complete->s3, S3_InvalidRequest, WRONG_SIZE);
@@ -198,12 +198,12 @@ static bool was_completed(struct complete *complete)
     size_t len = 0;
     enum status st = stored_read(s3->worker->master, &object);
     const char *joined =
-        st ? NULL : stored_headers_find(object.meta.fields, STORED_MULTIPART, &len);
+        st ? NULL : stored_headers_find(object.meta.headers, STORED_MULTIPART, &len);
     bool same = joined && !strncmp(joined, complete->identity, strlen(complete->identity));
     if (same)
         respond_to_retry(complete, &object.meta);
     else if (st == ST_WRONG_SHARD)
-        s3_follow(s3, &s3->key);
+        s3_follow_key(s3, &s3->key);
     stored_free(&object);
     return same || st == ST_WRONG_SHARD;
 }
@@ -223,7 +223,7 @@ static void refuse_unreadable(struct complete *complete, size_t i)
     (void)snprintf(why, sizeof why,
                    lost ? "Part %u has no intact replica: all are missing or corrupt. Upload it "
                           "again, and then complete the upload"
-                        : "Part %u cannot be read: " STORED_OUT_OF_REACH ". Or upload it again",
+                        : "Part %u cannot be read: " STORED_UNAVAILABLE ". Or upload it again",
                    part_at(complete, i)->number);
     refuse(complete, lost ? S3_InvalidPart : S3_ServiceUnavailable, why);
 }
@@ -234,7 +234,7 @@ static void stored(void *arg, enum status st, const char *why, const char *md5 U
     if (!st)
         s3_edit(complete->s3, &complete->upload.key, NULL, marker_deleted, complete);
     else if (st == ST_WRONG_SHARD)
-        s3_follow(complete->s3, &complete->s3->key);
+        s3_follow_key(complete->s3, &complete->s3->key);
     else if (complete->failure)
         refuse_unreadable(complete, complete->next - 1);
     else if (!was_completed(complete))
@@ -295,7 +295,7 @@ static void locate(void *arg)
     struct complete *complete = arg;
     const struct record *rec = &complete->part.rec;
     for (size_t i = 0; i < part_count(complete) && !(complete->st = read_part(complete, i)); i++) {
-        const char *common[RECORD_COPIES_MAX];
+        const char *common[RECORD_REPLICAS_MAX];
         size_t count = 0;
         for (size_t k = 0; k < rec->place_count; k++)
             if (!i || record_has_place(&complete->locations, rec->places[k]))
@@ -321,7 +321,7 @@ static void add_multipart_header(struct complete *complete)
     for (size_t i = 1; i <= part_count(complete); i++) {
         uint64_t size = part_at(complete, first)->size;
         if (i == part_count(complete) || part_at(complete, i)->size != size) {
-            buf_addf(lines, JOINED_RUN, i - first, size);
+            buf_addf(lines, PART_RUN_FORMAT, i - first, size);
             first = i;
         }
     }
@@ -356,7 +356,7 @@ static void located(void *arg)
     struct s3 *s3 = complete->s3;
     struct put_operation *put = &complete->put;
     struct reader_spec spec = {.worker = s3->worker,
-                               .request = http_request_id(s3->req),
+                               .request_id = http_request_id(s3->req),
                                .next = next_part,
                                .arg = complete,
                                .failure = &complete->failure};
@@ -367,11 +367,11 @@ static void located(void *arg)
     for (size_t i = 0; i < part_count(complete); i++)
         spec.length += part_at(complete, i)->size;
     enum status st = copy_object_headers(put, &complete->upload, NULL, &complete->upload_headers);
-    buf_adds(&complete->headers, put->fields);
+    buf_adds(&complete->headers, put->headers);
     add_multipart_header(complete);
     add_checksum(complete);
-    put->note = add_index_checksum;
-    put->fields = complete->headers.data;
+    put->add_index_headers = add_index_checksum;
+    put->headers = complete->headers.data;
     put->parts = complete->list.data;
     put->parts_at = &complete->locations;
     put->source = reader_new(&spec);
@@ -391,8 +391,8 @@ static void compute_checksum(struct complete *complete, enum checksum_algorithm 
     struct s3 *s3 = complete->s3;
     struct part *part = part_at(complete, complete->checked);
     const struct reader_spec spec = {.worker = s3->worker,
-                                     .request = http_request_id(s3->req),
-                                     .value = &complete->part,
+                                     .request_id = http_request_id(s3->req),
+                                     .object = &complete->part,
                                      .length = part->size,
                                      .failure = &complete->failure};
     enum status st = read_part(complete, complete->checked);
@@ -451,7 +451,7 @@ static void part_found(void *arg, size_t i, const struct stored *found)
 {
     struct complete *complete = arg;
     struct part *part = part_at(complete, i);
-    const struct checksum_value checksum = stored_checksum_of(found->meta.fields).value;
+    const struct checksum_value checksum = stored_checksum_of(found->meta.headers).value;
     part->exists = part->md5[0] && !strcmp(part->md5, found->rec.md5) &&
                    (!part->has_size || part->size == found->meta.size);
     part->size = found->meta.size;
@@ -502,7 +502,7 @@ static enum checksum_algorithm algorithm_of_parts(const struct complete *complet
  * CreateMultipartUpload. Returns an error message if the choices conflict, and NULL otherwise. */
 static const char *choose_checksum(struct complete *complete)
 {
-    const struct stored_checksum upload = stored_checksum_of(complete->upload.meta.fields);
+    const struct stored_checksum upload = stored_checksum_of(complete->upload.meta.headers);
     struct checksum_request *request = &complete->request;
     struct checksum_value *expected = &request->value;
     if (expected->algorithm && upload.value.algorithm &&
@@ -584,7 +584,7 @@ static void document_read(void *state)
         s3_refuse(complete->s3, complete->out_of_order ? S3_InvalidPartOrder : S3_MalformedXML,
                   NULL);
     else if (!was_completed(complete))
-        stored_find(complete->s3->worker, &complete->upload, upload_found, complete);
+        stored_find_eager(complete->s3->worker, &complete->upload, upload_found, complete);
 }
 
 /* Appends the part that has just been parsed. If two consecutive elements have the same part
@@ -656,9 +656,9 @@ void s3_complete_upload(struct s3 *s3)
                     "most one checksum (CRC32, CRC32C, CRC64NVME, SHA1 or SHA256)",
         .elements = elements,
         .bytes_max = BYTES_MAX,
-        .kept = true,
+        .keep_body = true,
         .element = parse_element,
-        .read = document_read};
+        .done = document_read};
     const char *size = s3_header(s3, "x-amz-mp-object-size");
     struct complete *complete = s3_state(s3, sizeof *complete, complete_clear);
     if (!complete)

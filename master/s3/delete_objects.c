@@ -25,13 +25,13 @@ void s3_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSE
     if (st && st != ST_NOT_FOUND)
         s3_fail(s3, st, why);
     else
-        s3_answer(s3, 204);
+        s3_respond(s3, 204);
 }
 
 static void object_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSED)
 {
     if (!st || (st == ST_NOT_FOUND && !s3_header(s3, "If-Match")))
-        s3_answer_change(s3, 204);
+        s3_respond_to_change(s3, 204);
     else
         s3_fail_writing(s3, st, st == ST_NOT_FOUND ? NULL : why);
 }
@@ -51,7 +51,7 @@ void s3_delete_object(struct s3 *s3)
     if (s3_is_conditional(s3))
         delete_object(s3, ST_OK, NULL, NULL);
     else
-        s3_keep_bucket(s3, delete_object);
+        s3_keep_bucket_eager(s3, delete_object);
 }
 
 struct deleting {
@@ -131,7 +131,7 @@ static void each_deleted(void *arg, const char *key, enum status st, const char 
     const struct deleting *deleting = arg;
     struct s3 *s3 = deleting->s3;
     if (st) {
-        add_error(s3, key, s3_error_of(st), why ? why : s3_why(st));
+        add_error(s3, key, s3_error_of(st), why ? why : s3_status_text(st));
     } else if (!deleting->quiet) {
         buf_adds(&s3->xml, "<Deleted>");
         s3_xml(s3, "Key", key + s3->bucket_len);
@@ -145,7 +145,7 @@ static void all_deleted(void *arg, enum status st)
     if (st)
         s3_fail(deleting->s3, st, NULL);
     else
-        s3_answer(deleting->s3, 200);
+        s3_respond(deleting->s3, 200);
 }
 
 static void start_removal(void *s3, enum status st UNUSED, const char *why UNUSED,
@@ -160,7 +160,7 @@ static void document_read(void *state)
     struct deleting *deleting = state;
     s3_may_take_long(deleting->s3);
     if (deleting->removal.list.len)
-        s3_keep_bucket(deleting->s3, start_removal);
+        s3_keep_bucket_eager(deleting->s3, start_removal);
     else
         removal_start(&deleting->removal);
 }
@@ -179,7 +179,7 @@ void s3_delete_objects(struct s3 *s3)
         .bytes_max = BYTES_MAX,
         .checksums = true,
         .element = parse_element,
-        .read = document_read};
+        .done = document_read};
     struct deleting *deleting = s3_state(s3, sizeof *deleting, deleting_clear);
     if (!deleting)
         return;

@@ -105,7 +105,7 @@ static const struct s3_operation *choose(const struct s3 *s3, const char **selec
         const struct s3_operation *op = &operations[i];
         if (op->target != target ||
             (op->method == HTTP_GET ? !s3_reads(s3) : op->method != s3->head->method) ||
-            (op->selector && !s3_has(s3, op->selector)) ||
+            (op->selector && !s3_has_parameter(s3, op->selector)) ||
             (op->needs & COPIES && !s3_header(s3, "x-amz-copy-source")))
             continue;
         *selector = op->selector;
@@ -135,7 +135,7 @@ static bool is_from_link(const struct s3 *s3)
     const char *agent = s3_header(s3, "User-Agent");
     return agent && !strncmp(agent, "Mozilla/", strlen("Mozilla/")) &&
            !s3_header(s3, "x-amz-user-agent") && !s3_header(s3, "Authorization") &&
-           !s3_has(s3, "X-Amz-Signature") && !s3_has(s3, "Signature");
+           !s3_has_parameter(s3, "X-Amz-Signature") && !s3_has_parameter(s3, "Signature");
 }
 
 /* Returns whether the operation accepts a parameter. Links to objects carry all kinds of parameters
@@ -221,7 +221,8 @@ bool s3_dispatch(struct s3 *s3)
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
         if (!accepts_parameter(s3, selector, &parameter))
             return refuse_name(s3, "query parameter", parameter.name, parameter.name_len);
-    for (const struct http_header *at = head->fields; at < head->fields + head->header_count; at++)
+    for (const struct http_header *at = head->headers; at < head->headers + head->header_count;
+         at++)
         if (!accepts_header(s3, at))
             return refuse_name(s3, "header", at->name, strlen(at->name));
     const char *ambiguous = s3_reads(s3) ? NULL : allow_find_ambiguous(head);

@@ -151,7 +151,7 @@ static void body_ended(void *arg, enum status st)
     else if (st || (st = check_md5(doc)))
         s3_fail(doc->s3, st, NULL);
     else
-        doc->kind->read(doc->s3->state);
+        doc->kind->done(doc->s3->state);
     document_free(doc);
 }
 
@@ -159,7 +159,7 @@ static size_t body_received(void *arg, const char *data, size_t len)
 {
     struct document *doc = arg;
     md5_update(doc->md5, data, len);
-    if (doc->kind->kept)
+    if (doc->kind->keep_body)
         buf_add(&doc->s3->document, data, len);
     doc->bytes += len;
     doc->pending += len;

@@ -19,13 +19,13 @@ struct s3_document {
     size_t bytes_max;  /* The size limit of the body, or 0 for 64 KiB. */
     bool may_be_empty; /* An empty body is accepted. */
     bool checksums;    /* The x-amz-checksum- headers describe this body. */
-    bool kept;         /* The body is saved in s3->document. */
+    bool keep_body;    /* The body is saved in s3->document. */
     /* Called at the end of each element. It must only record what it needs, because the body has
      * not been verified yet. Returns false if the document is malformed. */
     bool (*element)(void *state, const char *name, const char *text);
     /* Called once the whole body has been parsed and verified. If the body is invalid, the request
      * is refused instead. */
-    void (*read)(void *state);
+    void (*done)(void *state);
 };
 
 void s3_read_document(struct s3 *s3, const struct s3_document *kind);

@@ -6,7 +6,7 @@
  *    checks the account's permissions.
  * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
  *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
- * 3. index_current() waits until the index is trusted (shards_await_trust()).
+ * 3. index_current() waits until the index is trusted (shards_await_trust_eager()).
  * 4. index_trusted() checks that the bucket exists.
  * 5. bucket_checked() checks that the object exists, if the operation requires that.
  * 6. start_operation() starts the operation.
@@ -31,7 +31,7 @@
 
 static enum s3_error read_target(struct s3 *s3)
 {
-    struct buf *path = &s3->worker->texts[0];
+    struct buf *path = &s3->worker->scratch[0];
     buf_clear(path);
     if (s3->host_bucket[0])
         buf_addf(path, "/%s", s3->host_bucket);
@@ -46,7 +46,7 @@ static bool is_allowed(const struct s3 *s3)
     unsigned needs = s3->operation->needs;
     if (needs & (READS | WRITES))
         return s3_may(s3, needs & WRITES ? RIGHT_WRITE : RIGHT_READ, &s3->key);
-    return !s3->bucket_len || account_sees(s3->signer.account, s3->key.bytes, s3->bucket_len);
+    return !s3->bucket_len || account_may_see(s3->signer.account, s3->key.bytes, s3->bucket_len);
 }
 
 static void start_operation(void *arg, enum status st)
@@ -61,7 +61,7 @@ static void bucket_checked(struct s3 *s3, enum status st)
     if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
     else if (!st && s3->operation->needs & OBJECT_EXISTS)
-        stored_check(s3->worker, &s3->key, start_operation, s3);
+        stored_check_eager(s3->worker, &s3->key, start_operation, s3);
     else
         start_operation(s3, st);
 }
@@ -81,7 +81,7 @@ static void index_current(void *arg, enum status st)
     if (st)
         bucket_checked(s3, st);
     else
-        shards_await_trust(s3->worker, index_trusted, s3);
+        shards_await_trust_eager(s3->worker, index_trusted, s3);
 }
 
 /* Returns the shard on which the operation must run, or 0 if it can run on this one. */
@@ -101,15 +101,15 @@ static void serve_or_forward(struct s3 *s3)
     unsigned shard = other_shard(s3);
     if (shard || (cluster && !s3_reads(s3) && !cluster_may_write(cluster))) {
         s3_forward(s3, shard);
-    } else if (cluster && cluster_why_void(cluster)) {
-        s3_fail(s3, ST_LAGGING, cluster_why_void(cluster));
+    } else if (cluster && cluster_why_no_index(cluster)) {
+        s3_fail(s3, ST_LAGGING, cluster_why_no_index(cluster));
     } else if (!cluster || !s3_reads(s3) || master->config->stale_reads) {
         index_current(s3, ST_OK);
     } else if (cluster_is_attaching(cluster)) {
         s3_fail(s3, ST_LAGGING, NULL);
     } else {
         s3->wait =
-            (struct read_index_wait){.loop = s3->worker->loop, .through = index_current, .arg = s3};
+            (struct read_index_wait){.loop = s3->worker->loop, .done = index_current, .arg = s3};
         read_index_pass(cluster, &s3->wait, 0);
     }
 }
@@ -185,7 +185,7 @@ static void endpoint_open(struct s3 *s3)
 void s3_handle(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
-    struct s3 *s3 = cors_answer(worker->master->config, req) ? NULL : s3_new(worker, req);
+    struct s3 *s3 = cors_respond(worker->master->config, req) ? NULL : s3_new(worker, req);
     if (s3)
         endpoint_open(s3);
 }
@@ -201,13 +201,13 @@ static bool names_object(const struct worker *worker, const struct http_head *he
     return bucket[0] != 0;
 }
 
-void s3_answering(struct http_request *req, void *arg)
+void s3_responding(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
     enum http_kind kind = http_kind_of_method(req);
     if (kind == HTTP_KIND_GET && !names_object(worker, http_request_head(req)))
         kind = HTTP_KIND_LIST;
-    http_latency_note(worker->s3_latency, kind, req);
+    http_latency_record(worker->s3_latency, kind, req);
 }
 
 bool s3_handle_forwarded(struct http_request *req, struct worker *worker)

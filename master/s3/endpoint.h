@@ -15,7 +15,7 @@ struct worker;
 /* Handles a request on the S3 port. This is an http_handler, and `arg` is the struct worker. */
 void s3_handle(struct http_request *req, void *arg);
 /* Records the latency of a request. The HTTP server calls it when the response starts. */
-void s3_answering(struct http_request *req, void *arg);
+void s3_responding(struct http_request *req, void *arg);
 /* Handles an S3 request that another master has forwarded. Returns false, and does nothing, for any
  * other request. */
 bool s3_handle_forwarded(struct http_request *req, struct worker *worker) MUST_CHECK;

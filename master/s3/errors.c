@@ -41,7 +41,7 @@ enum s3_error s3_error_of(enum status st)
     return http < 500 ? S3_InvalidRequest : http == 500 ? S3_InternalError : S3_ServiceUnavailable;
 }
 
-const char *s3_why(enum status st)
+const char *s3_status_text(enum status st)
 {
     if (st == ST_NOT_FOUND || st == ST_METADATA_TOO_LARGE || st == ST_LENGTH_REQUIRED)
         return s3_errors[s3_error_of(st)].text;

@@ -72,6 +72,6 @@ extern const struct s3_error_text {
 
 /* Return the S3 error code and the message for one of larder's status codes. */
 enum s3_error s3_error_of(enum status st);
-const char *s3_why(enum status st);
+const char *s3_status_text(enum status st);
 
 #endif

@@ -83,7 +83,7 @@ static void process_page(struct expiry *expiry)
         bool abandoned = known && is_abandoned(expiry, &upload);
         if (known && !abandoned && strcmp(upload.bytes, expiry->upload.bytes) != 0) {
             expiry->upload = upload;
-            stored_check(expiry->worker, &upload, marker_checked, expiry);
+            stored_check_eager(expiry->worker, &upload, marker_checked, expiry);
             return;
         }
         bool open = known && !abandoned && expiry->open;
@@ -168,17 +168,17 @@ static void tick(void *arg)
     if (expiry->running || (!master->config->s3 && !shards_active(master->shards)) ||
         !master_may_write(master) || index_restored(master->index))
         return;
-    if (shards_active(master->shards) && !master->vouched)
+    if (shards_active(master->shards) && !master->index_accepted)
         /* An outdated index may lack the markers of open uploads that have parts on other
          * shards. */
         return;
     buf_clear(&expiry->page.start);
     /* Two periodic scans never run in a row, so that a short --abandon-after cannot starve the list
      * of ended uploads. */
-    expiry->page.here = !expiry->page.here && loop_now_ms() >= expiry->due_ms;
-    if (expiry->page.here)
+    expiry->page.local = !expiry->page.local && loop_now_ms() >= expiry->due_ms;
+    if (expiry->page.local)
         expiry->due_ms = loop_now_ms() + (max_age_ms < ROUND_MS ? max_age_ms : ROUND_MS);
-    if (expiry->page.here || !take_ended(expiry))
+    if (expiry->page.local || !take_ended(expiry))
         begin_scan(&expiry->page, KEY_INTERNAL, NAMES_PARTS);
     read_next_page(expiry, ST_OK);
 }
@@ -191,7 +191,7 @@ struct expiry *expiry_new(struct worker *worker)
         return NULL;
     }
     expiry->worker = worker;
-    expiry->page = (struct catalog){.limit = PAGE, .names_only = true, .own = true};
+    expiry->page = (struct catalog){.limit = PAGE, .names_only = true, .internal = true};
     expiry->removal = (struct removal){
         .worker = worker, .request = "expiry", .done = read_next_page, .arg = expiry};
     (void)pthread_mutex_init(&expiry->lock, NULL);

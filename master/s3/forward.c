@@ -145,7 +145,7 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     if (id)
         buf_addf(&s3->xml, "<RequestId>%s</RequestId></Error>", http_request_id(s3->req));
     http_call_each_header(call, copy_header, s3->req);
-    s3_answer(s3, http_call_status(call));
+    s3_respond(s3, http_call_status(call));
 }
 
 /* Returns whether the destination is down or has been replaced by another master. A shard that has
@@ -182,15 +182,15 @@ static struct http_call *start_call(struct forward *forward)
     buf_addf(&url, "%s%s" S3_FORWARDED "%.*s?%.*s", url_scheme(), forward->address,
              (int)head->path_len, head->path, (int)head->query_len, head->query);
     for (size_t i = 0; i < head->header_count; i++)
-        buf_addf(&lines, "%s" WRAP "%s: %s", i ? "\r\n" : "", head->fields[i].name,
-                 head->fields[i].value);
+        buf_addf(&lines, "%s" WRAP "%s: %s", i ? "\r\n" : "", head->headers[i].name,
+                 head->headers[i].value);
     if (s3->hops || shards_active(s3->worker->master->shards))
         buf_addf(&lines, "%s" HOPS ": %u\r\n" BUCKET ": /%s", lines.len ? "\r\n" : "", s3->hops + 1,
                  s3->host_bucket);
     const char *const headers[] = {lines.data, NULL};
     const struct http_call_spec spec = {.method = head->method_name,
                                         .url = url.data,
-                                        .fields = headers,
+                                        .headers = headers,
                                         .has_body = !http_request_no_length(s3->req),
                                         .body_length = http_request_body_length(s3->req),
                                         .read = supply_body,
@@ -249,10 +249,10 @@ static void located(void *arg, enum status st, unsigned shard)
         begin(forward, shard);
 }
 
-void s3_follow(struct s3 *s3, const struct key *key)
+void s3_follow_key(struct s3 *s3, const struct key *key)
 {
     const struct key key_copy = *key; /* `key` may be part of the state that s3_state() frees. */
-    bool was_read = s3->payload && payload_is_begun(s3->payload);
+    bool was_read = s3->payload && payload_has_started(s3->payload);
     if (was_read && (int64_t)s3->document.len != http_request_body_length(s3->req)) {
         s3_fail(s3, ST_WRONG_SHARD, "the key moved to another shard during the request; try again");
         return;
@@ -263,7 +263,7 @@ void s3_follow(struct s3 *s3, const struct key *key)
     forward->ended = was_read;
     forward->piece = s3->document;
     s3->document = (struct buf)BUF_INIT;
-    shards_locate(s3->worker, &key_copy, located, forward);
+    shards_locate_eager(s3->worker, &key_copy, located, forward);
 }
 
 /* --- Receiving a forwarded request --- */
@@ -300,9 +300,9 @@ bool s3_unwrap(struct s3 *s3)
     head->path_len -= strlen(S3_FORWARDED);
     head->header_count = 0;
     for (size_t i = 0; i < s3->head->header_count; i++) {
-        const struct http_header *header = &s3->head->fields[i];
+        const struct http_header *header = &s3->head->headers[i];
         if (!strncmp(header->name, WRAP, strlen(WRAP)))
-            head->fields[head->header_count++] =
+            head->headers[head->header_count++] =
                 (struct http_header){header->name + strlen(WRAP), header->value};
     }
     s3->head = s3->sent = s3->unwrapped = head;

@@ -49,10 +49,10 @@ static enum status narrow(void *arg, const struct stored *object, struct conditi
     conditions->if_none_match = s3_quoted(conditions->if_none_match, s3->none_match);
     if (!part)
         return ST_OK;
-    struct joined cursor = joined_of(&object->meta);
+    struct part_cursor cursor = part_cursor_begin(&object->meta);
     if (part->number == 1 && cursor.count <= 1)
         return ST_OK;
-    if (!joined_seek(&cursor, part->number))
+    if (!part_cursor_seek(&cursor, part->number))
         return part->number > cursor.count ? ST_BAD_REQUEST : ST_NOT_IMPLEMENTED;
     (void)snprintf(part->range, sizeof part->range, "bytes=%" PRIu64 "-%" PRIu64, cursor.offset,
                    cursor.offset + cursor.size - 1);
@@ -64,7 +64,7 @@ static bool is_overridden(const struct s3 *s3, const char *header)
 {
     for (size_t i = 0; i < OVERRIDES; i++)
         if (!strcmp(header, overrides[i].header))
-            return s3_has(s3, overrides[i].parameter);
+            return s3_has_parameter(s3, overrides[i].parameter);
     return false;
 }
 
@@ -72,7 +72,7 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
 {
     const struct s3 *s3 = arg;
     const char *mode = s3_header(s3, "x-amz-checksum-mode");
-    uint64_t parts = s3->state ? joined_of(&object->meta).count : 0;
+    uint64_t parts = s3->state ? part_cursor_begin(&object->meta).count : 0;
     if (parts)
         http_reply_headerf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);
     if (status == 200 && mode && !strcasecmp(mode, "ENABLED")) {
@@ -88,7 +88,7 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
     }
     for (size_t i = 0; s3->head->query_len && i < OVERRIDES; i++) {
         struct buf text = BUF_INIT;
-        if (s3_text(s3, overrides[i].parameter, &text) && text.len)
+        if (s3_parameter(s3, overrides[i].parameter, &text) && text.len)
             http_reply_header(s3->req, overrides[i].header, text.data);
         buf_free(&text);
     }
@@ -116,7 +116,7 @@ static bool check_overrides(struct s3 *s3)
      * authentication does not count, because a browser adds it to any link. */
     bool allowed = !s3->worker->master->credentials || s3->signer.has_key || s3->signer.version2;
     for (size_t i = 0; s3->head->query_len && i < OVERRIDES; i++) {
-        if (!s3_has(s3, overrides[i].parameter))
+        if (!s3_has_parameter(s3, overrides[i].parameter))
             continue;
         if (!allowed)
             return s3_check(
@@ -125,7 +125,7 @@ static bool check_overrides(struct s3 *s3)
                 "parameters, or use a presigned URL");
         struct buf text = BUF_INIT;
         bool valid =
-            s3_text(s3, overrides[i].parameter, &text) && !strpbrk(buf_text(&text), "\r\n");
+            s3_parameter(s3, overrides[i].parameter, &text) && !strpbrk(buf_text(&text), "\r\n");
         buf_free(&text);
         /* Ignoring an invalid override could display a page that was meant to be downloaded. */
         if (!valid) {
@@ -141,10 +141,10 @@ static bool check_overrides(struct s3 *s3)
 void s3_get_object(struct s3 *s3)
 {
     static const struct relay_endpoint endpoint = {
-        .narrow = narrow, .describe = add_headers, .over = relay_done};
+        .narrow = narrow, .add_headers = add_headers, .done = relay_done};
     if (!check_overrides(s3))
         return;
-    if (s3_has(s3, "partNumber")) {
+    if (s3_has_parameter(s3, "partNumber")) {
         struct part_request *part = s3_state(s3, sizeof *part, NULL);
         if (!part)
             return;

@@ -80,7 +80,8 @@ static bool has_object_header(const struct http_head *head)
     static const char without_body[] = "x-amz-checksum-crc* x-amz-checksum-sha* Content-Encoding ";
     const char *type = http_head_header(head, "Content-Type");
     bool empty = !http_head_has_body(head);
-    for (const struct http_header *at = head->fields; at < head->fields + head->header_count; at++)
+    for (const struct http_header *at = head->headers; at < head->headers + head->header_count;
+         at++)
         if (allow_list_has_header(always, at) || (empty && allow_list_has_header(without_body, at)))
             return true;
     return empty && type && !is_default_type(type);
@@ -98,7 +99,7 @@ bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket)
     for (char *c = bucket->bytes; *c; c++)
         *c = (char)tolower((unsigned char)*c);
     return !key_is_admin(bucket->bytes, bucket->len) &&
-           account_sees(s3->signer.account, bucket->bytes, bucket->len);
+           account_may_see(s3->signer.account, bucket->bytes, bucket->len);
 }
 
 bool s3_is_misaddressed(const struct s3 *s3)
@@ -108,6 +109,8 @@ bool s3_is_misaddressed(const struct s3 *s3)
     if (names_object_operation(s3->head))
         return true;
     return s3_host_may_name_bucket(s3) &&
-           (s3_has(s3, "uploadId") || (s3->head->method == HTTP_POST && s3_has(s3, "uploads")) ||
-            (s3->head->method == HTTP_PUT && !s3_has(s3, "acl") && has_object_header(s3->head)));
+           (s3_has_parameter(s3, "uploadId") ||
+            (s3->head->method == HTTP_POST && s3_has_parameter(s3, "uploads")) ||
+            (s3->head->method == HTTP_PUT && !s3_has_parameter(s3, "acl") &&
+             has_object_header(s3->head)));
 }

@@ -78,7 +78,7 @@ static void add_bucket(struct listing *listing, const struct catalog_entry *entr
         return;
     memcpy(bucket.name, name, len);
     (void)snprintf(keys, sizeof keys, "/%s/", bucket.name);
-    if (!account_sees(listing->s3->signer.account, keys, len + 2) ||
+    if (!account_may_see(listing->s3->signer.account, keys, len + 2) ||
         !matches_request(listing, bucket.name))
         return;
     buf_add(&listing->found, &bucket, sizeof bucket);
@@ -110,7 +110,7 @@ static void send_buckets(struct listing *listing)
         s3_xml(s3, "Name", all[i].name);
         s3_xml_time(s3, "CreationDate",
                     all[i].created_ms ? all[i].created_ms
-                                      : index_born_ms(s3->worker->master->index));
+                                      : index_created_ms(s3->worker->master->index));
         buf_adds(&s3->xml, "</Bucket>");
         do
             i++;
@@ -120,7 +120,7 @@ static void send_buckets(struct listing *listing)
     if (i && i < count)
         s3_xml(s3, "ContinuationToken", all[i - 1].name);
     s3->xml.failed |= !buf_ok(&listing->found);
-    s3_answer(s3, 200);
+    s3_respond(s3, 200);
 }
 
 static void page_read(void *arg, enum status st);
@@ -133,7 +133,7 @@ static void read_first_page(struct listing *listing, const char *prefix, const c
      * response is truncated. */
     size_t limit = listing->max_buckets < PAGE - 2 ? (size_t)listing->max_buckets + 2 : PAGE;
     catalog_free(page);
-    *page = (struct catalog){.limit = limit, .own = markers, .names_only = !markers};
+    *page = (struct catalog){.limit = limit, .internal = markers, .names_only = !markers};
     listing->root = markers ? NAMES_BUCKETS "/" : "/";
     listing->pages = 0;
     listing->bucket_count = 0;
@@ -207,8 +207,8 @@ void s3_list_buckets(struct s3 *s3)
     if (!listing)
         return;
     listing->max_buckets = UINT64_MAX;
-    if (!s3_text(s3, "prefix", &listing->prefix) ||
-        !s3_text(s3, "continuation-token", &listing->after) ||
+    if (!s3_parameter(s3, "prefix", &listing->prefix) ||
+        !s3_parameter(s3, "continuation-token", &listing->after) ||
         !input_number(s3->req, "max-buckets", &listing->max_buckets))
         s3_refuse(s3, S3_InvalidArgument, NULL);
     else if (listing->prefix.len > KEY_BUCKET_MAX || strchr(buf_text(&listing->prefix), '/'))

@@ -103,7 +103,7 @@ static void add_request(const struct list *list)
     if (list->kind != V2 || list->marker.len)
         s3_xml_bytes(s3, format->marker_element, buf_text(&list->marker), list->marker.len,
                      list->url_encode);
-    if (list->kind == V2 && s3_has(s3, "continuation-token"))
+    if (list->kind == V2 && s3_has_parameter(s3, "continuation-token"))
         s3_xml(s3, "ContinuationToken", buf_text(&list->token));
     if (list->kind >= VERSIONS)
         s3_xml(s3, list->kind == UPLOADS ? "UploadIdMarker" : "VersionIdMarker",
@@ -151,7 +151,7 @@ static void send_page(void *arg, enum status st)
         add_continuation(list, end - 1);
     for (const struct catalog_entry *entry = page->entries; entry < end; entry++) {
         count += entry->kind != CATALOG_NAME;
-        if (entry->kind == (page->names_only ? CATALOG_NAME : CATALOG_VALUE))
+        if (entry->kind == (page->names_only ? CATALOG_NAME : CATALOG_OBJECT))
             add_entry(list, entry);
     }
     for (const struct catalog_entry *entry = page->entries; entry < end; entry++)
@@ -162,7 +162,7 @@ static void send_page(void *arg, enum status st)
         }
     if (list->kind == V2)
         s3_xml_number(s3, "KeyCount", count);
-    s3_answer(s3, 200);
+    s3_respond(s3, 200);
 }
 
 static bool parameter_is(const struct s3 *s3, const char *parameter, const char *word)
@@ -201,10 +201,11 @@ static bool parse_request(struct list *list)
     list->max_entries = ENTRIES_MAX;
     list->url_encode = parameter_is(s3, "encoding-type", "url");
     list->with_owners = list->kind != V2 || parameter_is(s3, "fetch-owner", "true");
-    return s3_text(s3, "prefix", &page->prefix) && s3_text(s3, "delimiter", &page->delimiter) &&
-           s3_text(s3, formats[list->kind].marker_param, &list->marker) &&
-           s3_text(s3, list->kind == V2 ? "continuation-token" : "upload-id-marker",
-                   &list->token) &&
+    return s3_parameter(s3, "prefix", &page->prefix) &&
+           s3_parameter(s3, "delimiter", &page->delimiter) &&
+           s3_parameter(s3, formats[list->kind].marker_param, &list->marker) &&
+           s3_parameter(s3, list->kind == V2 ? "continuation-token" : "upload-id-marker",
+                        &list->token) &&
            input_number(s3->req, formats[list->kind].max_param, &list->max_entries) &&
            set_start(list);
 }
@@ -217,7 +218,7 @@ static void list_begin(struct s3 *s3, enum kind kind)
     struct catalog *page = &list->page;
     list->kind = kind;
     if (kind == UPLOADS) {
-        *page = (struct catalog){.tail = UPLOAD_TAIL, .names_only = true, .own = true};
+        *page = (struct catalog){.tail = UPLOAD_TAIL, .names_only = true, .internal = true};
         buf_adds(&page->prefix, NAMES_UPLOADS);
     }
     size_t internal_len = page->prefix.len;

@@ -20,7 +20,7 @@ enum {
 
 _Static_assert(KIND + 1 + OBJECT_MAX + UPLOAD_TAIL + PART_TAIL <= KEY_CAPACITY, "a part has a key");
 
-void names_bucket(struct key *to, const struct key *key)
+void names_bucket_marker(struct key *to, const struct key *key)
 {
     to->len = (size_t)snprintf(to->bytes, sizeof to->bytes, NAMES_BUCKETS "%.*s",
                                (int)strcspn(key->bytes + 1, "/") + 1, key->bytes);

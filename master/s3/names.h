@@ -29,7 +29,7 @@ enum { UPLOAD_ID = 32, UPLOAD_TAIL = 1 + UPLOAD_ID, PART_TAIL = 6, PARTS_MAX = 1
 
 /* Build the internal key of a bucket marker, an upload marker or a part. `key` is a client's key.
  * names_upload() returns false if `id` is not a valid upload ID. */
-void names_bucket(struct key *to, const struct key *key);
+void names_bucket_marker(struct key *to, const struct key *key);
 bool names_upload(struct key *to, const struct key *key, const char *id) MUST_CHECK;
 void names_part(struct key *to, const struct key *upload, unsigned number);
 

@@ -25,12 +25,12 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
 /* Works like s3_fail() for a failed read of `key`, but distinguishes a missing key from a missing
  * bucket. */
 void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st);
-/* Works like s3_answer() for a request that has changed something in its bucket. If the bucket has
+/* Works like s3_respond() for a request that has changed something in its bucket. If the bucket has
  * no marker yet, writes one first, so that the bucket remains when its last key is deleted. */
-void s3_answer_change(struct s3 *s3, int status);
+void s3_respond_to_change(struct s3 *s3, int status);
 /* Writes the bucket marker, if it is missing, before keys are deleted, so that the bucket does not
  * vanish with its last key. `done` receives `s3` as its argument, and should ignore the status. */
-void s3_keep_bucket(struct s3 *s3, edit_done *done);
+void s3_keep_bucket_eager(struct s3 *s3, edit_done *done);
 
 /* --- settings.c --- */
 void s3_get_setting(struct s3 *s3);
@@ -57,7 +57,7 @@ void s3_upload_part(struct s3 *s3);
  * request's conditions and --no-overwrite apply, unless the key is internal.
  *
  * If `put` has a source and the key belongs to another shard, `done` receives ST_WRONG_SHARD and
- * should call s3_follow(). Other edits are sent to the right shard automatically.
+ * should call s3_follow_key(). Other edits are sent to the right shard automatically.
  */
 void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, edit_done *done,
              void *arg);
@@ -92,7 +92,7 @@ bool s3_is_open(struct s3 *s3, enum status st) MUST_CHECK;
 void s3_forward(struct s3 *s3, unsigned shard);
 /* Abandons the operation because `key` has moved, and forwards the request to the key's new shard.
  * Responds with 503 if the body has already been read and was not saved. */
-void s3_follow(struct s3 *s3, const struct key *key);
+void s3_follow_key(struct s3 *s3, const struct key *key);
 /* Returns whether this is a forwarded S3 request that this master accepts. */
 bool s3_is_wrapped(const struct worker *worker, const struct http_request *req) MUST_CHECK;
 /* Restores the path and headers that the client sent, in a forwarded request. Returns false if the

@@ -8,34 +8,36 @@
 #include "common/format/stored_headers.h"
 #include "master/s3/names.h"
 
-struct joined joined_of(const struct meta *meta)
+struct part_cursor part_cursor_begin(const struct meta *meta)
 {
     size_t len;
     char *end;
-    const char *text = stored_headers_find(meta->fields, STORED_MULTIPART, &len);
+    const char *text = stored_headers_find(meta->headers, STORED_MULTIPART, &len);
     const char *dash = text ? memchr(text, '-', len) : NULL;
     if (!dash)
-        return (struct joined){.runs = ""};
+        return (struct part_cursor){.runs = ""};
     uint64_t count = strtoull(dash + 1, &end, 10);
-    return (struct joined){.count = count <= PARTS_MAX ? count : 0,
-                           .runs = end + strnlen(end, 1 + UPLOAD_ID)};
+    return (struct part_cursor){.count = count <= PARTS_MAX ? count : 0,
+                                .runs = end + strnlen(end, 1 + UPLOAD_ID)};
 }
 
-static bool read_run(struct joined *parts)
+static bool read_run(struct part_cursor *parts)
 {
     char *end;
-    if (*parts->runs != ' ' || !(parts->left = strtoull(parts->runs, &end, 10)) || *end != 'x')
+    if (*parts->runs != ' ' || !(parts->run_remaining = strtoull(parts->runs, &end, 10)) ||
+        *end != 'x')
         return false;
     parts->size = strtoull(end + 1, &end, 10);
     parts->runs = end;
     return true;
 }
 
-bool joined_seek(struct joined *parts, uint64_t number)
+bool part_cursor_seek(struct part_cursor *parts, uint64_t number)
 {
-    for (; parts->number < number && number <= parts->count; parts->number++, parts->left--) {
+    for (; parts->number < number && number <= parts->count;
+         parts->number++, parts->run_remaining--) {
         parts->offset += parts->size;
-        if (!parts->left && !read_run(parts))
+        if (!parts->run_remaining && !read_run(parts))
             return false;
     }
     return number && parts->number == number;

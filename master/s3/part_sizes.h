@@ -16,23 +16,23 @@
 
 #include "common/base/attr.h"
 
-#define JOINED_RUN " %zux%" PRIu64
+#define PART_RUN_FORMAT " %zux%" PRIu64
 
 struct meta;
 
-struct joined {
+struct part_cursor {
     uint64_t count; /* The number of parts, or 0 if the object was not a multipart upload. */
     /* The current part's number, offset and size. Parts are numbered from 1, without gaps. */
     uint64_t number, offset, size;
-    uint64_t left;    /* The number of parts left in the current run. */
-    const char *runs; /* The text of the remaining runs. */
+    uint64_t run_remaining; /* The number of parts left in the current run. */
+    const char *runs;       /* The text of the remaining runs. */
 };
 
 /* Returns a cursor that is positioned before the first part. The cursor points into `meta`, which
  * must outlive it. */
-struct joined joined_of(const struct meta *meta);
+struct part_cursor part_cursor_begin(const struct meta *meta);
 /* Advances the cursor to the given part. Returns false if there is no such part, or if the sizes
  * were not stored. */
-bool joined_seek(struct joined *parts, uint64_t number) MUST_CHECK;
+bool part_cursor_seek(struct part_cursor *parts, uint64_t number) MUST_CHECK;
 
 #endif

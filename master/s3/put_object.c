@@ -98,7 +98,7 @@ static void respond(const struct writing *writing, const char *md5)
         else if (checksum->algorithm)
             http_reply_header(s3->req, checksum_header(checksum->algorithm), checksum->base64);
     }
-    s3_answer_change(s3, 200);
+    s3_respond_to_change(s3, 200);
 }
 
 static void part_checked(void *arg, enum status st)
@@ -121,7 +121,7 @@ static void stored(void *arg, enum status st, const char *why, const char *md5)
     struct s3 *s3 = writing->s3;
     struct key upload;
     if (st == ST_WRONG_SHARD && writing->kind != UPLOAD) {
-        s3_follow(s3, &writing->key);
+        s3_follow_key(s3, &writing->key);
     } else if (writing->kind == PART && !st) {
         (void)snprintf(writing->md5, sizeof writing->md5, "%s", md5);
         s3_find_upload(s3, part_checked);
@@ -129,7 +129,7 @@ static void stored(void *arg, enum status st, const char *why, const char *md5)
                stored_exists(s3->worker, &upload) == ST_NOT_FOUND) {
         part_checked(s3, ST_NOT_FOUND);
     } else if (st == ST_UNAVAILABLE && writing->failure) {
-        s3_fail(s3, st, writing->failure == READER_LOST ? STORED_LOST : STORED_OUT_OF_REACH);
+        s3_fail(s3, st, writing->failure == READER_LOST ? STORED_LOST : STORED_UNAVAILABLE);
     } else if (st) {
         s3_fail_writing(s3, st == ST_DIGEST && writing->is_copy ? ST_CORRUPT : st, why);
     } else {
@@ -155,7 +155,7 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, ed
              void *arg)
 {
     struct edit_operation order = {
-        .request = http_request_id(s3->req), .put = put, .done = done, .arg = arg};
+        .request_id = http_request_id(s3->req), .put = put, .done = done, .arg = arg};
     if (!key_is_internal(key->bytes, key->len)) {
         order.match = s3_quoted(s3_header(s3, "If-Match"), s3->match);
         order.none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match);
@@ -203,8 +203,8 @@ static const char *add_checksum_header(void *arg)
 {
     struct writing *writing = arg;
     stored_checksum_add(&writing->headers, checksum_of(writing), NULL);
-    writing->put.fields = writing->headers.data;
-    return writing->put.fields;
+    writing->put.headers = writing->headers.data;
+    return writing->put.headers;
 }
 
 /* Collects the headers to store with an object or an upload marker. For an upload, also checks that
@@ -216,8 +216,8 @@ static enum status collect_headers(struct writing *writing)
     struct buf *lines = &writing->headers;
     enum status st = ST_OK;
     size_t user_bytes = 0;
-    for (const struct http_header *at = head->fields; at < head->fields + head->header_count && !st;
-         at++) {
+    for (const struct http_header *at = head->headers;
+         at < head->headers + head->header_count && !st; at++) {
         if (stored_headers_is_user_metadata(at->name))
             user_bytes += strlen(at->name) - strlen(STORED_USER_PREFIX) + strlen(at->value);
         if (!strcasecmp(at->name, "Content-Encoding"))
@@ -227,7 +227,7 @@ static enum status collect_headers(struct writing *writing)
     }
     size_t len = lines->len;
     if (!st && writing->kind == UPLOAD)
-        st = stored_headers_add(lines, STORED_MULTIPART, MD5_OF_NOTHING "-10000 " MD5_OF_NOTHING);
+        st = stored_headers_add(lines, STORED_MULTIPART, MD5_OF_EMPTY "-10000 " MD5_OF_EMPTY);
     buf_truncate(lines, len);
     if (!st && writing->kind == UPLOAD)
         st = stored_checksum_add_choice(lines, writing->requested.value.algorithm,
@@ -303,7 +303,7 @@ static enum s3_error read_range(const char *range, struct reader_spec *spec)
         end < spec->offset)
         return S3_InvalidArgument;
     spec->length = end - spec->offset + 1;
-    return end < spec->value->meta.size ? S3_OK : S3_InvalidRange;
+    return end < spec->object->meta.size ? S3_OK : S3_InvalidRange;
 }
 
 static bool directive_is(const struct s3 *s3, const char *word)
@@ -318,7 +318,7 @@ static void copy(void *arg, enum status st)
     struct s3 *s3 = writing->s3;
     const struct stored *object = &writing->original;
     const struct checksum_value *requested = &writing->requested.value;
-    if (!s3_check(s3, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL))
+    if (!s3_check(s3, st, st == ST_UNAVAILABLE ? STORED_UNAVAILABLE : NULL))
         return;
     if (requested->base64[0] && !checksum_matches(requested, &writing->checksum)) {
         s3_refuse(s3, S3_BadDigest, "the bytes to be copied do not match the request's checksum");
@@ -344,7 +344,7 @@ static void copy(void *arg, enum status st)
 static void choose_checksum(struct writing *writing, enum checksum_algorithm inherited)
 {
     const struct stored *object = &writing->original;
-    const struct checksum_value existing = stored_checksum_of(object->meta.fields).value;
+    const struct checksum_value existing = stored_checksum_of(object->meta.headers).value;
     enum checksum_algorithm requested = writing->requested.value.algorithm;
     enum checksum_algorithm algorithm = requested ? requested : inherited;
     s3_may_take_long(writing->s3);
@@ -361,7 +361,7 @@ static void upload_found(void *arg, enum status st)
 {
     struct writing *writing = arg;
     if (s3_is_open(writing->s3, st))
-        choose_checksum(writing, stored_checksum_of(writing->upload.meta.fields).value.algorithm);
+        choose_checksum(writing, stored_checksum_of(writing->upload.meta.headers).value.algorithm);
 }
 
 static void original_found(void *arg, enum status st)
@@ -371,8 +371,8 @@ static void original_found(void *arg, enum status st)
     const struct stored *object = &writing->original;
     const char *range = writing->kind == PART ? s3_header(s3, "x-amz-copy-source-range") : NULL;
     writing->range = (struct reader_spec){.worker = s3->worker,
-                                          .request = http_request_id(s3->req),
-                                          .value = object,
+                                          .request_id = http_request_id(s3->req),
+                                          .object = object,
                                           .length = object->meta.size};
     enum s3_error error = range ? read_range(range, &writing->range) : S3_OK;
     if (st || !conditions_hold(s3, object)) {
@@ -386,9 +386,9 @@ static void original_found(void *arg, enum status st)
         s3_refuse(s3, S3_InvalidRequest,
                   "copying an object onto itself requires x-amz-metadata-directive: REPLACE");
     } else if (writing->kind == PART && s3_name_upload(s3, &writing->upload.key)) {
-        stored_find(s3->worker, &writing->upload, upload_found, writing);
+        stored_find_eager(s3->worker, &writing->upload, upload_found, writing);
     } else {
-        choose_checksum(writing, stored_checksum_of(object->meta.fields).value.algorithm);
+        choose_checksum(writing, stored_checksum_of(object->meta.headers).value.algorithm);
     }
 }
 
@@ -414,7 +414,7 @@ static void find_original(struct writing *writing, const char *source)
     else if (version && strcmp(version, "?versionId=null") != 0)
         s3_refuse(s3, S3_NoSuchVersion, NULL);
     else
-        stored_find(s3->worker, &writing->original, original_found, writing);
+        stored_find_eager(s3->worker, &writing->original, original_found, writing);
 }
 
 static void write_marker(struct writing *writing)
@@ -440,7 +440,7 @@ static struct writing *writing_new(struct s3 *s3, unsigned kind)
     struct writing *writing = s3_state(s3, sizeof *writing, writing_clear);
     if (writing) {
         writing->kind = kind;
-        writing->put = (struct put_operation){.overwrite = true, .beside = &s3->key};
+        writing->put = (struct put_operation){.overwrite = true, .placement_key = &s3->key};
     }
     return writing;
 }
@@ -454,7 +454,7 @@ static void begin(struct s3 *s3, unsigned kind, const struct key *key)
         return;
     writing->key = *key;
     /* An upload marker cannot use this callback, because shard_edit_submit() replaces `arg`. */
-    writing->put.note = add_index_checksum;
+    writing->put.add_index_headers = add_index_checksum;
     if (!source)
         store_body(writing);
     else if (s3_read_checksum(s3, &writing->requested))
@@ -508,11 +508,11 @@ void s3_create_upload(struct s3 *s3)
         return;
     writing->original.key = s3->key;
     if (s3_is_conditional(s3))
-        stored_find(s3->worker, &writing->original, check_upload_condition, writing);
+        stored_find_eager(s3->worker, &writing->original, check_upload_condition, writing);
     else if (s3->worker->master->config->s3_overwrite)
         create_upload(writing, ST_NOT_FOUND);
     else
-        stored_check(s3->worker, &s3->key, create_upload, writing);
+        stored_check_eager(s3->worker, &s3->key, create_upload, writing);
 }
 
 static void upload_part(void *s3, enum status st)

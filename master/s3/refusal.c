@@ -99,7 +99,7 @@ void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
     s3_xml_bytes(s3, "Resource", s3->head->path, s3->head->path_len, false);
     /* forward.c expects this element to come last. */
     s3_xml(s3, "RequestId", http_request_id(s3->req));
-    s3_answer(s3, s3_errors[error].http);
+    s3_respond(s3, s3_errors[error].http);
 }
 
 void s3_fail(struct s3 *s3, enum status st, const char *why)
@@ -111,7 +111,7 @@ void s3_fail(struct s3 *s3, enum status st, const char *why)
         why = shards_why_untrusted(s3->worker->master->shards, text);
     if (st == ST_CHECKSUM && !why && s3->payload)
         why = payload_why(s3->payload);
-    s3_refuse(s3, s3_error_of(st), why ? why : s3_why(st));
+    s3_refuse(s3, s3_error_of(st), why ? why : s3_status_text(st));
 }
 
 bool s3_check(struct s3 *s3, enum status st, const char *why)

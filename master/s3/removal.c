@@ -41,7 +41,7 @@ static bool delete_next(void *arg, size_t i UNUSED)
     enum status st = item ? key_from_bytes(&key, name, strlen(name)) : ST_NO_MEMORY;
     if (!st) {
         *item = (struct item){removal, name, *match != 0};
-        const struct edit_operation operation = {.request = removal->request,
+        const struct edit_operation operation = {.request_id = removal->request,
                                                  .match = *match ? match : NULL,
                                                  .done = deleted,
                                                  .arg = item};

@@ -99,12 +99,12 @@ bool s3_is_conditional(const struct s3 *s3)
            s3_header(s3, "If-Unmodified-Since");
 }
 
-bool s3_has(const struct s3 *s3, const char *name)
+bool s3_has_parameter(const struct s3 *s3, const char *name)
 {
     return key_query_has(s3->head->query, s3->head->query_len, name);
 }
 
-bool s3_text(const struct s3 *s3, const char *name, struct buf *out)
+bool s3_parameter(const struct s3 *s3, const char *name, struct buf *out)
 {
     return !input_text(s3->req, name, out) && strlen(buf_text(out)) == out->len;
 }
@@ -212,8 +212,8 @@ static void blank_sent(void *arg, bool alive UNUSED)
 {
     struct s3 *s3 = arg;
     s3->sending = false;
-    if (s3->answered)
-        s3_answer(s3, 200);
+    if (s3->finished)
+        s3_respond(s3, 200);
     else
         loop_timer_set(s3->timer, SILENCE_MS);
 }
@@ -243,11 +243,11 @@ static void text_sent(void *text, int err UNUSED)
 
 /* If a 200 has already been sent (s3_may_take_long()), an error closes the connection. Sending an
  * <Error> body instead would look like success to minio-py. */
-void s3_answer(struct s3 *s3, int status)
+void s3_respond(struct s3 *s3, int status)
 {
     enum { BEFORE = sizeof S3_DECLARATION - 1 };
     struct buf *xml = &s3->xml;
-    s3->answered = true;
+    s3->finished = true;
     if (s3->sending && status == 200)
         return;
     if (s3->root)
@@ -261,7 +261,7 @@ void s3_answer(struct s3 *s3, int status)
         memmove(xml->data + BEFORE, xml->data, xml->len - BEFORE);
         memcpy(xml->data, S3_DECLARATION, BEFORE);
         http_reply_header(s3->req, "Content-Type", "application/xml");
-        http_reply_block(s3->req, status, xml->data, xml->len, text_sent, xml->data);
+        http_reply_block_eager(s3->req, status, xml->data, xml->len, text_sent, xml->data);
         *xml = (struct buf)BUF_INIT;
     } else {
         http_reply(s3->req, buf_ok(xml) ? status : 500, NULL, 0);

@@ -39,7 +39,7 @@ struct s3 {
     const struct s3_operation *operation;
     struct read_index_wait wait;
     struct payload *payload; /* The request body, or NULL until s3_open_payload(). */
-    struct buf document;     /* A copy of an XML body, if it is saved for s3_follow(). */
+    struct buf document;     /* A copy of an XML body, if it is saved for s3_follow_key(). */
     char match[META_ETAG], none_match[META_ETAG]; /* Buffers for s3_quoted(). */
     void *state;                                  /* The operation's state; see s3_state(). */
     void (*clear)(void *state);
@@ -56,7 +56,7 @@ struct s3 {
     struct loop_timer *timer; /* The timer of s3_may_take_long(). */
     /* `started` means that the 200 has been sent early, and `sending` that a keep-alive space is
      * being written. `finished` means that the real response is ready, and follows that write. */
-    bool started, sending, answered;
+    bool started, sending, finished;
 };
 
 /* Allocates a struct s3. If memory runs out, sends an error response and returns NULL. */
@@ -80,9 +80,9 @@ const char *s3_header(const struct s3 *s3, const char *name);
 /* Returns whether the request has a header that makes a change conditional. */
 bool s3_is_conditional(const struct s3 *s3);
 /* Returns whether the query has a parameter with this name. */
-bool s3_has(const struct s3 *s3, const char *name);
+bool s3_has_parameter(const struct s3 *s3, const char *name);
 /* Appends the decoded value of a parameter, if it is present. Returns false if it is malformed. */
-bool s3_text(const struct s3 *s3, const char *name, struct buf *out) MUST_CHECK;
+bool s3_parameter(const struct s3 *s3, const char *name, struct buf *out) MUST_CHECK;
 /* Adds quotes to a single unquoted ETag, which S3 accepts but HTTP does not, and returns `buffer`.
  * Returns any other `tags`, including NULL, unchanged. */
 const char *s3_quoted(const char *tags, char buffer[META_ETAG]);
@@ -109,7 +109,7 @@ void s3_may_take_long(struct s3 *s3);
 /* --- Responding. These functions free `s3` and its state. `why` may be NULL. --- */
 
 /* Sends the response, with `xml` as its body. */
-void s3_answer(struct s3 *s3, int status);
+void s3_respond(struct s3 *s3, int status);
 /* Sends an S3 error. `why` replaces the default message. */
 void s3_refuse(struct s3 *s3, enum s3_error error, const char *why);
 /* Sends the S3 error that corresponds to one of larder's status codes. */

@@ -38,7 +38,7 @@ static const struct setting {
 static const struct setting *find(const struct s3 *s3)
 {
     for (size_t i = 0; s3->head->query_len && i < sizeof settings / sizeof settings[0]; i++)
-        if (s3_has(s3, settings[i].parameter))
+        if (s3_has_parameter(s3, settings[i].parameter))
             return &settings[i];
     return NULL;
 }
@@ -69,7 +69,7 @@ void s3_get_setting(struct s3 *s3)
         buf_adds(&s3->xml,
                  "</Grantee><Permission>FULL_CONTROL</Permission></Grant></AccessControlList>");
     }
-    s3_answer(s3, 200);
+    s3_respond(s3, 200);
 }
 
 /* Returns whether the credentials file gives anonymous clients access to the object, or to a part
@@ -82,7 +82,7 @@ static bool is_public(const struct s3 *s3)
         return false;
     const struct key *key = &s3->key;
     bool sees = key->len == s3->bucket_len
-                    ? account_sees(anonymous, key->bytes, key->len)
+                    ? account_may_see(anonymous, key->bytes, key->len)
                     : account_may(anonymous, RIGHT_READ, key->bytes, key->len) ||
                           account_may(anonymous, RIGHT_WRITE, key->bytes, key->len);
     account_release(anonymous);
@@ -105,7 +105,7 @@ void s3_delete_setting(struct s3 *s3)
                   "The bucket has no policy, but it would stay public. To make it private, change "
                   "the 'anonymous' line in the master's --credentials file");
     else
-        s3_answer(s3, 204);
+        s3_respond(s3, 204);
 }
 
 /* --- Setting an ACL, which succeeds only if the ACL is private --- */
@@ -136,13 +136,13 @@ static void acl_read(void *state)
                   "A private ACL would have no effect, because anonymous clients would keep their "
                   "access. Change the 'anonymous' line in the master's --credentials file");
     else
-        s3_answer(acl->s3, 200);
+        s3_respond(acl->s3, 200);
 }
 
 void s3_put_acl(struct s3 *s3)
 {
     static const struct s3_document document = {
-        .root = "AccessControlPolicy", .checksums = true, .element = acl_element, .read = acl_read};
+        .root = "AccessControlPolicy", .checksums = true, .element = acl_element, .done = acl_read};
     const char *canned = s3_header(s3, "x-amz-acl");
     struct acl *acl = s3_state(s3, sizeof *acl, NULL);
     if (acl && !canned && http_request_has_body(s3->req)) {

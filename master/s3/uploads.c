@@ -41,7 +41,7 @@ static void look_up_marker(void *arg)
     struct s3 *s3 = arg;
     struct key upload;
     if (s3_name_upload(s3, &upload))
-        stored_check(s3->worker, &upload, s3->upload_found, s3);
+        stored_check_eager(s3->worker, &upload, s3->upload_found, s3);
     else
         s3->upload_found(s3, ST_NOT_FOUND);
 }
@@ -69,7 +69,7 @@ static void select_parts(struct catalog *page, const struct key *upload, uint64_
     names_part(&first, upload, (after < PARTS_MAX ? (unsigned)after : PARTS_MAX) + 1);
     buf_add(&page->prefix, first.bytes, upload->len + 1);
     buf_add(&page->start, first.bytes, first.len);
-    page->own = page->names_only = true;
+    page->internal = page->names_only = true;
 }
 
 static void aborted(void *arg, enum status st, const char *why, const char *md5)
@@ -138,7 +138,7 @@ static void part_found(void *arg, size_t i, const struct stored *part)
     *listed = (struct listed_part){.exists = true,
                                    .size = part->meta.size,
                                    .time_ms = part->meta.time_ms,
-                                   .checksum = stored_checksum_of(part->meta.fields).value};
+                                   .checksum = stored_checksum_of(part->meta.headers).value};
     meta_etag(&part->meta, part->rec.md5, listed->etag);
 }
 
@@ -147,7 +147,7 @@ static void send_parts(void *arg, enum status st)
     struct parts *parts = arg;
     const struct catalog *page = &parts->page;
     const struct key *upload = &parts->upload.key;
-    const struct stored_checksum choice = stored_checksum_of(parts->upload.meta.fields);
+    const struct stored_checksum choice = stored_checksum_of(parts->upload.meta.headers);
     struct s3 *s3 = parts->s3;
     uint64_t last = parts->after;
     if (st) {
@@ -183,7 +183,7 @@ static void send_parts(void *arg, enum status st)
     s3_xml_number(s3, "NextPartNumberMarker", last);
     s3_xml_number(s3, "MaxParts", page->limit);
     s3_xml(s3, "IsTruncated", page->count && page->next.len ? "true" : "false");
-    s3_answer(s3, 200);
+    s3_respond(s3, 200);
 }
 
 static void parts_listed(void *arg, enum status st)
@@ -225,7 +225,7 @@ void s3_list_parts(struct s3 *s3)
 {
     struct parts *parts = s3_state(s3, sizeof *parts, parts_clear);
     if (parts && s3_name_upload(s3, &parts->upload.key))
-        stored_find(s3->worker, &parts->upload, upload_found, parts);
+        stored_find_eager(s3->worker, &parts->upload, upload_found, parts);
     else if (parts)
         upload_found(parts, ST_NOT_FOUND);
 }

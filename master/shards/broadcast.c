@@ -26,11 +26,11 @@ struct broadcast {
     struct worker *worker;
     struct http_call_spec spec;
     struct loop_message start;
-    shards_asked *done;
+    shards_broadcast_done *done;
     void *arg;
     unsigned rounds; /* the number of rounds that have begun, at most two */
     size_t pending;  /* the number of requests in progress */
-    struct shard_answers responses;
+    struct shard_responses responses;
     /* Each request's `arg` points to one of these slots. The slot's index identifies the shard. */
     struct broadcast *slots[SHARDS_MAX];
     char path[];
@@ -41,10 +41,10 @@ static void advance(void *arg);
 static void on_response(void *arg, struct http_call *call, enum status st)
 {
     struct broadcast **slot = arg, *broadcast = *slot;
-    struct shard_answers *responses = &broadcast->responses;
-    struct shard_answer *response = &responses->list[slot - broadcast->slots];
+    struct shard_responses *responses = &broadcast->responses;
+    struct shard_response *response = &responses->list[slot - broadcast->slots];
     unsigned name = responses->map->shards[slot - broadcast->slots].name;
-    uint64_t number = st ? 0 : shards_answered(call, name);
+    uint64_t number = st ? 0 : shards_response_version(call, name);
     size_t len = 0;
     const char *body = number ? http_call_body(call, &len) : "";
     if (number && http_call_status(call) / 100 == 2) {
@@ -79,7 +79,7 @@ static void send_request(struct broadcast *broadcast, size_t i)
     buf_free(&url);
 }
 
-static void finish(struct broadcast *broadcast, const struct shard_answers *responses)
+static void finish(struct broadcast *broadcast, const struct shard_responses *responses)
 {
     broadcast->done(broadcast->arg, responses);
     for (size_t i = 0; responses && i < responses->map->count; i++)
@@ -92,7 +92,7 @@ static void finish(struct broadcast *broadcast, const struct shard_answers *resp
 static void advance(void *arg)
 {
     struct broadcast *broadcast = arg;
-    struct shard_answers *responses = &broadcast->responses;
+    struct shard_responses *responses = &broadcast->responses;
     const struct shard_map *map = responses->map;
     if (!map || !responses->list) {
         finish(broadcast, NULL);
@@ -100,7 +100,7 @@ static void advance(void *arg)
     }
     for (; !broadcast->pending && broadcast->rounds < 2; broadcast->rounds++)
         for (size_t i = 0; i < map->count; i++)
-            if (shard_map_takes(map, map->shards[i].name) == (broadcast->rounds == 1))
+            if (shard_map_receives(map, map->shards[i].name) == (broadcast->rounds == 1))
                 send_request(broadcast, i);
     if (broadcast->pending)
         return;
@@ -116,7 +116,7 @@ static void advance(void *arg)
 }
 
 void shards_broadcast(struct worker *worker, const char *method, const char *path,
-                      unsigned timeout_ms, shards_asked *done, void *arg)
+                      unsigned timeout_ms, shards_broadcast_done *done, void *arg)
 {
     struct broadcast *broadcast = malloc(sizeof *broadcast + strlen(path) + 1);
     if (!broadcast) {
@@ -131,13 +131,13 @@ void shards_broadcast(struct worker *worker, const char *method, const char *pat
         .done = done,
         .arg = arg,
         .responses = {.map = shard_map_copy(map, map->count),
-                      .list = calloc(map->count, sizeof(struct shard_answer))}};
+                      .list = calloc(map->count, sizeof(struct shard_response))}};
     shards_release(worker->master->shards);
     memcpy(broadcast->path, path, strlen(path) + 1);
     loop_post(worker->loop, &broadcast->start);
 }
 
-bool shards_are_meant(struct worker *worker, const struct http_request *req)
+bool shards_should_broadcast(struct worker *worker, const struct http_request *req)
 {
     return shards_active(worker->master->shards) && !http_request_has(req, "own");
 }
@@ -155,11 +155,12 @@ struct reply {
 static void poll_reply(void *arg)
 {
     struct reply *reply = arg;
-    if (reply->timer && loop_now_ms() < reply->until_ms && shards_unaware(reply->shards, false)) {
+    if (reply->timer && loop_now_ms() < reply->until_ms &&
+        shards_with_old_volumes(reply->shards, false)) {
         loop_timer_set(reply->timer, SPREAD_POLL_MS);
         return;
     }
-    unsigned outdated = shards_unaware(reply->shards, true);
+    unsigned outdated = shards_with_old_volumes(reply->shards, true);
     if (outdated)
         buf_addf(&reply->text,
                  "\nShard %u does not have this change yet; it will get it when it responds",

@@ -6,15 +6,15 @@
 
 struct http_request;
 
-struct shard_answer {
+struct shard_response {
     char address[SHARD_ADDRESS]; /* the address to which the request was sent */
     uint64_t number;             /* the version of the shard's list; 0 without a 2xx response */
     struct json *json; /* the body of a 2xx response; NULL if there is none, or it is not JSON */
 };
 
-struct shard_answers {
-    struct shard_map *map;     /* the map at the start of the broadcast */
-    struct shard_answer *list; /* one response for each of map->shards */
+struct shard_responses {
+    struct shard_map *map;       /* the map at the start of the broadcast */
+    struct shard_response *list; /* one response for each of map->shards */
     /* True if all shards responded and have the same list as `map`, so that no key was missed. */
     bool agree;
     char why[SHARDS_WHY]; /* why a shard failed; "" if all succeeded */
@@ -22,18 +22,18 @@ struct shard_answers {
 
 /* Receives the result of a broadcast. `responses` is valid only during the call, and is NULL if
  * memory ran out. */
-typedef void shards_asked(void *arg, const struct shard_answers *responses);
+typedef void shards_broadcast_done(void *arg, const struct shard_responses *responses);
 
 /* Sends a request without a body to the leader of every shard, including this one, and then calls
  * `done` once. Destinations are asked after the sources have responded, so a moving key may be seen
  * twice but is never missed. `path` is copied, but `method` must remain valid. If the broadcast
  * cannot even be allocated, `done` is called at once. */
 void shards_broadcast(struct worker *worker, const char *method, const char *path,
-                      unsigned timeout_ms, shards_asked *done, void *arg);
+                      unsigned timeout_ms, shards_broadcast_done *done, void *arg);
 
 /* Returns true if the request applies to all shards: the store has shards, and the request has no
  * ?own parameter. */
-bool shards_are_meant(struct worker *worker, const struct http_request *req) MUST_CHECK;
+bool shards_should_broadcast(struct worker *worker, const struct http_request *req) MUST_CHECK;
 
 /* Responds with 200 and `text` once all shards that are up have the current volume list, or after a
  * few seconds. The first shard calls this after it has changed the volumes. */

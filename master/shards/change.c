@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/shards/parts.h"
+#include "master/shards/internal.h"
 
 static void run_queue(struct shards *shards);
 
@@ -37,10 +37,10 @@ static void refresh(const struct shards *shards, struct shard_map *map, bool res
     if (!self)
         return;
     index_id(shards->master->index, id);
-    if (restored && (map->standing == SHARD_WHOLE || strcmp(id, self->id) != 0))
-        map->standing = SHARD_STALE;
-    if (!restored && map->standing == SHARD_PLACED)
-        map->standing = SHARD_WHOLE;
+    if (restored && (map->state == SHARD_NORMAL || strcmp(id, self->id) != 0))
+        map->state = SHARD_STALE;
+    if (!restored && map->state == SHARD_PLACED)
+        map->state = SHARD_NORMAL;
     memcpy(self->id, id, sizeof id);
     shard_add_master(self, shards->address, shards->master->cluster != NULL);
     if (shard_map_first(map) == map->self)
@@ -57,7 +57,7 @@ static enum status decide(struct shards *shards, struct map_change *change)
     enum status st = master_may_write(shards->master) ? index_health(index) : ST_NOT_LEADER;
     change->change.term = index_reading_term(index);
     const struct shard_map *now = shards_hold(shards);
-    struct shard_map *map = st || shards->unread ? NULL : shard_map_copy(now, SHARDS_MAX);
+    struct shard_map *map = st || shards->map_unreadable ? NULL : shard_map_copy(now, SHARDS_MAX);
     bool restored = shards->restored;
     shards_release(shards);
     if (!map)

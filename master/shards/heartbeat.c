@@ -23,7 +23,7 @@
 #include "common/base/pool.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
-#include "master/shards/parts.h"
+#include "master/shards/internal.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -107,7 +107,7 @@ static void send_to(struct exchange *exchange, const char *address)
 {
     const struct heartbeat *heartbeat = exchange->heartbeat;
     char url[SHARD_ADDRESS + 32];
-    bool joins = !exchange->shard && heartbeat->shards->applies &&
+    bool joins = !exchange->shard && heartbeat->shards->wants_to_join &&
                  master_may_write(heartbeat->worker->master);
     (void)snprintf(url, sizeof url, "%s%.*s/admin/shards%s", url_scheme(),
                    (int)strcspn(address, "/"), address, joins ? "?join" : "");
@@ -226,7 +226,7 @@ static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchang
         memcpy(exchange->first, shards->contact, SHARD_ADDRESS);
     /* A master learns of volumes only after it has joined. If it has some already, they came from
      * an existing log in etcd. */
-    if (!exchange->shard && shards->applies && volumes_count(shards->master->volumes) &&
+    if (!exchange->shard && shards->wants_to_join && volumes_count(shards->master->volumes) &&
         !shards_self(shards))
         give_up(
             exchange,
@@ -267,15 +267,15 @@ static void announce_changes(struct heartbeat *heartbeat)
     const struct shard_map *map = shards_hold(shards);
     bool is_first = shard_map_first(map) == map->self;
     struct summary now = {.number = map->number,
-                          .standing = map->standing,
+                          .standing = map->state,
                           .has_sent = map->sent[0] != 0,
-                          .has_given = shard_map_has_given(map)};
+                          .has_given = shard_map_sent_all(map)};
     shards_release(shards);
     if (is_first)
-        shards->roll = volume_list_digest(shards->master->volumes);
+        shards->volumes_digest = volume_list_digest(shards->master->volumes);
     else if (!master_may_write(shards->master)) /* the leader may have changed the volumes */
-        shards->roll = 0;
-    now.roll = shards->roll;
+        shards->volumes_digest = 0;
+    now.roll = shards->volumes_digest;
     now.ready = report_is_ready(shards);
     if (!memcmp(&now, &heartbeat->announced, sizeof now))
         return;
@@ -319,7 +319,7 @@ static void submit_change(void *arg)
 static bool is_stable(struct shards *shards)
 {
     const struct shard_map *map = shards_hold(shards);
-    bool stable = shards_serves(shards) && map->standing == SHARD_WHOLE && !shard_map_moves(map);
+    bool stable = shards_serves(shards) && map->state == SHARD_NORMAL && !shard_map_is_moving(map);
     shards_release(shards);
     return stable;
 }
@@ -337,7 +337,7 @@ static void tick(void *arg)
         start_exchange(heartbeat, exchange);
     if (now < heartbeat->next_check_ms && is_stable(heartbeat->shards))
         return;
-    key_sender_wake(heartbeat->shards->giver);
+    key_sender_wake(heartbeat->shards->sender);
     if (!heartbeat->changing) {
         heartbeat->next_check_ms = now + PERIOD_MS;
         heartbeat->changing = true;

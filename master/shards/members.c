@@ -20,7 +20,7 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_request.h"
-#include "master/shards/parts.h"
+#include "master/shards/internal.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
@@ -82,8 +82,8 @@ static void next_list(struct shards *shards, struct shard_map *map, unsigned joi
 {
     uint64_t since_ms = index_owning_ms(shards->master->index);
     for (size_t i = 0, count = shards_hold(shards)->count; i < count; i++)
-        if (shards->peers[i].news.owning_ms > since_ms)
-            since_ms = shards->peers[i].news.owning_ms;
+        if (shards->peers[i].status.owning_ms > since_ms)
+            since_ms = shards->peers[i].status.owning_ms;
     shards_release(shards);
     map->since_ms = since_ms > map->since_ms ? since_ms : map->since_ms;
     shard_map_begin(map, map->number + 1, joins, leaves);
@@ -105,11 +105,11 @@ static enum status begin_move(struct shards_request *request, struct shard_map *
 {
     struct shards *shards = request->shards;
     char why[SHARDS_WHY];
-    if (shard_map_moves(map) || shard_map_first(map) != map->self)
+    if (shard_map_is_moving(map) || shard_map_first(map) != map->self)
         return refuse(request, ST_SHARD_UNAVAILABLE,
                       "keys are moving, and only one shard can join or leave at a time");
     unsigned awaited = shards_awaited(shards);
-    if (awaited || (awaited = shards_unaware(shards, true)))
+    if (awaited || (awaited = shards_with_old_volumes(shards, true)))
         return refuse(request, ST_SHARD_UNAVAILABLE, "all shards must be up, but %s",
                       shards_why(shards, awaited, why));
     next_list(shards, map, joins, leaves);
@@ -152,9 +152,9 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
     if (st)
         return st;
     if (map->number == 1) /* exceed any incarnation from before a rebuild of the whole store */
-        map->shards[0].life = loop_wall_ms();
+        map->shards[0].incarnation = loop_wall_ms();
     struct shard *shard = &map->shards[map->count++];
-    *shard = (struct shard){.name = ++map->last, .life = loop_wall_ms()};
+    *shard = (struct shard){.name = ++map->last, .incarnation = loop_wall_ms()};
     memcpy(shard->id, report->id, sizeof shard->id);
     shard_add_master(shard, report->address, false);
     return ST_OK;
@@ -195,13 +195,12 @@ static enum status probe_joiner(struct shards_request *request)
  * meanwhile, because the other sources start sending only after the first shard has. */
 static bool may_cancel_join(struct shards *shards, const struct shard_map *map)
 {
-    bool allowed =
-        shard_map_first(map) == map->self && map->standing == SHARD_WHOLE && !map->sent[0];
+    bool allowed = shard_map_first(map) == map->self && map->state == SHARD_NORMAL && !map->sent[0];
     const struct shard_map *now = shards_hold(shards);
     for (size_t i = 0; i < now->count; i++) {
-        const struct shard_news *news = &shards->peers[i].news;
+        const struct peer_status *news = &shards->peers[i].status;
         if (now->shards[i].name != map->self && now->shards[i].name != map->joins)
-            allowed = allowed && news->number == map->number && !news->astray && !news->sent[0];
+            allowed = allowed && news->number == map->number && !news->stale && !news->sent[0];
     }
     shards_release(shards);
     return allowed;
@@ -285,35 +284,35 @@ void shards_show(struct worker *worker, struct http_request *req)
 
 /* --- acting on the status of the other shards --- */
 
-static bool is_move_complete(const struct shard_map *map, const struct shard_news *news)
+static bool is_move_complete(const struct shard_map *map, const struct peer_status *news)
 {
     for (size_t i = 0; i < map->count; i++)
         if (map->shards[i].name != map->self &&
-            (news[i].number != map->number || !news[i].has_given))
+            (news[i].number != map->number || !news[i].sent_all))
             return false;
-    return shard_map_has_given(map) && shard_map_has_taken(map);
+    return shard_map_sent_all(map) && shard_map_received_all(map);
 }
 
 enum status members_advance(struct shards *shards, struct shard_map *map)
 {
     bool ends =
-        map->standing == SHARD_WHOLE && shard_map_moves(map) && shard_map_first(map) == map->self;
-    if (!ends && map->standing != SHARD_SEEKING)
+        map->state == SHARD_NORMAL && shard_map_is_moving(map) && shard_map_first(map) == map->self;
+    if (!ends && map->state != SHARD_SEEKING)
         return ST_OK;
-    struct shard_news *news = calloc(map->count, sizeof *news);
+    struct peer_status *news = calloc(map->count, sizeof *news);
     if (!news)
         return ST_NO_MEMORY;
     (void)shards_hold(shards);
     for (size_t i = 0; i < map->count; i++) {
         const struct peer *peer = shards_peer(shards, map->shards[i].name);
         if (peer)
-            news[i] = peer->news;
+            news[i] = peer->status;
     }
     shards_release(shards);
     if (ends && is_move_complete(map, news))
         end_move(shards, map, map->leaves);
-    else if (!ends && !shard_map_place(map, news))
-        map->standing = SHARD_PLACED;
+    else if (!ends && !shard_map_recover_positions(map, news))
+        map->state = SHARD_PLACED;
     free(news);
     return ST_OK;
 }
@@ -333,9 +332,9 @@ static enum status decide_seeking(void *arg UNUSED, struct shard_map *map,
     uint64_t now = loop_wall_ms();
     if (!self || !map->number)
         return ST_SHARD_UNAVAILABLE;
-    if (map->standing == SHARD_STALE) {
-        map->standing = SHARD_SEEKING;
-        self->life = now > self->life ? now : self->life + 1;
+    if (map->state == SHARD_STALE) {
+        map->state = SHARD_SEEKING;
+        self->incarnation = now > self->incarnation ? now : self->incarnation + 1;
     }
     return ST_OK;
 }

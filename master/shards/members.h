@@ -19,12 +19,12 @@ void shards_show(struct worker *worker, struct http_request *req);
  * /admin/take. */
 void shards_posted(struct worker *worker, struct http_request *req, enum status st,
                    const struct buf *body, int what);
-void shards_take(struct worker *worker, struct http_request *req, enum status st,
-                 const struct buf *body, int what);
+void shards_receive_batch(struct worker *worker, struct http_request *req, enum status st,
+                          const struct buf *body, int what);
 
 /* Returns a shard whose volume list is outdated, or 0 if there is none. Shards that are down count
  * only if `all` is true. Call this only on the first shard. */
-unsigned shards_unaware(struct shards *shards, bool all);
+unsigned shards_with_old_volumes(struct shards *shards, bool all);
 
 /* Returns a shard, possibly this one, that is not ready to move keys. Returns 0 if all are
  * ready. */

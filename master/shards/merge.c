@@ -121,15 +121,17 @@ static void begin_round(struct scan *scan)
     const struct shard_map *map = shards_hold(scan->shards);
     scan->number = map->number;
     scan->merge->last = map->last;
-    scan->merge->leaves = map->leaves;
+    scan->merge->leaving = map->leaves;
     scan->responses =
         map->number >= scan->needed_map ? calloc(map->count, sizeof *scan->responses) : NULL;
     scan->count = scan->responses ? map->count : 0;
     for (size_t i = 0; i < scan->count; i++) {
         unsigned name = map->shards[i].name;
-        bool is_destination = shard_map_takes(map, name);
-        scan->responses[i] = (struct response){
-            .scan = scan, .shard = name, .second = is_destination != scan->merge->takers_first};
+        bool is_destination = shard_map_receives(map, name);
+        scan->responses[i] =
+            (struct response){.scan = scan,
+                              .shard = name,
+                              .second = is_destination != scan->merge->destinations_first};
     }
     shards_release(scan->shards);
     if (scan->count)
@@ -186,7 +188,7 @@ static void merge_rows(void *arg)
             buf_adds(&scan->start, "&start=");
             key_encode(&scan->start, row.key, row.key_len);
         }
-        if (!row.value || !scan->merge->take(scan->merge->arg, &row))
+        if (!row.value || !scan->merge->add_row(scan->merge->arg, &row))
             break;
         for (size_t i = 0; i < scan->count; i++)
             if (!compare(&scan->responses[i].row, &row))
@@ -230,7 +232,7 @@ static void request_done(void *arg, struct http_call *call, enum status st)
     struct response *response = arg;
     struct scan *scan = response->scan;
     const char *body = buf_text(&response->body);
-    uint64_t number = st ? 0 : shards_answered(call, response->shard);
+    uint64_t number = st ? 0 : shards_response_version(call, response->shard);
     response->call = NULL;
     if (!number) {
         shard_failed(scan, response->shard);

@@ -26,15 +26,15 @@ struct merge {
     uint64_t expected;       /* The number of rows that `add_row` is expected to accept. */
     /* Queries destination shards before source shards. Leave this false when listing keys, or a key
      * that is moving may be missed. */
-    bool takers_first;
+    bool destinations_first;
     /* Called on the thread pool, once for each key in ascending order, until it returns false. */
-    bool (*take)(void *arg, const struct entry_op *row);
+    bool (*add_row)(void *arg, const struct entry_op *row);
     /* Called once at the end. `why` is an error message for the client, or NULL. */
     void (*done)(void *arg, enum status st, const char *why);
     void *arg;
     /* Results from the shard map of the last round: the highest shard number ever assigned, and the
      * shard that is leaving, or 0. */
-    unsigned last, leaves;
+    unsigned last, leaving;
     struct loop_message message;
 };
 

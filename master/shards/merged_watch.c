@@ -183,7 +183,7 @@ static void range_ready(void *range)
     range_send(range, ST_OK, NULL);
 }
 
-void follow_range(struct worker *worker, struct http_request *req)
+void merged_watch_range(struct worker *worker, struct http_request *req)
 {
     struct range *range = malloc(sizeof *range);
     if (!range) {
@@ -204,10 +204,10 @@ static bool add_range_row(void *arg, const struct entry_op *row)
     (void)snprintf(text, sizeof text, "%.*s %.*s", (int)row->key_len, row->key, (int)row->value_len,
                    row->value);
     unsigned shard = (unsigned)strtoul(text, &rest, 10);
-    watch->oldest.places[watch->oldest.count++] =
-        (struct watch_place){shard, strtoull(rest, &rest, 10)};
-    watch->newest.places[watch->newest.count++] =
-        (struct watch_place){shard, strtoull(rest, NULL, 10)};
+    watch->oldest.positions[watch->oldest.count++] =
+        (struct watch_position){shard, strtoull(rest, &rest, 10)};
+    watch->newest.positions[watch->newest.count++] =
+        (struct watch_position){shard, strtoull(rest, NULL, 10)};
     return watch->newest.count < SHARDS_MAX;
 }
 
@@ -216,23 +216,23 @@ static bool add_range_row(void *arg, const struct entry_op *row)
 static void add_shards(struct watch_id *id, unsigned last)
 {
     while (id->last < last && id->count < SHARDS_MAX)
-        id->places[id->count++] = (struct watch_place){++id->last, 0};
+        id->positions[id->count++] = (struct watch_position){++id->last, 0};
 }
 
 /* Returns whether the rings still hold every event after the client's position. */
 static bool can_resume(const struct merged_watch *watch)
 {
     const struct watch_id *id = &watch->id;
-    for (const struct watch_place *position = id->places; position < id->places + id->count;
-         position++) {
-        const struct watch_place *oldest = watch_id_find(&watch->oldest, position->shard),
-                                 *newest = watch_id_find(&watch->newest, position->shard);
+    for (const struct watch_position *position = id->positions;
+         position < id->positions + id->count; position++) {
+        const struct watch_position *oldest = watch_id_find(&watch->oldest, position->shard),
+                                    *newest = watch_id_find(&watch->newest, position->shard);
         if (!oldest || !newest || position->seen < oldest->seen || position->seen > newest->seen)
             return false;
     }
     /* Only a shard that is leaving may be missing from the ID, after all its events have been
      * delivered. */
-    unsigned leaves = watch->merge.leaves;
+    unsigned leaves = watch->merge.leaving;
     bool skips_leaving = leaves && !watch_id_find(id, leaves);
     return id->last == watch->newest.last && id->count + skips_leaving == watch->newest.count;
 }
@@ -285,8 +285,8 @@ static void request_ranges(struct merged_watch *watch)
     stop_feeds(watch);
     watch->oldest.count = watch->newest.count = 0;
     watch->merge = (struct merge){.worker = watch->worker,
-                                  .takers_first = true,
-                                  .take = add_range_row,
+                                  .destinations_first = true,
+                                  .add_row = add_range_row,
                                   .done = ranges_received,
                                   .arg = watch};
     buf_adds(&watch->merge.path, "/admin/events?range");
@@ -299,7 +299,8 @@ static bool feed_received(void *arg, const char *data, size_t len)
 {
     struct feed *feed = arg;
     struct merged_watch *watch = feed->watch;
-    int status = shards_answered(feed->call, feed->shard) ? http_call_status(feed->call) : 0;
+    int status =
+        shards_response_version(feed->call, feed->shard) ? http_call_status(feed->call) : 0;
     loop_later(watch->worker->loop, &watch->later);
     if (status == 410)
         watch->st = ST_GONE;
@@ -362,11 +363,11 @@ static void open_feeds(void *arg)
     for (size_t i = 0; i < watch->id.count && !watch->st && !watch->last; i++) {
         struct feed *feed = watch->feeds[i];
         if (!feed && (feed = watch->feeds[i] = malloc(sizeof *feed)))
-            *feed = (struct feed){.watch = watch, .shard = watch->id.places[i].shard};
+            *feed = (struct feed){.watch = watch, .shard = watch->id.positions[i].shard};
         if (!feed)
             watch->st = ST_NO_MEMORY;
         else if (!feed->call && !feed_peek(feed, &row))
-            watch->st = feed_open(feed, watch->id.places[i].seen);
+            watch->st = feed_open(feed, watch->id.positions[i].seen);
     }
     loop_timer_set(watch->timer, TICK_MS);
     pump(watch);
@@ -379,7 +380,7 @@ static void drop_shard(struct merged_watch *watch, size_t i)
 {
     feed_free(watch->feeds[i]);
     for (watch->id.count--; i < watch->id.count; i++) {
-        watch->id.places[i] = watch->id.places[i + 1];
+        watch->id.positions[i] = watch->id.positions[i + 1];
         watch->feeds[i] = watch->feeds[i + 1];
     }
     watch->feeds[i] = NULL;
@@ -388,12 +389,12 @@ static void drop_shard(struct merged_watch *watch, size_t i)
 
 /* Returns whether a destination shard's marker must wait until the source shard's events up to
  * `needed` have been delivered. */
-static bool must_wait(const struct merged_watch *watch, struct watch_place mark,
-                      struct watch_place needed)
+static bool must_wait(const struct merged_watch *watch, struct watch_position mark,
+                      struct watch_position needed)
 {
-    const struct watch_place *source = watch_id_find(&watch->id, needed.shard),
-                             *source_newest = watch_id_find(&watch->newest, needed.shard),
-                             *dest_newest = watch_id_find(&watch->newest, mark.shard);
+    const struct watch_position *source = watch_id_find(&watch->id, needed.shard),
+                                *source_newest = watch_id_find(&watch->newest, needed.shard),
+                                *dest_newest = watch_id_find(&watch->newest, mark.shard);
     if (source_newest && dest_newest && mark.seen <= dest_newest->seen &&
         needed.seen > source_newest->seen)
         return false; /* The number refers to an index that the source shard has since lost. */
@@ -415,11 +416,12 @@ static bool use_row(struct merged_watch *watch, size_t i)
         return true;
     }
     (void)snprintf(text, sizeof text, "%.*s", (int)row.key_len, row.key);
-    struct watch_place place = {feed->shard, strtoull(text, &rest, 10)};
+    struct watch_position place = {feed->shard, strtoull(text, &rest, 10)};
     unsigned source = (unsigned)strtoul(rest, &rest, 10);
-    if (source && must_wait(watch, place, (struct watch_place){source, strtoull(rest, NULL, 10)}))
+    if (source &&
+        must_wait(watch, place, (struct watch_position){source, strtoull(rest, NULL, 10)}))
         return false;
-    watch->id.places[i] = place;
+    watch->id.positions[i] = place;
     feed->used += len;
     if (row.value_len) {
         const char *id = id_text(watch, &watch->id);
@@ -461,8 +463,8 @@ static void pump(void *arg)
         send_text(watch);
 }
 
-void follow_start(struct worker *worker, struct http_request *req, const struct buf *prefix,
-                  const struct watch_id *since, bool begun)
+void merged_watch_start(struct worker *worker, struct http_request *req, const struct buf *prefix,
+                        const struct watch_id *since, bool begun)
 {
     struct merged_watch *watch = calloc(1, sizeof *watch);
     if (!watch || !(watch->timer = loop_timer_new(worker->loop, open_feeds, watch))) {

@@ -29,10 +29,10 @@ enum { WATCH_PIECE = 64 * 1024, WATCH_HEARTBEAT_MS = 15000 };
 /* Takes over a watch that changes_admit() has already counted. `since` is the starting position, or
  * NULL to start now. `begun` is true if the response headers have been sent. `prefix` and `since`
  * are copied. */
-void follow_start(struct worker *worker, struct http_request *req, const struct buf *prefix,
-                  const struct watch_id *since, bool begun);
+void merged_watch_start(struct worker *worker, struct http_request *req, const struct buf *prefix,
+                        const struct watch_id *since, bool begun);
 
 /* Serves GET /admin/events?range. */
-void follow_range(struct worker *worker, struct http_request *req);
+void merged_watch_range(struct worker *worker, struct http_request *req);
 
 #endif

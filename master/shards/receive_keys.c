@@ -10,8 +10,8 @@
 #include "common/format/entry.h"
 #include "common/http/http_request.h"
 #include "master/repair/janitor.h"
+#include "master/shards/internal.h"
 #include "master/shards/members.h"
-#include "master/shards/parts.h"
 
 struct batch {
     struct master *master;
@@ -66,10 +66,10 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     struct shard *source = shard_map_find(map, batch->source);
     const struct shard *self = shard_map_find(map, map->self);
     if (!source || !self || batch->self != map->self || batch->number != map->number ||
-        !shard_map_gives(map, batch->source, map->self))
+        !shard_map_sends(map, batch->source, map->self))
         batch->why = "the batch does not belong to this shard's current move";
-    else if (source->life != batch->source_incarnation || self->life != batch->dest_incarnation ||
-             map->standing != SHARD_WHOLE)
+    else if (source->incarnation != batch->source_incarnation ||
+             self->incarnation != batch->dest_incarnation || map->state != SHARD_NORMAL)
         batch->why = "the index of one of the two shards is out of date; see 'larder status'";
     else if (!strcmp(source->taken, batch->end) && !planted("take-twice"))
         return ST_OK;
@@ -83,7 +83,7 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
                                 batch->after);
     index_change_event(change, CHANGES_MARK, &mark, 0, "");
     memcpy(source->taken, batch->end, SHARD_POSITION);
-    batch->was_last = shard_map_has_taken(map);
+    batch->was_last = shard_map_received_all(map);
     return ST_OK;
 }
 
@@ -93,7 +93,7 @@ static void respond(void *arg, enum status st)
     /* Sweep again. Keys may have arrived after this shard's sweep passed their position, but before
      * the source's sweep reached them. */
     if (!st && batch->was_last)
-        janitor_demand_sweep(batch->master->janitor);
+        janitor_request_sweep(batch->master->janitor);
     if (st)
         http_reply_status(batch->req, st, batch->why);
     else
@@ -102,8 +102,8 @@ static void respond(void *arg, enum status st)
     free(batch);
 }
 
-void shards_take(struct worker *worker, struct http_request *req, enum status st,
-                 const struct buf *body, int what UNUSED)
+void shards_receive_batch(struct worker *worker, struct http_request *req, enum status st,
+                          const struct buf *body, int what UNUSED)
 {
     struct batch *batch = malloc(sizeof *batch);
     if (!batch) {

@@ -12,7 +12,7 @@
 #include "common/base/log.h"
 #include "common/http/http_text.h"
 #include "master/config.h"
-#include "master/shards/parts.h"
+#include "master/shards/internal.h"
 #include "master/volumes/volumes.h"
 
 enum { VOUCH_MS = 5000 };
@@ -25,12 +25,12 @@ bool report_is_ready(struct shards *shards)
     struct master *master = shards->master;
     size_t writable, checked, full;
     const struct shard_map *map = shards_hold(shards);
-    bool informed =
-        map->number ? shards_serves(shards) && shards->roll : map->self && !shards->restored;
-    bool cramped = shards_are_cramped(shards);
+    bool informed = map->number ? shards_serves(shards) && shards->volumes_digest
+                                : map->self && !shards->restored;
+    bool cramped = shards_lack_space(shards);
     bool joins = map->joins == map->self;
     shards_release(shards);
-    volumes_tally(master->volumes, &writable, &checked, &full);
+    volumes_count_states(master->volumes, &writable, &checked, &full);
     if (joins && writable + full < master->config->min_replicas &&
         writable + full < volumes_members(master->volumes))
         return false;
@@ -43,17 +43,17 @@ bool report_is_ready(struct shards *shards)
  * detect such a copy. */
 static bool may_send_volumes(const struct master *master, const struct shard_map *requester)
 {
-    return master->vouched || requester->joins == requester->self ||
+    return master->index_accepted || requester->joins == requester->self ||
            loop_now_ms() - master->started_ms > VOUCH_MS;
 }
 
 void report_write(struct shards *shards, const struct shard_report *requester, struct buf *out)
 {
     struct master *master = shards->master;
-    struct shard_report report = {.group = master->cluster != NULL,
-                                  .writes = master_may_write(master),
+    struct shard_report report = {.clustered = master->cluster != NULL,
+                                  .is_leader = master_may_write(master),
                                   .ready = report_is_ready(shards),
-                                  .roll = shards->roll,
+                                  .volumes_digest = shards->volumes_digest,
                                   .owning_ms = index_owning_ms(master->index)};
     index_store(master->index, report.store);
     index_id(master->index, report.id);
@@ -63,19 +63,19 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
     const struct shard *self = shard_map_find(map, map->self);
     unsigned first = shard_map_first(map);
     bool is_first = first == map->self;
-    bool normal = map->standing == SHARD_WHOLE;
-    bool placed = map->standing == SHARD_PLACED && self && !strcmp(self->id, report.id);
-    report.astray = !placed && (shards->restored || map->standing != SHARD_WHOLE);
+    bool normal = map->state == SHARD_NORMAL;
+    bool placed = map->state == SHARD_PLACED && self && !strcmp(self->id, report.id);
+    report.stale = !placed && (shards->restored || map->state != SHARD_NORMAL);
     report.map = shards->map;
     buf_addc(out, '{');
     shard_report_write(&report, out);
     shards_release(shards);
     /* Normally the first shard sends the volume list. If its index was lost, any other shard sends
      * the list to it. */
-    if (requester && !report.astray &&
-        (is_first ? requester->roll != report.roll &&
+    if (requester && !report.stale &&
+        (is_first ? requester->volumes_digest != report.volumes_digest &&
                         (placed || may_send_volumes(master, requester->map))
-                  : normal && requester->astray && requester->map->self == first))
+                  : normal && requester->stale && requester->map->self == first))
         volume_list_write(master->volumes, out);
     buf_adds(out, "}\n");
 }
@@ -113,8 +113,8 @@ static bool is_trusted(const struct shard_map *map, const struct shard_report *r
 {
     const struct shard *known = shard_map_find(map, report->map->self);
     const struct shard *claimed = shard_map_find(report->map, report->map->self);
-    return known && claimed && known->name != map->self && known->life == claimed->life &&
-           shard_has_master(known, report->address);
+    return known && claimed && known->name != map->self &&
+           known->incarnation == claimed->incarnation && shard_has_master(known, report->address);
 }
 
 /* Updates the sender's entry in the map. A shard's leader learns the addresses of its followers
@@ -125,23 +125,23 @@ static void merge_sender(struct shards *shards, struct shard_map *map,
 {
     struct shard *known = shard_map_find(map, report->map->self);
     const struct shard *claimed = shard_map_find(report->map, report->map->self);
-    if (!known || !claimed || claimed->life < known->life)
+    if (!known || !claimed || claimed->incarnation < known->incarnation)
         return;
-    bool same_cluster = report->group && !strcmp(known->id, report->id);
+    bool same_cluster = report->clustered && !strcmp(known->id, report->id);
     if (known->name == map->self && same_cluster && shards->master->cluster)
         shard_add_master(known, report->address, true);
-    if (known->name == map->self || !report->writes)
+    if (known->name == map->self || !report->is_leader)
         return;
     (void)shards_hold(shards);
     const struct peer *peer = shards_peer(shards, known->name);
-    bool vacant = peer && (peer->down || (peer->news.astray && !report->astray));
+    bool vacant = peer && (peer->down || (peer->status.stale && !report->stale));
     shards_release(shards);
     if (shard_has_master(claimed, report->address) &&
-        (vacant || same_cluster || claimed->life > known->life ||
+        (vacant || same_cluster || claimed->incarnation > known->incarnation ||
          shard_has_master(known, report->address)))
         memcpy(known->masters, claimed->masters, SHARD_MASTERS);
-    if (claimed->life > known->life) {
-        known->life = claimed->life;
+    if (claimed->incarnation > known->incarnation) {
+        known->incarnation = claimed->incarnation;
         memcpy(known->id, report->id, sizeof known->id);
     }
 }
@@ -156,26 +156,26 @@ static const char *stale_reason(const struct shard_map *map, const struct shard_
     const struct shard *self = shard_map_find(map, map->self),
                        *us = shard_map_find(theirs, map->self);
     const struct shard *sender = shard_map_find(map, theirs->self);
-    if (!self || (map->leaves == map->self && shard_map_has_given(map)))
+    if (!self || (map->leaves == map->self && shard_map_sent_all(map)))
         return NULL;
     if (map->joins && !shard_map_find(theirs, map->joins) && !map->sent[0] &&
         (map->joins == map->self || theirs->number == map->number + 1))
         return NULL; /* the join was cancelled */
-    if (us && us->life > self->life)
+    if (us && us->incarnation > self->incarnation)
         return "another index has replaced this one";
     if (theirs->number > map->number + 1)
         return "shards have joined or left since this index was current";
     if (!sender || !is_trusted(map, report) || theirs->number < map->number)
         return NULL;
-    if (theirs->number > map->number && !shard_map_moves(map))
+    if (theirs->number > map->number && !shard_map_is_moving(map))
         return shard_map_first(map) == map->self
                    ? "this shard has added or removed a shard since this index was current"
                    : NULL;
-    bool behind = !shard_map_has_given(map) || !shard_map_has_taken(map);
+    bool behind = !shard_map_sent_all(map) || !shard_map_received_all(map);
     if (theirs->number == map->number)
         behind =
-            us && us->life == self->life && !report->astray &&
-            (strcmp(us->taken, map->sent) > 0 || (shard_map_gives(map, sender->name, map->self) &&
+            us && us->incarnation == self->incarnation && !report->stale &&
+            (strcmp(us->taken, map->sent) > 0 || (shard_map_sends(map, sender->name, map->self) &&
                                                   strcmp(theirs->given, sender->taken) > 0));
     return behind ? "keys have moved since this index was current" : NULL;
 }
@@ -191,7 +191,7 @@ static void complete_join(struct shards *shards, struct shard_map *map,
         return;
     map->count = 0;
     map->self = joiner->name;
-    shard_map_follow(map, report->map);
+    shard_map_adopt(map, report->map);
     memcpy(map->settings, shards->settings, SHARD_SETTINGS);
     index_change_store(change, report->store, map->since_ms);
 }
@@ -208,15 +208,15 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
     if (!is_same_store(shards, report) || predates_rebuild(shards, map, report->map))
         return ST_FOREIGN;
     merge_sender(shards, map, report);
-    bool stale = map->standing == SHARD_STALE || map->standing == SHARD_SEEKING;
-    const char *why = stale || !report->writes ? NULL : stale_reason(map, report);
+    bool stale = map->state == SHARD_STALE || map->state == SHARD_SEEKING;
+    const char *why = stale || !report->is_leader ? NULL : stale_reason(map, report);
     if (why) {
         log_event(LOG_ERROR, "shards",
                   "event=older-index shard=%u told-by=%s error=\"%s\" advice=\"stop this master "
                   "and use the "
                   "shard's newest index; if that is lost, run 'larder verify --repair'\"",
                   map->self, report->address, why);
-        map->standing = SHARD_STALE;
+        map->state = SHARD_STALE;
         index_change_restored(change, true);
     }
     struct shard *self = shard_map_find(map, map->self);
@@ -224,12 +224,13 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
     /* Catch up with the incarnation in the report, because other shards ignore the address of an
      * earlier one. A shard that is already seeking got too low a number from a slow clock, and must
      * exceed the reported one. */
-    if (stale && self && us && us->life > self->life)
-        self->life = us->life + (map->standing == SHARD_SEEKING);
+    if (stale && self && us && us->incarnation > self->incarnation)
+        self->incarnation = us->incarnation + (map->state == SHARD_SEEKING);
     bool trusted = is_trusted(map, report);
-    if (report->map->number > map->number && report->writes && (trusted || stale || why || !self))
-        shard_map_follow(map, report->map);
-    if (trusted && report->writes && report->map->self == shard_map_first(map))
+    if (report->map->number > map->number && report->is_leader &&
+        (trusted || stale || why || !self))
+        shard_map_adopt(map, report->map);
+    if (trusted && report->is_leader && report->map->self == shard_map_first(map))
         memcpy(map->settings, report->settings, SHARD_SETTINGS);
     return ST_OK;
 }
@@ -250,9 +251,10 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
     peer->down &= !revives;
     peer->knows_us = us && shard_has_master(us, shards->address);
     memcpy(peer->address, report->address, SHARD_ADDRESS);
-    if (report->roll != peer->news.roll && report->map->self == shard_map_first(map))
+    if (report->volumes_digest != peer->status.volumes_digest &&
+        report->map->self == shard_map_first(map))
         peer->due_ms = 0; /* send a heartbeat now; the response will have the volume list */
-    shard_news_of(&peer->news, report, map->self);
+    peer_status_from_report(&peer->status, report, map->self);
     for (size_t i = 0; i < map->count; i++) {
         const struct shard *third =
             shards->peers[i].down ? shard_map_find(report->map, map->shards[i].name) : NULL;
@@ -268,7 +270,7 @@ static void report_merged(void *arg, enum status st UNUSED)
     struct incoming_report *incoming = arg;
     const struct shard_report *report = &incoming->report;
     struct shards *shards = incoming->change.shards;
-    bool trusted = report->writes && is_same_store(shards, report);
+    bool trusted = report->is_leader && is_same_store(shards, report);
     (void)pthread_rwlock_wrlock(&shards->lock);
     trusted = trusted && is_trusted(shards->map, report);
     if (trusted)

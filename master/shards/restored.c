@@ -15,14 +15,14 @@
 #include "common/base/pool.h"
 #include "common/format/entry.h"
 #include "master/index/index_cursor.h"
-#include "master/shards/parts.h"
+#include "master/shards/internal.h"
 
 enum { SCAN_MAX = 16000, BATCH_BYTES = 128 * 1024 };
 
 struct purge {
     struct shards *shards;
     struct shard_map *map; /* a copy of the map from the start of the batch */
-    struct purged progress;
+    struct purge_progress progress;
     bool more;
     struct buf ops;
     enum status st;
@@ -36,7 +36,7 @@ struct purge {
 static uint64_t placed_incarnation(const struct shard_map *map)
 {
     const struct shard *self = shard_map_find(map, map->self);
-    return self && map->standing == SHARD_PLACED ? self->life : 0;
+    return self && map->state == SHARD_PLACED ? self->incarnation : 0;
 }
 
 bool shards_is_placed(struct shards *shards, const struct key *key)
@@ -46,7 +46,7 @@ bool shards_is_placed(struct shards *shards, const struct key *key)
         return true;
     index_id(shards->master->index, id);
     const struct shard_map *map = shards_hold(shards);
-    bool placed = !shards->unread && placed_incarnation(map) &&
+    bool placed = !shards->map_unreadable && placed_incarnation(map) &&
                   !strcmp(shard_map_find(map, map->self)->id, id) &&
                   (!key || shard_map_holds(map, key->bytes, key->len));
     shards_release(shards);
@@ -81,7 +81,7 @@ static void collect(void *arg)
 static enum status decide(void *arg, struct shard_map *map, struct index_change *change)
 {
     const struct purge *purge = arg;
-    if (!purge->progress.life || placed_incarnation(map) != purge->progress.life)
+    if (!purge->progress.incarnation || placed_incarnation(map) != purge->progress.incarnation)
         return ST_SHARD_UNAVAILABLE;
     buf_add(&change->ops, buf_text(&purge->ops), purge->ops.len);
     return buf_ok(&purge->ops) ? purge->st : ST_NO_MEMORY;
@@ -120,12 +120,12 @@ void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st)
     *purge = (struct purge){
         .shards = shards,
         .map = shard_map_copy(map, map->count),
-        .progress.life = placed_incarnation(map),
+        .progress.incarnation = placed_incarnation(map),
         .job = {.run = collect, .done = collected, .arg = purge, .loop = worker->loop},
         .change = {.decide = decide, .done = purged, .arg = purge, .loop = worker->loop},
         .done = done,
         .arg = arg};
-    if (shards->purged.life == purge->progress.life)
+    if (shards->purged.incarnation == purge->progress.incarnation)
         purge->progress = shards->purged;
     shards_release(shards);
     if (purge->map)

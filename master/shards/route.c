@@ -51,7 +51,7 @@ bool route_to_first(struct worker *worker, struct http_request *req)
     return first != self;
 }
 
-void route_answering(struct shards *shards, struct http_request *req)
+void route_add_shard_header(struct shards *shards, struct http_request *req)
 {
     if (!shards_active(shards))
         return;
@@ -89,7 +89,7 @@ static void wait_for_key(struct worker *worker, struct http_request *req, const 
         return;
     }
     *waiting = (struct waiting_request){.worker = worker, .req = req, .key = *key, .serve = serve};
-    shards_locate(worker, key, located, waiting);
+    shards_locate_eager(worker, key, located, waiting);
 }
 
 void route_by_key(struct worker *worker, struct http_request *req, const struct key *key,

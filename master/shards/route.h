@@ -28,6 +28,6 @@ bool route_if_gone(struct worker *worker, struct http_request *req,
                    const struct key *key) MUST_CHECK;
 
 /* Adds the header "Larder-Shard: NAME LIST" to a response if the store has shards. */
-void route_answering(struct shards *shards, struct http_request *req);
+void route_add_shard_header(struct shards *shards, struct http_request *req);
 
 #endif

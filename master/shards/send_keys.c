@@ -25,7 +25,7 @@
 #include "common/http/http_client.h"
 #include "master/index/index_cursor.h"
 #include "master/index/keylock.h"
-#include "master/shards/parts.h"
+#include "master/shards/internal.h"
 
 enum {
     BATCH_KEYS = 2000,
@@ -316,9 +316,10 @@ static bool is_current(const struct key_sender *sender, const struct shard_map *
                        const struct index_change *change)
 {
     const struct shard_map *start = sender->map;
-    return change->term == sender->term && map->standing == SHARD_WHOLE &&
+    return change->term == sender->term && map->state == SHARD_NORMAL &&
            map->number == start->number && !strcmp(map->given, start->given) &&
-           shard_map_find(map, map->self)->life == shard_map_find(start, map->self)->life;
+           shard_map_find(map, map->self)->incarnation ==
+               shard_map_find(start, map->self)->incarnation;
 }
 
 static enum status decide_given(void *arg, struct shard_map *map, struct index_change *change)
@@ -365,7 +366,8 @@ static void on_response(void *arg, struct http_call *call, enum status st)
 {
     struct delivery *delivery = arg;
     size_t len;
-    bool stored = !st && http_call_status(call) == 204 && shards_answered(call, delivery->dest);
+    bool stored =
+        !st && http_call_status(call) == 204 && shards_response_version(call, delivery->dest);
     delivery->call = NULL;
     if (!stored)
         warn(delivery->sender, delivery->dest,
@@ -380,7 +382,7 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
     struct buf url = BUF_INIT, range = BUF_INIT;
     enum status st = ST_NO_MEMORY;
     buf_addf(&url, "/admin/take?list=%" PRIu64 "&from=%u.%" PRIu64 "&to=%u.%" PRIu64, map->number,
-             map->self, shard_map_find(map, map->self)->life, dest->name, dest->life);
+             map->self, shard_map_find(map, map->self)->incarnation, dest->name, dest->incarnation);
     uint64_t oldest, newest;
     changes_range(sender->worker->master->changes, &oldest, &newest);
     buf_addf(&url, "&after=%" PRIu64, newest);
@@ -394,7 +396,7 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
     const char *const headers[] = {range.data, NULL};
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = url.data,
-                                        .fields = headers,
+                                        .headers = headers,
                                         .has_body = true,
                                         .body = delivery->body.data,
                                         .body_length = (int64_t)delivery->body.len,
@@ -417,7 +419,7 @@ static void deliver_all(void *arg, enum status st)
     const struct shard_map *map = sender->map;
     sender->pending = 1;
     for (size_t i = 0; i < map->count && !st; i++)
-        if (shard_map_gives(map, map->self, map->shards[i].name))
+        if (shard_map_sends(map, map->self, map->shards[i].name))
             st = sender->stopped ? ST_CLOSED
                                  : deliver(sender, &sender->deliveries[i], &map->shards[i]);
     count_response(sender, st);
@@ -435,7 +437,7 @@ static enum status decide_sent(void *arg, struct shard_map *map, struct index_ch
     if (index_reopenings(sender->worker->master->index) != sender->reopenings)
         return ST_IO;
     for (size_t i = 0; i < map->count; i++)
-        if (map->shards[i].life != sender->map->shards[i].life)
+        if (map->shards[i].incarnation != sender->map->shards[i].incarnation)
             return ST_SHARD_UNAVAILABLE;
     memcpy(map->sent, sender->end, SHARD_POSITION);
     return ST_OK;
@@ -462,7 +464,7 @@ static bool is_final(const struct shards *shards)
 {
     const struct shard_map *map = shards->map;
     unsigned first = shard_map_first(map);
-    return !map->joins || first == map->self || shards_peer(shards, first)->news.sent[0];
+    return !map->joins || first == map->self || shards_peer(shards, first)->status.sent[0];
 }
 
 /* Starts the next batch if all shards are ready. A batch that is already in flight blocks clients,
@@ -479,14 +481,14 @@ static void begin_batch(void *arg)
     measure_load(sender);
     bool ready = report_is_ready(sender->shards);
     const struct shard_map *map = shards_hold(sender->shards);
-    if (shards_serves(sender->shards) && !shard_map_has_given(map) &&
+    if (shards_serves(sender->shards) && !shard_map_sent_all(map) &&
         (is_in_flight(map) ||
          (ready && !shards_laggard(sender->shards) && is_final(sender->shards))))
         sender->map = shard_map_copy(map, map->count);
     sender->deliveries = sender->map ? calloc(map->count, sizeof *sender->deliveries) : NULL;
     for (size_t i = 0; sender->deliveries && is_in_flight(map) && i < map->count; i++) {
-        const struct shard_news *news = &sender->shards->peers[i].news;
-        sender->deliveries[i].already_stored = news->number == map->number && !news->astray &&
+        const struct peer_status *news = &sender->shards->peers[i].status;
+        sender->deliveries[i].already_stored = news->number == map->number && !news->stale &&
                                                !strcmp(news->taken, map->sent) &&
                                                !planted("take-twice");
     }

@@ -19,7 +19,7 @@
 #include "common/http/http_server.h"
 #include "master/config.h"
 #include "master/index/index_cursor.h"
-#include "master/shards/parts.h"
+#include "master/shards/internal.h"
 
 enum { CONTACT_MS = 10000, RESPONSE_MS = 2000, RETRY_US = 100000 };
 
@@ -136,15 +136,15 @@ static enum status prepare_join(struct shards *shards, struct config *config)
     if (st)
         return st;
     index_store(index, store);
-    shards->applies = !report.map->number || strcmp(store, report.store) != 0;
+    shards->wants_to_join = !report.map->number || strcmp(store, report.store) != 0;
     free(report.map);
-    if (shards->applies && (has_entries(index, "/") || has_entries(index, INDEX_WORK) ||
-                            has_entries(index, INDEX_VOLUME) || index_restored(index)))
+    if (shards->wants_to_join && (has_entries(index, "/") || has_entries(index, INDEX_WORK) ||
+                                  has_entries(index, INDEX_VOLUME) || index_restored(index)))
         return refuse(shards, "the index in --db belongs to a different store",
                       "start a new shard with an empty directory");
     if (!config_adopt(config, report.settings))
         return ST_BAD_REQUEST;
-    shards->map->self = !shards->applies;
+    shards->map->self = !shards->wants_to_join;
     shards->active = true;
     return ST_OK;
 }
@@ -152,7 +152,7 @@ static enum status prepare_join(struct shards *shards, struct config *config)
 enum status shards_open(struct shards *shards, struct config *config)
 {
     enum status st = ST_OK;
-    if (shards->unread) {
+    if (shards->map_unreadable) {
         log_event(LOG_ERROR, "shards",
                   "event=unreadable-map advice=\"this index was written by a newer release or is "
                   "corrupt; upgrade, or run 'larder rebuild'\"");
@@ -176,22 +176,22 @@ enum status shards_start(struct shards *shards)
     struct worker *worker = shards->master->workers;
     config_address(shards->master->config, http_server_port(worker->server), shards->address,
                    SHARD_ADDRESS);
-    shards->giver = key_sender_new(worker);
-    shards->greeter = heartbeat_new(worker);
-    return shards->giver && shards->greeter ? ST_OK : ST_NO_MEMORY;
+    shards->sender = key_sender_new(worker);
+    shards->heartbeat = heartbeat_new(worker);
+    return shards->sender && shards->heartbeat ? ST_OK : ST_NO_MEMORY;
 }
 
 void shards_stop(void *job)
 {
     struct shards *shards = job;
-    heartbeat_stop(shards->greeter);
-    key_sender_stop(shards->giver);
+    heartbeat_stop(shards->heartbeat);
+    key_sender_stop(shards->sender);
 }
 
 bool shards_idle(const void *job)
 {
     const struct shards *shards = job;
-    return heartbeat_idle(shards->greeter) && key_sender_idle(shards->giver);
+    return heartbeat_idle(shards->heartbeat) && key_sender_idle(shards->sender);
 }
 
 void shards_free(struct shards *shards)
@@ -199,8 +199,8 @@ void shards_free(struct shards *shards)
     if (!shards)
         return;
     shards->master->shards = NULL; /* Messages that are still queued may read this pointer. */
-    heartbeat_free(shards->greeter);
-    key_sender_free(shards->giver);
+    heartbeat_free(shards->heartbeat);
+    key_sender_free(shards->sender);
     (void)pthread_rwlock_destroy(&shards->lock);
     (void)pthread_mutex_destroy(&shards->queue_lock);
     free(shards->map);

@@ -9,16 +9,16 @@
 
 struct shard_view {
     unsigned name; /* this shard's name; 0 if it has not joined yet */
-    bool removed, serves, cramped;
+    bool removed, serves, low_on_space;
     /* True if the shard has no keys left and only redirects. Volume servers may already refuse
      * it. */
     bool emptied;
     size_t count;
-    size_t away;                 /* the number of shards that are down or have a stale index */
-    unsigned first_away;         /* the name of the first such shard */
-    bool gives;                  /* true if this master is the leader and still has keys to send */
+    size_t unavailable;          /* the number of shards that are down or have a stale index */
+    unsigned first_unavailable;  /* the name of the first such shard */
+    bool sending;                /* true if this master is the leader and still has keys to send */
     uint64_t passed, moved;      /* see struct shard_map */
-    uint64_t still_ms;           /* the time since the last batch, if `sending` is set */
+    uint64_t stalled_ms;         /* the time since the last batch, if `sending` is set */
     unsigned awaited;            /* the result of shards_awaited() during a move; otherwise 0 */
     const char *settings;        /* the shared options that this master runs with */
     char wanted[SHARD_SETTINGS]; /* the first shard's options if they differ; otherwise "" */

@@ -9,8 +9,8 @@
 #include "common/base/json.h"
 #include "common/base/md5.h"
 #include "master/repair/janitor.h"
+#include "master/shards/internal.h"
 #include "master/shards/members.h"
-#include "master/shards/parts.h"
 #include "master/volumes/registry.h"
 
 void volume_list_write(struct volumes *volumes, struct buf *out)
@@ -63,13 +63,13 @@ uint64_t volume_list_digest(struct volumes *volumes)
     return digest;
 }
 
-unsigned shards_unaware(struct shards *shards, bool all)
+unsigned shards_with_old_volumes(struct shards *shards, bool all)
 {
     uint64_t digest = volume_list_digest(shards->master->volumes);
     unsigned outdated = 0;
     const struct shard_map *map = shards_hold(shards);
     for (size_t i = 0; i < map->count && !outdated; i++)
-        if (map->shards[i].name != map->self && shards->peers[i].news.roll != digest &&
+        if (map->shards[i].name != map->self && shards->peers[i].status.volumes_digest != digest &&
             (all || !shards->peers[i].down))
             outdated = map->shards[i].name;
     shards_release(shards);
@@ -119,7 +119,7 @@ static void adopt_next(void *arg, enum status st)
         }
         st = ST_PEER;
     }
-    adoption->master->shards->roll = st ? 0 : adoption->digest;
+    adoption->master->shards->volumes_digest = st ? 0 : adoption->digest;
     janitor_wake(adoption->master->janitor);
     adoption->done(adoption->arg);
     registry_change_free(&adoption->change);

@@ -1,10 +1,10 @@
 /*
  * This file claims the disks of one volume for this master (larder-protocol(7), 'Owners').
  *
- * Each health check reports the owner of every disk. claims_look() applies the rules in ownership.c
- * to those owners, and sends a POST for each disk that may be claimed. When all the responses have
- * arrived, the `settled` callback starts another health check, which confirms that the disks are
- * ours.
+ * Each health check reports the owner of every disk. claims_check() applies the rules in
+ * ownership.c to those owners, and sends a POST for each disk that may be claimed. When all the
+ * responses have arrived, the `settled` callback starts another health check, which confirms that
+ * the disks are ours.
  *
  * The volume server makes concurrent claims safe. It accepts a claim only if the claim names the
  * disk's current owner.
@@ -121,7 +121,7 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
                               void (*done)(void *arg, struct http_call *call, enum status st),
                               void *arg)
 {
-    const struct epoch *epoch = &claims->owner.turn;
+    const struct epoch *epoch = &claims->owner.epoch;
     struct buf line = BUF_INIT;
     char path[64], current[80], seen[80];
     (void)snprintf(path, sizeof path, "/admin/owner?disk=%s", disk);
@@ -137,7 +137,7 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
     if (if_empty)
         headers[count] = "Larder-Empty: 1";
     const struct http_call_spec spec = {
-        .method = "POST", .fields = headers, .done = done, .arg = arg, .timeout_ms = CLAIM_MS};
+        .method = "POST", .headers = headers, .done = done, .arg = arg, .timeout_ms = CLAIM_MS};
     struct http_call *call = NULL;
     if (buf_ok(&line))
         call = reach_address(claims->worker, claims->address, path, REACH_AS_SHARD, &spec);
@@ -267,12 +267,13 @@ static void describe_owner(struct ownership_case *disk_case, struct master *mast
     const struct owner *owner = &found->owner;
     bool owned = owner->store[0];
     disk_case->owner = owner;
-    disk_case->heard = found->heard;
+    disk_case->active = found->active;
     disk_case->other_shard = found->other_shard;
     /* A disk from a volume that was removed from the store may be mounted anywhere. */
     disk_case->moved = owned && volumes_is_removed(master->volumes, owner->place);
-    disk_case->knows = owned && strcmp(owner->turn.id, disk_case->turn.id) != 0 &&
-                       index_epoch_last(master->index, owner->turn.id, &disk_case->last) == ST_OK;
+    disk_case->knows_epoch =
+        owned && strcmp(owner->epoch.id, disk_case->epoch.id) != 0 &&
+        index_epoch_last(master->index, owner->epoch.id, &disk_case->last) == ST_OK;
     disk_case->blank =
         owned && strcmp(owner->store, disk_case->store) != 0 && index_is_blank(master->index);
 }
@@ -299,15 +300,16 @@ static enum ownership check_shards(struct claims *claims, struct volume_report *
     struct buf list = BUF_INIT;
     enum ownership best = sharing_judge(claims->worker->master, claims->name, report, root, &list);
     if (list.len && buf_ok(&list) && report->kind == VOLUME_PLAIN)
-        plain_owner_tell(claims->plain, buf_text(&list));
+        plain_owner_set_list(claims->plain, buf_text(&list));
     else if (list.len && buf_ok(&list))
         send_list(claims, buf_text(&list));
     buf_free(&list);
     return best;
 }
 
-/* Does the work of claims_look(), except for the vote. The first disk in the report is the volume's
- * own directory, called the root here. Other disks without an owner are judged by the root. */
+/* Does the work of claims_check(), except for the vote. The first disk in the report is the
+ * volume's own directory, called the root here. Other disks without an owner are judged by the
+ * root. */
 static bool check_disks(struct claims *claims, const char *name, struct volume_report *report,
                         bool starting)
 {
@@ -318,7 +320,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     if (!sharing_applies(master, name, report))
         return false;
     if (!report->owners || (master->cluster && !master_term(master)))
-        return report->answered && !report->waits;
+        return report->responded && !report->waits;
     (void)volumes_facts(master->volumes, name, &facts);
     /* A different volume has taken over the address, so its disks must not be claimed. */
     if (facts.id[0] && strcmp(facts.id, report->id) != 0)
@@ -342,8 +344,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                                             * have objects. */
                                        facts.fresh && !plain,
                                        .restored = index_restored(master->index)};
-    disk_case.has_epoch = index_epoch(master->index, &disk_case.turn);
-    self->turn = disk_case.turn;
+    disk_case.has_epoch = index_epoch(master->index, &disk_case.epoch);
+    self->epoch = disk_case.epoch;
     enum ownership root = OWNERSHIP_OTHER, best = OWNERSHIP_OURS;
     for (size_t i = 0; i < report->subvolume_count; i++) {
         struct subvolume_report *disk = &report->subvolumes[i];
@@ -396,8 +398,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
         claims->outdated = claims->outdated || owned == OWNERSHIP_OLDER;
         /* Unknown shards are treated as an active owner, which blocks `larder verify --repair`. */
         if (same_store && (!other_shard || report->unknown_shards)) {
-            disk->owner = found->owner.turn;
-            disk->owner_heard = found->heard || report->unknown_shards;
+            disk->owner = found->owner.epoch;
+            disk->owner_active = found->active || report->unknown_shards;
         }
         if (disk_case.restored && owned == OWNERSHIP_WAIT)
             continue; /* A restored index writes nothing until it has been repaired. */
@@ -410,7 +412,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
         if (idle && claim && usable && !plain) {
             claim->claimable = owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY;
             claim->if_empty = owned == OWNERSHIP_EMPTY;
-            claim->saw = other_shard ? (struct epoch){.number = 0} : found->owner.turn;
+            claim->saw = other_shard ? (struct epoch){.number = 0} : found->owner.epoch;
         }
         /* A disk that an upload from any shard has just created stays writable while it is being
          * claimed. */
@@ -440,8 +442,8 @@ static bool knows_owners(struct index *index, const char *store, const struct vo
     for (size_t i = 0; i < report->subvolume_count; i++) {
         const struct disk_owner *found = &report->owners[i];
         if (strcmp(found->owner.store, store) == 0 && !found->other_shard &&
-            strcmp(found->owner.turn.id, OWNER_NO_EPOCH) != 0 &&
-            !index_knows_epoch(index, &found->owner.turn))
+            strcmp(found->owner.epoch.id, OWNER_NO_EPOCH) != 0 &&
+            !index_knows_epoch(index, &found->owner.epoch))
             return false;
     }
     return true;
@@ -456,10 +458,10 @@ static enum vote find_vote(struct master *master, const char *name,
     struct volume_facts facts;
     char store[IDENTITY_SIZE + 1];
     (void)volumes_facts(master->volumes, name, &facts);
-    if (!report->answered || (facts.id[0] && strcmp(facts.id, report->id) != 0))
-        return VOTE_SILENT;
+    if (!report->responded || (facts.id[0] && strcmp(facts.id, report->id) != 0))
+        return VOTE_NO_RESPONSE;
     if (!report->owners || !report->subvolume_count)
-        return report->foreign ? VOTE_SILENT : VOTE_ACCEPTS;
+        return report->foreign ? VOTE_NO_RESPONSE : VOTE_ACCEPTS;
     bool follows = master->cluster && !master_term(master);
     const char *owner = report->owners->owner.store;
     index_store(master->index, store);
@@ -474,8 +476,8 @@ static enum vote find_vote(struct master *master, const char *name,
     return judged ? VOTE_ACCEPTS : VOTE_UNJUDGED;
 }
 
-bool claims_look(struct claims *claims, const char *name, struct volume_report *report,
-                 bool starting)
+bool claims_check(struct claims *claims, const char *name, struct volume_report *report,
+                  bool starting)
 {
     claims->owns = claims->outdated = false;
     bool ours = check_disks(claims, name, report, starting);
@@ -529,7 +531,7 @@ static void release(struct claims *claims, const char *owner, bool leaves)
 {
     plain_owner_end(claims->plain, claims->address, leaves);
     if (claims->ours && !claims->release_call &&
-        index_epoch(claims->worker->master->index, &claims->owner.turn))
+        index_epoch(claims->worker->master->index, &claims->owner.epoch))
         claims->release_call = post(claims, "", owner, NULL, leaves, released, claims);
     claims->ours = false;
 }

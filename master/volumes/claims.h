@@ -32,11 +32,11 @@ void claims_free(struct claims *claims);
  * `starting` means that no volume has accepted this index yet. In that case, a disk written by a
  * newer copy of the index shows that this index is outdated, and the disk stays readable.
  */
-bool claims_look(struct claims *claims, const char *name, struct volume_report *report,
-                 bool starting);
+bool claims_check(struct claims *claims, const char *name, struct volume_report *report,
+                  bool starting);
 
-/* Stops later calls to claims_look() from claiming anything. `why` is the result of trust_hold(),
- * and must stay valid until the next claims_look() has returned. NULL ends the hold. */
+/* Stops later calls to claims_check() from claiming anything. `why` is the result of trust_hold(),
+ * and must stay valid until the next claims_check() has returned. NULL ends the hold. */
 void claims_hold(struct claims *claims, const char *why);
 /* Returns what the last report indicates about this index. */
 enum vote claims_vote(const struct claims *claims);

@@ -5,7 +5,7 @@
  * Each check has these steps:
  *
  * 1. health_tick() calls send_check() for each volume that is due.
- * 2. check_finished() passes the response to claims_look(), which handles disk ownership, and then
+ * 2. check_finished() passes the response to claims_check(), which handles disk ownership, and then
  *    to volumes_checked(), which updates the table.
  * 3. If necessary, the volume's ID and disks are saved in the index, and the volume is sent its
  *    name.
@@ -174,7 +174,7 @@ static void send_name(struct check *check, const char *name)
     key_encode(&url, name, strlen(name));
     const struct http_call_spec spec = {.method = "POST",
                                         .url = buf_text(&url),
-                                        .fields = headers,
+                                        .headers = headers,
                                         .done = name_sent,
                                         .arg = check,
                                         .timeout_ms = NAME_TIMEOUT_MS};
@@ -188,7 +188,7 @@ static void send_name(struct check *check, const char *name)
 static void restored_saved(void *arg, enum status st)
 {
     struct health_check *health = arg;
-    health->worker->master->noting_restored = false;
+    health->worker->master->marking_restored = false;
     if (!st)
         log_event(LOG_ERROR, "health",
                   "event=older-index error=\"the volumes have changes that are not in this index\" "
@@ -202,11 +202,11 @@ static void restored_saved(void *arg, enum status st)
 static void mark_restored(struct health_check *health, const char *shards)
 {
     struct master *master = health->worker->master;
-    if (master->vouched || master->noting_restored || index_restored(master->index))
+    if (master->index_accepted || master->marking_restored || index_restored(master->index))
         return;
     if (shards)
         log_event(LOG_ERROR, "health", "event=unknown-shards error=\"%s\"", shards);
-    master->noting_restored = true;
+    master->marking_restored = true;
     index_change_begin(&health->restored, health->worker->loop, restored_saved, health);
     index_change_restored(&health->restored, true);
     index_commit(master->index, &health->restored);
@@ -219,7 +219,7 @@ static void mark_restored(struct health_check *health, const char *shards)
  * not, because such a volume cannot have a secret. */
 static void warn_if_open(struct check *check, const char *name, struct volume_report *report)
 {
-    if (!secret_is_set() || !report->answered || report->foreign)
+    if (!secret_is_set() || !report->responded || report->foreign)
         return;
     const char *why =
         report->kind == VOLUME_LARDER
@@ -251,13 +251,14 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     /* The volume may have been removed during the check. */
     bool removed = volumes_is_removed(volumes, name);
     claims_hold(check->claims, trust_hold(check->health->trust));
-    bool ours = !removed && claims_look(check->claims, name, &report, !master->vouched);
+    bool ours = !removed && claims_check(check->claims, name, &report, !master->index_accepted);
     if (claims_found_newer(check->claims))
         mark_restored(check->health, report.unknown_shards ? report.why : NULL);
-    if (!removed && trust_note(check->health->trust, check->volume, claims_vote(check->claims)))
+    if (!removed &&
+        trust_record_vote(check->health->trust, check->volume, claims_vote(check->claims)))
         loop_timer_set(check->health->timer, 0); /* The disks may be claimed now. */
     if (ours && report.owners && !trust_hold(check->health->trust))
-        master->vouched = true;
+        master->index_accepted = true;
     sharing_free(&sharing);
     warn_if_open(check, name, &report);
     check->unsaved |= volumes_checked(volumes, check->volume, &report);
@@ -281,7 +282,7 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     if (report.kind == VOLUME_LARDER && strcmp(report.name, name) != 0 && state != VOLUME_UNKNOWN &&
         state < VOLUME_DOWN)
         send_name(check, name);
-    if (plain_owner_claims(check->plain))
+    if (plain_owner_has_claim(check->plain))
         send_check(check);
 }
 
@@ -293,10 +294,10 @@ static void send_check(struct check *check)
     const char *name = volumes_name(worker->master->volumes, check->volume);
     (void)volumes_facts(worker->master->volumes, name, &facts);
     memcpy(check->address, facts.address, sizeof check->address);
-    check->call = plain_owner_ask(check->plain, check->address, facts.id[0] ? facts.id : NULL,
-                                  check_finished, check);
+    check->call = plain_owner_request(check->plain, check->address, facts.id[0] ? facts.id : NULL,
+                                      check_finished, check);
     if (check->call)
-        volumes_asked(worker->master->volumes, check->volume);
+        volumes_check_started(worker->master->volumes, check->volume);
 }
 
 /* Checks the volume again after a claim or a release, so that the table shows the new owner

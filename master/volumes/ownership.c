@@ -27,12 +27,12 @@ static enum ownership judge_unowned(const struct ownership_case *disk, char why[
 static enum ownership judge_epoch(const struct ownership_case *disk, char why[OWNERSHIP_WHY])
 {
     const struct owner *owner = disk->owner;
-    if (disk->has_epoch && strcmp(owner->turn.id, disk->turn.id) == 0)
+    if (disk->has_epoch && strcmp(owner->epoch.id, disk->epoch.id) == 0)
         return OWNERSHIP_OURS;
-    if (disk->knows && disk->last >= owner->turn.number) {
+    if (disk->knows_epoch && disk->last >= owner->epoch.number) {
         if (!disk->has_epoch || disk->restored)
             return OWNERSHIP_WAIT;
-        if (owner_has_released(owner) || !disk->heard)
+        if (owner_has_released(owner) || !disk->active)
             return OWNERSHIP_FREE;
         /* The owner is this master's previous run, which was killed. */
         if (strcmp(owner->master, disk->master) == 0)
@@ -73,7 +73,7 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
                            "remove it from that store first",
                            disk->volume, owner->store, master, disk->store);
         /* An empty disk can be taken from another store, because nothing is lost. */
-        bool inactive = owner_has_released(owner) || !disk->heard;
+        bool inactive = owner_has_released(owner) || !disk->active;
         return inactive && disk->has_epoch && !disk->restored ? OWNERSHIP_EMPTY : OWNERSHIP_OTHER;
     }
     if (strcmp(owner->place, disk->place) != 0 && !disk->moved) {
@@ -81,7 +81,7 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
                        disk->place, owner->place);
         return OWNERSHIP_OTHER;
     }
-    if (disk->other_shard || strcmp(owner->turn.id, OWNER_NO_EPOCH) == 0)
+    if (disk->other_shard || strcmp(owner->epoch.id, OWNER_NO_EPOCH) == 0)
         return disk->has_epoch && !disk->restored ? OWNERSHIP_FREE : OWNERSHIP_WAIT;
     return judge_epoch(disk, why);
 }

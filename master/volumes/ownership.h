@@ -21,7 +21,7 @@ enum ownership {
 
 struct ownership_case {
     const struct owner *owner; /* The disk's owner. Its `store` is "" if there is none. */
-    bool heard;                /* The owner has sent a request within the last second. */
+    bool active;               /* The owner has sent a request within the last second. */
     bool other_shard;          /* `owner` is another shard's, because this shard has none. */
     const char *store;         /* The identity of this index's store. */
     const char *master;        /* This master's address, as it appears in owner lines. */
@@ -29,12 +29,12 @@ struct ownership_case {
     const char *volume;        /* The volume's name, for messages. */
     bool moved;                /* The location in `owner` is no longer part of this store. */
     bool has_epoch;            /* This master has an epoch, which is `epoch`. */
-    struct epoch turn;
-    bool knows;    /* The owner's epoch is one of this index's earlier epochs. */
-    uint64_t last; /* The last sequence number that this index reached in the owner's epoch. */
-    bool fresh;    /* The volume was added to this store, but has never been claimed. */
-    bool blank;    /* This index has never had a key, so --db may be wrong. */
-    bool restored; /* The index was restored from a backup, and has not been repaired yet. */
+    struct epoch epoch;
+    bool knows_epoch; /* The owner's epoch is one of this index's earlier epochs. */
+    uint64_t last;    /* The last sequence number that this index reached in the owner's epoch. */
+    bool fresh;       /* The volume was added to this store, but has never been claimed. */
+    bool blank;       /* This index has never had a key, so --db may be wrong. */
+    bool restored;    /* The index was restored from a backup, and has not been repaired yet. */
 };
 
 /* Returns what the master may do with the disk. Sets `why` to an explanation and advice for the

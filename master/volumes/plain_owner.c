@@ -6,7 +6,7 @@
  * 2. IDENTITY reads the identity that a larder-volume may have left in the directory.
  * 3. READ reads the owner file. Before a claim, and always in a store with shards, it is preceded
  *    by a round of requests from plain_shards.c.
- * 4. WRITE writes the owner file, if claims_look() has called plain_owner_write(). READ and WRITE
+ * 4. WRITE writes the owner file, if claims_check() has called plain_owner_write(). READ and WRITE
  *    then alternate.
  *
  * WebDAV servers have no conditional PUT, so if two masters claim a volume at the same time, the
@@ -132,7 +132,7 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
                                   .connect_timeout_ms = timeout,
                                   .timeout_ms = timeout};
     if (strcmp(method, "PUT") == 0) {
-        const struct buf *body = owner_of_file(file) ? &plain->body : &plain->shards.new_list;
+        const struct buf *body = owner_shard_of_file(file) ? &plain->body : &plain->shards.new_list;
         write_body(plain);
         spec.has_body = true;
         spec.body = buf_text(body);
@@ -153,9 +153,9 @@ static void reset(struct plain_owner *plain)
     plain_shards_free(&plain->shards);
 }
 
-struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address, const char *id,
-                                  void (*done)(void *arg, struct http_call *call, enum status st),
-                                  void *arg)
+struct http_call *
+plain_owner_request(struct plain_owner *plain, const char *address, const char *id,
+                    void (*done)(void *arg, struct http_call *call, enum status st), void *arg)
 {
     char file[OWNER_FILE_SIZE];
     const struct master *master = plain->worker->master;
@@ -260,7 +260,7 @@ static void read_owner(struct plain_owner *plain, int status, const char *text, 
     plain->fresh = true;
     plain->claiming = plain->ours = false;
     bool owned = owner_parse(&owner, buf_text(&plain->text));
-    plain->written = plain->written && (!owned || !strcmp(owner.turn.id, plain->owner.turn.id) ||
+    plain->written = plain->written && (!owned || !strcmp(owner.epoch.id, plain->owner.epoch.id) ||
                                         plain->store_marker);
     if (owned || (plain->shard > 1 && plain_shards_first(&plain->shards)))
         plain->supports_owner = true;
@@ -281,7 +281,7 @@ static void report_owner(const struct plain_owner *plain, struct volume_report *
     report->subvolumes->state = VOLUME_UP;
     /* Without an owner, `store` stays "". */
     (void)!owner_parse(&report->owners->owner, buf_text(&plain->text));
-    report->owners->heard = loop_now_ms() - plain->changed_ms < PLAIN_SILENT_MS;
+    report->owners->active = loop_now_ms() - plain->changed_ms < PLAIN_INACTIVE_MS;
     plain_shards_report(&plain->shards, report);
 }
 
@@ -294,7 +294,7 @@ static bool read_shards(struct plain_owner *plain, int status, const char *text)
     if (status && !(transient && plain->shards.step >= PLAIN_LIST)) {
         if (plain->shards.step == PLAIN_LIST)
             plain->hides_list = status != 200 && status != 404;
-        plain_shards_answered(&plain->shards, text);
+        plain_shards_advance(&plain->shards, text);
         return true;
     }
     plain->shards_read = plain->claiming = false;
@@ -322,7 +322,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         probe_read(report, call, st);
         if (report->kind == VOLUME_LARDER)
             reset(plain);
-        if (!report->answered || report->kind == VOLUME_LARDER)
+        if (!report->responded || report->kind == VOLUME_LARDER)
             return true;
         step_from_health(plain, name);
     } else if (st ||
@@ -346,7 +346,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
     }
     if (plain->step != step && step != WRITE)
         return false;
-    report->answered = true;
+    report->responded = true;
     report->kind = VOLUME_PLAIN;
     report->lacks_shards = plain->hides_list || plain->refused;
     report->sharing->shard = plain->shard;
@@ -369,8 +369,8 @@ void plain_owner_write(struct plain_owner *plain, const struct owner *owner, boo
     plain->owner = *owner;
     plain->store_marker = plain->shard > 1 && !plain_shards_first(&plain->shards);
     if (plain->store_marker) {
-        plain->owner.turn = (struct epoch){.id = OWNER_NO_EPOCH};
-        (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_GONE);
+        plain->owner.epoch = (struct epoch){.id = OWNER_NO_EPOCH};
+        (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_RELEASED);
     }
     plain->claiming = claiming;
     plain->ours = !claiming;
@@ -379,7 +379,7 @@ void plain_owner_write(struct plain_owner *plain, const struct owner *owner, boo
     plain->step = WRITE;
 }
 
-void plain_owner_tell(struct plain_owner *plain, const char *list)
+void plain_owner_set_list(struct plain_owner *plain, const char *list)
 {
     buf_clear(&plain->shards.new_list);
     buf_addf(&plain->shards.new_list, "%s\n", list);
@@ -390,7 +390,7 @@ bool plain_owner_is_due(const struct plain_owner *plain)
     return loop_now_ms() >= plain->due_ms;
 }
 
-bool plain_owner_claims(const struct plain_owner *plain)
+bool plain_owner_has_claim(const struct plain_owner *plain)
 {
     return plain->claiming && plain->step == WRITE;
 }
@@ -427,7 +427,7 @@ void plain_owner_end(struct plain_owner *plain, const char *address, bool leaves
     plain->leftovers = !shared ? 0 : plain->shard > 1 ? 2 : 1;
     owner_file(plain->shard, file);
     plain->step = HEALTH;
-    (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_GONE);
+    (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_RELEASED);
     plain->release_call = start(plain, leaves ? "DELETE" : "PUT", address, file, released, plain);
 }
 

@@ -28,13 +28,14 @@ void plain_owner_free(struct plain_owner *plain);
 /* Starts the next request to the volume at `address`. This is a health check or, for a WebDAV
  * volume, a request for one of the ownership files. The arguments and the result are those of
  * probe_start(). Only one request may be in progress at a time. */
-struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address, const char *id,
-                                  void (*done)(void *arg, struct http_call *call, enum status st),
-                                  void *arg) MUST_CHECK;
+struct http_call *
+plain_owner_request(struct plain_owner *plain, const char *address, const char *id,
+                    void (*done)(void *arg, struct http_call *call, enum status st),
+                    void *arg) MUST_CHECK;
 /* Reads the response into `report`, like probe_read(). Call it from `done`. A WebDAV volume is
  * reported as one disk with an owner, unless the server rejects the owner file. `name` is the
- * volume's name, for the log. Returns false if there is no report yet, and plain_owner_ask() must
- * be called again at once. */
+ * volume's name, for the log. Returns false if there is no report yet, and plain_owner_request()
+ * must be called again at once. */
 bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume_report *report,
                       struct http_call *call, enum status st) MUST_CHECK;
 
@@ -42,11 +43,11 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
  * false if it renews this master's ownership. */
 void plain_owner_write(struct plain_owner *plain, const struct owner *owner, bool claiming);
 /* Sets the shard list to be written to the volume before the owner is next read. */
-void plain_owner_tell(struct plain_owner *plain, const char *list);
-/* plain_owner_is_due() returns true if it is time for the next request. plain_owner_claims()
+void plain_owner_set_list(struct plain_owner *plain, const char *list);
+/* plain_owner_is_due() returns true if it is time for the next request. plain_owner_has_claim()
  * returns true if the next request writes a claim, and should be sent at once. */
 bool plain_owner_is_due(const struct plain_owner *plain) MUST_CHECK;
-bool plain_owner_claims(const struct plain_owner *plain) MUST_CHECK;
+bool plain_owner_has_claim(const struct plain_owner *plain) MUST_CHECK;
 
 /* Starts releasing the volume if this master owns it. If `leaves` is set, the volume was removed
  * from the store, and the owner file is deleted. plain_owner_is_idle() returns true when that has

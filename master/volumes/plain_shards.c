@@ -3,7 +3,7 @@
  * has these steps:
  *
  * 1. If there is a new list to write, PLAIN_REMOVE deletes the owner files of shards that have
- *    left, and PLAIN_TELL writes the list.
+ *    left, and PLAIN_WRITE_LIST writes the list.
  * 2. PLAIN_LIST reads the list.
  * 3. PLAIN_OWNER reads the owner files of other shards. Shard 1 reads none, any other shard reads
  *    that of shard 1, and an index without shards reads those of all other listed shards.
@@ -38,8 +38,8 @@ static unsigned next_listed(const struct buf *text, unsigned after)
     return next;
 }
 
-/* Advances to the next owner file to delete, or to PLAIN_TELL if there is none. A shard may write
- * its file once more after it has left, and that file would mislead a new shard with the same
+/* Advances to the next owner file to delete, or to PLAIN_WRITE_LIST if there is none. A shard may
+ * write its file once more after it has left, and that file would mislead a new shard with the same
  * name. */
 static void remove_next(struct plain_shards *shards)
 {
@@ -49,13 +49,14 @@ static void remove_next(struct plain_shards *shards)
         do
             shards->current = next_listed(&shards->found.list, shards->current);
         while (shards->current && !owner_has_left(&list, shards->current));
-    } else if (shards->current < list.last) {
-        shards->current = list.last - shards->current > NAMES_MAX ? list.last - NAMES_MAX + 1
-                                                                  : shards->current + 1;
+    } else if (shards->current < list.last_name) {
+        shards->current = list.last_name - shards->current > NAMES_MAX
+                              ? list.last_name - NAMES_MAX + 1
+                              : shards->current + 1;
     } else {
         shards->current = 0;
     }
-    shards->step = shards->current ? PLAIN_REMOVE : PLAIN_TELL;
+    shards->step = shards->current ? PLAIN_REMOVE : PLAIN_WRITE_LIST;
 }
 
 /* A new list is written only if the old one was read recently. Otherwise a master that was paused
@@ -66,7 +67,7 @@ void plain_shards_begin(struct plain_shards *shards, unsigned self)
     shards->current = 1;
     shards->step = PLAIN_LIST;
     if (shards->new_list.len && buf_ok(&shards->new_list) &&
-        loop_now_ms() - shards->read_ms < PLAIN_SILENT_MS)
+        loop_now_ms() - shards->read_ms < PLAIN_INACTIVE_MS)
         remove_next(shards);
 }
 
@@ -76,17 +77,19 @@ const char *plain_shards_request(const struct plain_shards *shards, char file[OW
         owner_file(shards->current, file);
     else
         (void)snprintf(file, OWNER_FILE_SIZE, OWNER_LIST_FILE);
-    return shards->step == PLAIN_REMOVE ? "DELETE" : shards->step == PLAIN_TELL ? "PUT" : "GET";
+    return shards->step == PLAIN_REMOVE       ? "DELETE"
+           : shards->step == PLAIN_WRITE_LIST ? "PUT"
+                                              : "GET";
 }
 
-void plain_shards_answered(struct plain_shards *shards, const char *text)
+void plain_shards_advance(struct plain_shards *shards, const char *text)
 {
     struct sharing *found = &shards->found;
     switch (shards->step) {
     case PLAIN_REMOVE:
         remove_next(shards);
         return;
-    case PLAIN_TELL:
+    case PLAIN_WRITE_LIST:
         shards->step = PLAIN_LIST;
         return;
     case PLAIN_LIST:
@@ -119,7 +122,7 @@ void plain_shards_report(const struct plain_shards *shards, struct volume_report
     const struct sharing *found = &shards->found;
     const struct owner *first = plain_shards_first(shards);
     struct sharing *sharing = report->sharing;
-    bool heard = loop_now_ms() - shards->changed_ms < PLAIN_SILENT_MS;
+    bool heard = loop_now_ms() - shards->changed_ms < PLAIN_INACTIVE_MS;
     buf_adds(&sharing->list, buf_text(&found->list));
     sharing->failed = found->failed || !buf_ok(&found->list);
     for (size_t i = 0; !shards->self && i < found->other_count; i++) {
@@ -130,7 +133,8 @@ void plain_shards_report(const struct plain_shards *shards, struct volume_report
         buf_free(&line);
     }
     if (shards->self > 1 && !first)
-        *report->owners = (struct disk_owner){.heard = false};
+        *report->owners = (struct disk_owner){.active = false};
     else if (shards->self > 1 && strcmp(first->store, report->owners->owner.store) != 0)
-        *report->owners = (struct disk_owner){.owner = *first, .heard = heard, .other_shard = true};
+        *report->owners =
+            (struct disk_owner){.owner = *first, .active = heard, .other_shard = true};
 }

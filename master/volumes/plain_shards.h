@@ -14,11 +14,11 @@
 #include "master/volumes/sharing.h"
 
 /* An owner that has not written its file for this long is inactive. */
-enum { PLAIN_SILENT_MS = 2000 };
+enum { PLAIN_INACTIVE_MS = 2000 };
 
 /* The state of a round. A zeroed struct is valid. */
 struct plain_shards {
-    enum { PLAIN_DONE, PLAIN_REMOVE, PLAIN_TELL, PLAIN_LIST, PLAIN_OWNER } step;
+    enum { PLAIN_DONE, PLAIN_REMOVE, PLAIN_WRITE_LIST, PLAIN_LIST, PLAIN_OWNER } step;
     unsigned self;    /* This master's shard, or 0 for an index without shards. */
     unsigned current; /* The shard whose file is being deleted or read. */
     struct sharing found;
@@ -35,7 +35,7 @@ void plain_shards_begin(struct plain_shards *shards, unsigned self);
 const char *plain_shards_request(const struct plain_shards *shards, char file[OWNER_FILE_SIZE]);
 /* Advances the round after a response. `text` is the file's content, or "" if there is none. The
  * round is over when `step` is PLAIN_DONE. */
-void plain_shards_answered(struct plain_shards *shards, const char *text);
+void plain_shards_advance(struct plain_shards *shards, const char *text);
 
 /* Returns the owner line that identifies the store, as read in the last round, or NULL. This is
  * meant for shards other than 1. */

@@ -57,7 +57,7 @@ static void add_owner(struct volume_report *report, const struct json *json)
     }
     report->owners = more;
     struct disk_owner *disk = &more[report->subvolume_count - 1];
-    disk->heard = json_bool(json_member(json, "heard"), false);
+    disk->active = json_bool(json_member(json, "heard"), false);
     const char *other = json_text(json_member(json, "other"));
     disk->other_shard = other != NULL;
     /* `store` stays "" if there is no owner. */
@@ -92,7 +92,7 @@ static void add_subvolume(void *arg, const char *name, const struct json *json)
         disk->state = disk->stalled_ms < HUNG_MS ? VOLUME_SLOW : VOLUME_READ_ONLY;
     const char *device = json_text(json_member(json, "device"));
     disk->device = device ? strtoull(device, NULL, 16) : 0;
-    disk->plain_files = !json_bool(json_member(json, "attributes"), true);
+    disk->no_xattrs = !json_bool(json_member(json, "attributes"), true);
     add_owner(report, json);
 }
 
@@ -101,7 +101,7 @@ static void read_sharing(struct sharing *sharing, const struct json *json)
     const struct json *shards = json_member(json, "shards"), *others = json_member(json, "others");
     const char *list = json_text(json_member(json, "list"));
     sharing->shard = (unsigned)json_int(json_member(json, "shard"), 0);
-    sharing->tell = json_bool(json_member(json, "tell"), false);
+    sharing->resend_list = json_bool(json_member(json, "tell"), false);
     if (list)
         buf_adds(&sharing->list, list);
     if (json_count(shards))
@@ -119,7 +119,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     const char *server = json_text(json_member(json, "server"));
     const char *id = json_text(json_member(json, "id"));
     const char *name = json_text(json_member(json, "name"));
-    report->answered = true;
+    report->responded = true;
     report->kind = VOLUME_PLAIN;
     if (server && strcmp(server, "larder-volume") == 0) {
         report->kind = VOLUME_LARDER;
@@ -131,7 +131,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
         report->free = (uint64_t)json_int(json_member(json, "free"), 0);
         report->total = (uint64_t)json_int(json_member(json, "total"), 0);
         const struct json *scrub = json_member(json, "scrub");
-        report->scrub_values = (uint64_t)json_int(json_member(scrub, "values"), 0);
+        report->scrub_objects = (uint64_t)json_int(json_member(scrub, "values"), 0);
         report->scrub_bytes = (uint64_t)json_int(json_member(scrub, "bytes"), 0);
         json_each(json_member(json, "subvolumes"), add_subvolume, report);
         const char *batch_base = json_text(json_member(json, "batch_base"));
@@ -156,7 +156,7 @@ bool probe_is_master(const struct http_call *call)
 void probe_read(struct volume_report *report, struct http_call *call, enum status st)
 {
     if (!st && probe_is_master(call)) {
-        report->answered = report->foreign = true;
+        report->responded = report->foreign = true;
         (void)snprintf(report->why, sizeof report->why,
                        "the server is a master, not a volume: is the port right?");
         return;
@@ -199,7 +199,7 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
         headers[count] = identity;
     }
     const struct http_call_spec spec = {.method = "GET",
-                                        .fields = headers,
+                                        .headers = headers,
                                         .done = done,
                                         .arg = arg,
                                         .connect_timeout_ms = config->voltimeout_ms,

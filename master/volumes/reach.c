@@ -20,7 +20,8 @@
 
 /* The headers of one request. Up to five are added to those of the caller. */
 struct headers {
-    const char *lines[REACH_OWN + 5 + 1]; /* The "Name: value" lines, followed by NULL. */
+    const char
+        *lines[REACH_CALLER_HEADERS + 5 + 1]; /* The "Name: value" lines, followed by NULL. */
     size_t count;
     char shard[32], term[MASTER_TERM_HEADER], epoch[72]; /* Storage for lines. */
 };
@@ -37,7 +38,7 @@ static void add_all(struct headers *headers, struct master *master, const char *
 {
     struct epoch epoch;
     add(headers, "Larder-Internal: 1");
-    for (size_t i = 0; lines && lines[i] && i < REACH_OWN; i++)
+    for (size_t i = 0; lines && lines[i] && i < REACH_CALLER_HEADERS; i++)
         add(headers, lines[i]);
     add(headers, identity);
     unsigned self = shards_active(master->shards) ? shards_self(master->shards) : 0;
@@ -72,9 +73,9 @@ struct http_call *reach_call(struct worker *worker, const char *place, const cha
     buf_adds(&url, url_scheme());
     const char *identity = volumes_reach(master->volumes, place, &url, line, &batch_base);
     buf_adds(&url, path);
-    add_all(&headers, master, spec->fields, identity, REACH_AS_OWNER);
+    add_all(&headers, master, spec->headers, identity, REACH_AS_OWNER);
     full.url = buf_text(&url);
-    full.fields = headers.lines;
+    full.headers = headers.lines;
     if (batch_base && buf_ok(&url)) {
         (void)stpcpy(mempcpy(batch_url, url.data, batch_base), HTTP_BATCH_PATH);
         full.batch_url = batch_url;
@@ -93,9 +94,9 @@ struct http_call *reach_address(struct worker *worker, const char *address, cons
     struct buf url = BUF_INIT;
 
     buf_addf(&url, "%s%s%s", url_scheme(), address, path);
-    add_all(&headers, worker->master, spec->fields, NULL, sender);
+    add_all(&headers, worker->master, spec->headers, NULL, sender);
     full.url = buf_text(&url);
-    full.fields = headers.lines;
+    full.headers = headers.lines;
     struct http_call *call = buf_ok(&url) ? http_call_start(worker->client, &full) : NULL;
     buf_free(&url);
     return call;

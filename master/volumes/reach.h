@@ -16,10 +16,11 @@ struct http_call;
 struct http_call_spec;
 
 /* Starts a request for `path` ("/aa/bb/NAME") at the current address of a replica location. This
- * function sets the URL and the batch URL; `spec` provides the rest, with up to REACH_OWN headers.
- * Returns NULL if memory runs out, or if the request is a write and this master is not the leader.
+ * function sets the URL and the batch URL; `spec` provides the rest, with up to
+ * REACH_CALLER_HEADERS headers. Returns NULL if memory runs out, or if the request is a write and
+ * this master is not the leader.
  */
-enum { REACH_OWN = 2 + STORED_HEADERS };
+enum { REACH_CALLER_HEADERS = 2 + STORED_LINES_MAX };
 struct http_call *reach_call(struct worker *worker, const char *place, const char *path,
                              const struct http_call_spec *spec) MUST_CHECK;
 

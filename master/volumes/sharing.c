@@ -20,7 +20,7 @@ void sharing_add_other(struct sharing *sharing, const char *line, bool active)
     struct disk_owner other = {.other_shard = true};
     if (!line || !owner_parse(&other.owner, line))
         return;
-    other.heard = active && !owner_has_released(&other.owner);
+    other.active = active && !owner_has_released(&other.owner);
     struct disk_owner *more = realloc(sharing->others, (sharing->other_count + 1) * sizeof *more);
     if (!more) {
         sharing->failed = true;
@@ -43,7 +43,7 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
 {
     const struct sharing *found = report->sharing;
     unsigned self = shards_self(master->shards);
-    if (!report->answered || report->foreign)
+    if (!report->responded || report->foreign)
         return true;
     if (self == (found->shard ? found->shard : 1) && !found->failed && buf_ok(&found->list))
         return true;
@@ -81,15 +81,15 @@ static enum ownership judge_without_shards(const struct judgment *judgment, stru
     bool listed = list->count > 1 || owner_has_left(list, 1);
     bool older = listed && (judgment->root == OWNERSHIP_OLDER || index_restored(index));
     bool active = false;
-    unsigned last = list->last;
+    unsigned last = list->last_name;
     for (size_t i = 0; i < found->other_count; i++) {
         const struct owner *other = &found->others[i].owner;
         uint64_t known;
         if (strcmp(other->store, judgment->store) != 0)
             continue;
-        older =
-            older || index_epoch_last(index, other->turn.id, &known) || known < other->turn.number;
-        active = active || found->others[i].heard;
+        older = older || index_epoch_last(index, other->epoch.id, &known) ||
+                known < other->epoch.number;
+        active = active || found->others[i].active;
         last = found->highest > last ? found->highest : last;
     }
     if (older) {
@@ -99,7 +99,7 @@ static enum ownership judge_without_shards(const struct judgment *judgment, stru
         shards_note_unknown(judgment->master->shards);
         return index_restored(index) ? OWNERSHIP_WAIT : OWNERSHIP_OLDER;
     }
-    if (!list->number && last == list->last)
+    if (!list->number && last == list->last_name)
         return OWNERSHIP_OURS;
     if (!active && judgment->root == OWNERSHIP_FREE)
         buf_addf(new_list, "%s 0 %u 1=", judgment->store, last);
@@ -108,7 +108,8 @@ static enum ownership judge_without_shards(const struct judgment *judgment, stru
 
 static bool same_masters(const struct owner_shard *a, const struct owner_shard *b)
 {
-    return a && b && a->len == b->len && memcmp(a->masters, b->masters, a->len) == 0;
+    return a && b && a->masters_len == b->masters_len &&
+           memcmp(a->masters, b->masters, a->masters_len) == 0;
 }
 
 static enum ownership judge_shard(const struct judgment *judgment, unsigned self,
@@ -117,14 +118,15 @@ static enum ownership judge_shard(const struct judgment *judgment, unsigned self
     struct volume_report *report = judgment->report;
     const struct owner_list *list = &judgment->list;
     struct owner_list current = {.number = map->number,
-                                 .last = map->last > list->last ? map->last : list->last};
+                                 .last_name =
+                                     map->last > list->last_name ? map->last : list->last_name};
     memcpy(current.store, judgment->store, sizeof current.store);
     bool same = current.number == list->number && map->count == list->count;
     for (; current.count < map->count; current.count++) {
         struct owner_shard *shard = &current.shards[current.count];
         shard->name = map->shards[current.count].name;
         shard->masters = map->shards[current.count].masters;
-        shard->len = (unsigned)strlen(shard->masters);
+        shard->masters_len = (unsigned)strlen(shard->masters);
         same = same && same_masters(shard, owner_find_shard(list, shard->name));
     }
     if (owner_has_left(list, self)) {
@@ -135,7 +137,7 @@ static enum ownership judge_shard(const struct judgment *judgment, unsigned self
         return OWNERSHIP_WAIT;
     }
     if (judgment->root == OWNERSHIP_OURS && current.number && current.number >= list->number &&
-        !report->lacks_shards && (!same || report->sharing->tell))
+        !report->lacks_shards && (!same || report->sharing->resend_list))
         owner_write_list(&current, new_list);
     return OWNERSHIP_OURS;
 }
@@ -148,8 +150,8 @@ enum ownership sharing_judge(struct master *master, const char *name, struct vol
     if (owner_parse_list(&judgment.list, buf_text(&report->sharing->list)) &&
         strcmp(judgment.list.store, judgment.store) != 0)
         memset(&judgment.list, 0, sizeof judgment.list);
-    if (judgment.list.last > master->last_shard)
-        master->last_shard = judgment.list.last;
+    if (judgment.list.last_name > master->last_shard)
+        master->last_shard = judgment.list.last_name;
     if (!shards_active(master->shards))
         return judge_without_shards(&judgment, new_list);
     unsigned self = shards_self(master->shards);

@@ -21,7 +21,7 @@ struct sharing {
     unsigned shard;
     unsigned highest; /* The highest shard that owns one of the disks. */
     struct buf list;  /* The shard list that the volume has. */
-    bool tell;        /* The volume asks this master to send the list again. */
+    bool resend_list; /* The volume asks this master to send the list again. */
     /* The owners for all shards except 1. They are reported only to an index without shards. */
     struct disk_owner *others;
     size_t other_count;

@@ -32,13 +32,13 @@ static enum status rule_out(struct numbers *numbers, const struct volumes *volum
                             const struct key *key, const char *place)
 {
     const char *disk;
-    struct placement_best best = {.most = 1};
+    struct placement_best best = {.limit = 1};
     const struct volume *volume = volumes_by_place(volumes, place, &disk);
     if (!volume)
         return ST_OK;
     enum status st = placement_offer(&best, key, volume->name, volume->name_len);
     for (unsigned n = 1; n <= PLACEMENT_SUBVOLUMES_MAX && !st; n++)
-        if (numbers->possible[n] && !placement_is(&best, 0, n, place)) {
+        if (numbers->possible[n] && !placement_matches(&best, 0, n, place)) {
             numbers->possible[n] = false;
             numbers->left--;
         }

@@ -82,26 +82,27 @@ static struct vote_count count_votes(struct trust *trust)
     for (size_t i = 0, count = volumes_count(volumes); i < count; i++) {
         struct volume_facts facts;
         const char *name = volumes_name(volumes, i);
-        enum vote vote = i < trust->count ? trust->votes[i] : VOTE_UNASKED;
+        enum vote vote = i < trust->count ? trust->votes[i] : VOTE_UNCHECKED;
         if (!volumes_facts(volumes, name, &facts) || facts.removed)
             continue;
         counts.votes[vote]++;
         counts.members++;
         counts.claimed += !facts.fresh;
-        counts.silent += facts.fresh && vote <= VOTE_SILENT;
-        counts.joining += facts.fresh && (vote == VOTE_UNASKED || vote == VOTE_UNCLAIMED) &&
+        counts.silent += facts.fresh && vote <= VOTE_NO_RESPONSE;
+        counts.joining += facts.fresh && (vote == VOTE_UNCHECKED || vote == VOTE_UNCLAIMED) &&
                           loop_wall_ms() - facts.added_ms < REGISTER_MS;
         if (facts.fresh && vote == VOTE_OTHER_STORE) {
             counts.foreign++;
-            counts.founders += facts.added_ms < index_born_ms(trust->master->index) + FOUNDING_MS;
+            counts.founders +=
+                facts.added_ms < index_created_ms(trust->master->index) + FOUNDING_MS;
         }
-        bool lost = vote == VOTE_SILENT && !volumes_keeps(volumes, name);
+        bool lost = vote == VOTE_NO_RESPONSE && !volumes_keeps(volumes, name);
         if (lost || (facts.fresh && !all_count))
             continue;
         counts.voters++;
-        counts.unchecked += vote == VOTE_UNASKED;
+        counts.unchecked += vote == VOTE_UNCHECKED;
         counts.unjudged += vote == VOTE_UNJUDGED;
-        counts.responded += vote > VOTE_SILENT;
+        counts.responded += vote > VOTE_NO_RESPONSE;
     }
     return counts;
 }
@@ -110,7 +111,8 @@ static struct vote_count count_votes(struct trust *trust)
  * until then. */
 static bool is_outdated(const struct master *master, const struct vote_count *counts)
 {
-    return counts->votes[VOTE_NEWER_INDEX] && !master->vouched && !index_restored(master->index);
+    return counts->votes[VOTE_NEWER_INDEX] && !master->index_accepted &&
+           !index_restored(master->index);
 }
 
 /* Returns true if the votes form a quorum. A restored index needs none: it claims nothing until it
@@ -133,10 +135,10 @@ static enum index_doubt doubt_empty_index(const struct trust *trust,
 {
     const size_t *votes = counts->votes;
     if (!counts->members)
-        return loop_now_ms() - trust->started_ms < REGISTER_MS ? DOUBT_ASKING : DOUBT_NONE;
+        return loop_now_ms() - trust->started_ms < REGISTER_MS ? DOUBT_CHECKING : DOUBT_NONE;
     if (votes[VOTE_OTHER_STORE] || !accepts) {
-        if ((votes[VOTE_UNASKED] || votes[VOTE_UNCLAIMED]) && !counts->claimed)
-            return DOUBT_ASKING;
+        if ((votes[VOTE_UNCHECKED] || votes[VOTE_UNCLAIMED]) && !counts->claimed)
+            return DOUBT_CHECKING;
         if (votes[VOTE_OTHER_STORE])
             return DOUBT_OTHER_STORE;
         if (!counts->claimed)
@@ -150,15 +152,15 @@ static enum index_doubt doubt_empty_index(const struct trust *trust,
 static enum index_doubt doubt_quorum(const struct trust *trust, const struct vote_count *counts)
 {
     if (is_outdated(trust->master, counts))
-        return DOUBT_ASKING;
+        return DOUBT_CHECKING;
     if (trust->has_quorum)
         return DOUBT_NONE;
     if (counts->unjudged && master_term(trust->master))
-        return DOUBT_ASKING;
+        return DOUBT_CHECKING;
     if (2 * counts->responded > counts->voters)
         return DOUBT_NONE;
     if (counts->unchecked)
-        return DOUBT_ASKING;
+        return DOUBT_CHECKING;
     return 2 * counts->responded == counts->voters ? DOUBT_NONE : DOUBT_NO_QUORUM;
 }
 
@@ -171,8 +173,8 @@ static enum index_doubt find_doubt(struct trust *trust, const struct vote_count 
         return DOUBT_SHARD_GONE;
     /* A former leader of a cluster also finds that a newer index has written to the volumes, but it
      * catches up from the log. */
-    if (master->vouched && !master->cluster && votes[VOTE_NEWER_INDEX] > votes[VOTE_ACCEPTS] &&
-        !index_restored(master->index))
+    if (master->index_accepted && !master->cluster &&
+        votes[VOTE_NEWER_INDEX] > votes[VOTE_ACCEPTS] && !index_restored(master->index))
         return DOUBT_SUPERSEDED;
     bool unsharded = !shards_active(master->shards);
     bool empty = unsharded && !has_keys(trust);
@@ -186,8 +188,8 @@ static enum index_doubt find_doubt(struct trust *trust, const struct vote_count 
         (counts->founders || (counts->foreign > 1 && 2 * counts->foreign >= counts->members)))
         return DOUBT_MIXED;
     if (empty && counts->joining)
-        return DOUBT_ASKING;
-    return empty && counts->silent && 2 * counts->silent >= counts->members ? DOUBT_UNHEARD
+        return DOUBT_CHECKING;
+    return empty && counts->silent && 2 * counts->silent >= counts->members ? DOUBT_UNCONFIRMED
                                                                             : DOUBT_NONE;
 }
 
@@ -206,7 +208,7 @@ void trust_update(struct trust *trust)
 }
 
 /* If memory runs out, the volume counts as unchecked until its next check. */
-bool trust_note(struct trust *trust, size_t volume, enum vote vote)
+bool trust_record_vote(struct trust *trust, size_t volume, enum vote vote)
 {
     if (volume >= trust->count) {
         enum vote *more = realloc(trust->votes, (volume + 1) * sizeof *more);
@@ -214,12 +216,12 @@ bool trust_note(struct trust *trust, size_t volume, enum vote vote)
             return false;
         trust->votes = more;
         while (trust->count <= volume)
-            more[trust->count++] = VOTE_UNASKED;
+            more[trust->count++] = VOTE_UNCHECKED;
     }
     /* A volume of another store keeps that vote while it is offline, and while the master tries to
      * claim it. The claim succeeds only if the volume is empty. */
     if (trust->votes[volume] == vote || (trust->votes[volume] == VOTE_OTHER_STORE &&
-                                         (vote == VOTE_SILENT || vote == VOTE_UNCLAIMED)))
+                                         (vote == VOTE_NO_RESPONSE || vote == VOTE_UNCLAIMED)))
         return false;
     bool had_quorum = trust->has_quorum;
     trust->votes[volume] = vote;

@@ -17,8 +17,8 @@ struct trust;
 
 /* A vote is what the last health check of one volume indicates about this index. */
 enum vote {
-    VOTE_UNASKED,
-    VOTE_SILENT,      /* The volume did not respond, or a different server did. */
+    VOTE_UNCHECKED,
+    VOTE_NO_RESPONSE, /* The volume did not respond, or a different server did. */
     VOTE_UNJUDGED,    /* The volume has changes that this follower may still get from the log. */
     VOTE_UNCLAIMED,   /* The volume may still be claimed by this store. */
     VOTE_ACCEPTS,     /* The volume belongs to this store, or does not track owners. */
@@ -34,7 +34,7 @@ void trust_free(struct trust *trust);
 
 /* Records the vote of the volume at this position in the table. Returns true if this vote completed
  * the quorum, in which case the volumes should be checked again at once. */
-bool trust_note(struct trust *trust, size_t volume, enum vote vote) MUST_CHECK;
+bool trust_record_vote(struct trust *trust, size_t volume, enum vote vote) MUST_CHECK;
 /* Reevaluates the votes, to account for elapsed time and for volumes that were added, removed or
  * lost. Call it regularly. */
 void trust_update(struct trust *trust);

@@ -68,9 +68,9 @@ struct subvolume_report {
     /* The epoch that owns the disk, if it is another epoch of this store. Otherwise its ID is
      * "". */
     struct epoch owner;
-    bool owner_heard; /* `owner` has sent a request within the last second. */
+    bool owner_active; /* `owner` has sent a request within the last second. */
     /* The file system has no extended attributes, so corruption is not detected. */
-    bool plain_files;
+    bool no_xattrs;
     /* The table maintains these two members. A disk can be lost while its volume keeps working. */
     uint64_t down_since_ms; /* When the disk went down (loop_now_ms()), or 0. */
     bool lost;              /* The disk has been down for longer than --down-after. */
@@ -79,7 +79,7 @@ struct subvolume_report {
 /* The owner of a disk, as reported by its volume. */
 struct disk_owner {
     struct owner owner;
-    bool heard;       /* The owner has sent a request within the last second. */
+    bool active;      /* The owner has sent a request within the last second. */
     bool other_shard; /* `owner` is another shard's, because this shard has none. */
 };
 
@@ -88,12 +88,12 @@ enum { VOLUMES_WHY = 3 * VOLUME_NAME_MAX + 256 };
 /* The result of a health check. */
 struct volume_report {
     const char *address; /* The address that was checked. The caller owns the string. */
-    bool answered;
+    bool responded;
     enum volume_kind kind;
     char id[IDENTITY_SIZE + 1];     /* The volume's identity, or "". */
     char name[VOLUME_NAME_MAX + 1]; /* The name that the volume has stored, or "". */
     uint64_t free, total;
-    uint64_t scrub_values, scrub_bytes;  /* What the current or last scrub has read. */
+    uint64_t scrub_objects, scrub_bytes; /* What the current or last scrub has read. */
     struct subvolume_report *subvolumes; /* The disks. volumes_checked() takes over this array. */
     size_t subvolume_count;
     /* One owner per disk, or NULL if none are reported. The caller frees it. */
@@ -146,7 +146,7 @@ struct volume_facts {
     bool forgets_id;
     /* How often draining has started or stopped since the master started. The table maintains this
      * count. */
-    unsigned turns;
+    unsigned drain_changes;
     uint64_t replaced_ms;        /* The Unix time of the last `add-volume --replace`, or 0. */
     bool given_up[VOLUME_DISKS]; /* The disks given up with `remove-volume --lost VOLUME/svXX`. */
     struct local_facts local;
@@ -250,7 +250,7 @@ void volumes_failed(struct volumes *volumes, const char *place);
 
 /* Returns true if the volume has missed two health checks in a row. Requests in progress to it may
  * then be abandoned. */
-bool volumes_lost(struct volumes *volumes, const char *place);
+bool volumes_unresponsive(struct volumes *volumes, const char *place);
 
 /* Returns true if the volume has been up continuously for a few seconds, and is not a WebDAV volume
  * that was just claimed. Uploads that were in progress when it went down have ended by then, so a
@@ -276,16 +276,17 @@ bool volumes_settling(struct volumes *volumes, unsigned enough);
 void volumes_will_be_claimed(struct volumes *volumes);
 
 /* Records that a health check of volume `i` has started. volumes_checked() ends it. */
-void volumes_asked(struct volumes *volumes, size_t i);
+void volumes_check_started(struct volumes *volumes, size_t i);
 
 /* The status of one replica, as needed to serve a read. */
-struct volume_copy {
-    size_t at, len; /* The position of the replica's address in the `text` of volumes_look(). */
+struct replica_status {
+    size_t offset,
+        len; /* The position of the replica's address in the `text` of volumes_lookup(). */
     enum volume_state state;
     bool unswept; /* The disk was replaced or rolled back, and the sweep has not ended (disks.h). */
     /* The volume's current health check is taking unusually long. The volume does not count as slow
      * yet, but readers should prefer another replica. */
-    bool hesitates;
+    bool lagging;
 };
 
 /*
@@ -297,11 +298,12 @@ struct volume_copy {
  * later call with the same key, `places` and `wanted` uses the cached result as long as the same
  * volumes keep replicas.
  */
-bool volumes_look(struct volumes *volumes, const struct key *key, size_t wanted,
-                  const char *const *places, size_t count, struct buf *text,
-                  struct volume_copy *replicas, uint64_t *stamp);
+bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wanted,
+                    const char *const *places, size_t count, struct buf *text,
+                    struct replica_status *replicas, uint64_t *stamp);
 
-/* Returns only the stamp that volumes_look() would compute, or 0 if the result cannot be cached. */
+/* Returns only the stamp that volumes_lookup() would compute, or 0 if the result cannot be cached.
+ */
 uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wanted,
                        const char *const *places, size_t count);
 
@@ -322,7 +324,7 @@ bool volumes_lack_shards(struct volumes *volumes, char name[VOLUME_NAME_MAX + 1]
 
 /* Counts the volumes that can accept a new object, those that have been checked and have no claims
  * pending, and those that have a full disk. */
-void volumes_tally(struct volumes *volumes, size_t *writable, size_t *checked, size_t *full);
+void volumes_count_states(struct volumes *volumes, size_t *writable, size_t *checked, size_t *full);
 /* These append the JSON for GET /admin/volumes and the lines for /admin/metrics. */
 void volumes_json(struct volumes *volumes, struct buf *out);
 void volumes_metrics(struct volumes *volumes, struct buf *out);

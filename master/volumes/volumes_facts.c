@@ -114,11 +114,11 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
         memcpy(volume->facts.id, before.id, sizeof before.id);
     if (!facts->address[0])
         memcpy(volume->facts.address, volume->name, volume->name_len + 1);
-    volume->facts.turns = before.turns + (before.draining != facts->draining);
+    volume->facts.drain_changes = before.drain_changes + (before.draining != facts->draining);
     if (strcmp(before.address, volume->facts.address) != 0 && volume->checked) {
         volumes_set_state(volume, VOLUME_UNKNOWN, "its address has changed");
         volume->lost = false;
-        volume->silences = 0;
+        volume->missed_checks = 0;
     }
     if (before.draining != facts->draining || (facts->removed && !before.removed) ||
         disks_need_sweep(volume, &before))

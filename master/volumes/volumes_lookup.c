@@ -20,21 +20,21 @@ enum {
 
 static bool is_lagging(const struct volume *volume)
 {
-    return volume->asked_ms && loop_now_ms() - volume->asked_ms >= LAG_MS;
+    return volume->check_started_ms && loop_now_ms() - volume->check_started_ms >= LAG_MS;
 }
 
 /* Fills in `replica`, and appends its address to `text`. The caller holds the lock. */
 static void describe_replica(const struct volumes *volumes, const char *place, struct buf *text,
-                             struct volume_copy *replica)
+                             struct replica_status *replica)
 {
     const char *rest;
     const struct volume *volume = volumes_by_place(volumes, place, &rest);
-    replica->at = text->len;
+    replica->offset = text->len;
     volumes_write_address(volume, place, text);
-    replica->len = text->len - replica->at;
+    replica->len = text->len - replica->offset;
     replica->state = volume ? volumes_state_of(volume, rest) : VOLUME_UNKNOWN;
     replica->unswept = volume && disks_is_in_doubt(volume, rest);
-    replica->hesitates = volume && is_lagging(volume);
+    replica->lagging = volume && is_lagging(volume);
 }
 
 /* Returns one bit per volume, in table order, which is set if the volume keeps replicas. A leading
@@ -46,7 +46,7 @@ static uint64_t keeping_bits(const struct volumes *volumes)
     if (volumes->count > STAMP_VOLUMES_MAX)
         return 0;
     for (size_t i = 0; i < volumes->count; i++)
-        bits = bits << 1 | volumes_keeps_copies(volumes->list[i], NULL);
+        bits = bits << 1 | volumes_keeps_replicas(volumes->list[i], NULL);
     return bits;
 }
 
@@ -59,18 +59,18 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
     uint64_t now = keeping_bits(volumes);
     if (now && *stamp >> 1 == now)
         return *stamp & 1;
-    struct placement_best best = {.most = wanted, .count = 0};
+    struct placement_best best = {.limit = wanted, .count = 0};
     assert(wanted <= PLACEMENT_BEST_MAX);
     *stamp = 0;
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
-        if (volumes_keeps_copies(volume, NULL) &&
+        if (volumes_keeps_replicas(volume, NULL) &&
             placement_offer(&best, key, volume->name, volume->name_len))
             return false; /* A failed MD5 must not fail the read. This result is not cached. */
     }
     bool balanced = best.count == count;
     for (size_t i = 0; i < count && balanced; i++)
-        balanced = placement_is(&best, i, volumes->subvolumes, places[i]);
+        balanced = placement_matches(&best, i, volumes->subvolumes, places[i]);
     *stamp = now ? now << 1 | balanced : 0;
     return balanced;
 }
@@ -85,9 +85,9 @@ uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wa
     return stamp;
 }
 
-bool volumes_look(struct volumes *volumes, const struct key *key, size_t wanted,
-                  const char *const *places, size_t count, struct buf *text,
-                  struct volume_copy *replicas, uint64_t *stamp)
+bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wanted,
+                    const char *const *places, size_t count, struct buf *text,
+                    struct replica_status *replicas, uint64_t *stamp)
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < count; i++) {

@@ -11,7 +11,7 @@
 #include "master/volumes/volumes_state.h"
 
 /* Removed volumes count as checked, so that callers do not wait for them. */
-void volumes_tally(struct volumes *volumes, size_t *writable, size_t *checked, size_t *full)
+void volumes_count_states(struct volumes *volumes, size_t *writable, size_t *checked, size_t *full)
 {
     *writable = *checked = *full = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
@@ -38,7 +38,7 @@ void volumes_each_owner(struct volumes *volumes,
         for (size_t j = 0; j < volume->subvolume_count && !volume->facts.removed; j++) {
             const struct subvolume_report *disk = &volume->subvolumes[j];
             if (disk->owner.id[0])
-                fn(arg, volume->name, &disk->owner, disk->owner_heard);
+                fn(arg, volume->name, &disk->owner, disk->owner_active);
         }
     }
     (void)pthread_rwlock_unlock(&volumes->lock);

@@ -30,14 +30,14 @@ struct volume {
     struct volume_facts facts; /* `facts.address` is never "" here. */
     enum volume_state state;
     enum volume_kind kind;
-    bool lost;              /* The volume has been down for longer than --down-after. */
-    uint64_t down_since_ms; /* When the volume went down (loop_now_ms()), or 0. */
-    uint64_t up_since_ms;   /* When the volume came up (loop_now_ms()), or 0 if it is not up. */
-    uint64_t asked_ms;      /* When the check in progress started (loop_now_ms()), or 0. */
-    unsigned silences;      /* The number of consecutive checks without a response. */
-    uint64_t errors;        /* The number of failed requests and checks since startup. */
-    uint64_t free, total;   /* The free and total space in bytes. */
-    uint64_t scrub_values, scrub_bytes;
+    bool lost;                 /* The volume has been down for longer than --down-after. */
+    uint64_t down_since_ms;    /* When the volume went down (loop_now_ms()), or 0. */
+    uint64_t up_since_ms;      /* When the volume came up (loop_now_ms()), or 0 if it is not up. */
+    uint64_t check_started_ms; /* When the check in progress started (loop_now_ms()), or 0. */
+    unsigned missed_checks;    /* The number of consecutive checks without a response. */
+    uint64_t errors;           /* The number of failed requests and checks since startup. */
+    uint64_t free, total;      /* The free and total space in bytes. */
+    uint64_t scrub_objects, scrub_bytes;
     bool waits;      /* The volume must not be written to yet. */
     unsigned claims; /* The number of disks that are about to be claimed. */
     bool recent;     /* This WebDAV volume was just claimed, so garbage must not be removed yet. */
@@ -88,7 +88,7 @@ bool volumes_is_settling(const struct volume *volume);
 enum volume_state volumes_state_of(const struct volume *volume, const char *subvolume);
 
 /* Implements volumes_keeps(). If `subvolume` is NULL, only the volume as a whole is considered. */
-bool volumes_keeps_copies(const struct volume *volume, const char *subvolume);
+bool volumes_keeps_replicas(const struct volume *volume, const char *subvolume);
 
 /* Implements volumes_add_address(). `volume` is the location's volume, or NULL. */
 void volumes_write_address(const struct volume *volume, const char *place, struct buf *out);

@@ -155,7 +155,7 @@ enum volume_state volumes_state_of(const struct volume *volume, const char *subv
     return disk && disk->state > state ? disk->state : state;
 }
 
-bool volumes_keeps_copies(const struct volume *volume, const char *subvolume)
+bool volumes_keeps_replicas(const struct volume *volume, const char *subvolume)
 {
     if (subvolume && disks_is_given_up(volume, subvolume))
         return false;
@@ -185,9 +185,9 @@ static struct place_status status_of(struct volumes *volumes, const char *place)
         status = (struct place_status){
             .state = volumes_state_of(volume, disk),
             .kind = volume->kind,
-            .keeps = volumes_keeps_copies(volume, disk),
+            .keeps = volumes_keeps_replicas(volume, disk),
             .removed = volume->facts.removed || disks_is_given_up(volume, disk),
-            .unresponsive = volume->silences >= 2,
+            .unresponsive = volume->missed_checks >= 2,
             .settled = !volume->recent && volume->up_since_ms &&
                        loop_now_ms() - volume->up_since_ms >= SETTLED_MS};
     (void)pthread_rwlock_unlock(&volumes->lock);
@@ -214,7 +214,7 @@ bool volumes_is_removed(struct volumes *volumes, const char *place)
     return status_of(volumes, place).removed;
 }
 
-bool volumes_lost(struct volumes *volumes, const char *place)
+bool volumes_unresponsive(struct volumes *volumes, const char *place)
 {
     return status_of(volumes, place).unresponsive;
 }
@@ -271,7 +271,7 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
         memcpy(list[i].place, places[i].name, sizeof list[i].place);
         list[i].state = volumes_state_of(volume, disk);
         list[i].kind = volume->kind;
-        list[i].keeps = volumes_keeps_copies(volume, disk);
+        list[i].keeps = volumes_keeps_replicas(volume, disk);
     }
     free(places);
     free(members);
@@ -317,7 +317,7 @@ size_t volumes_keeping(struct volumes *volumes)
     size_t count = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++)
-        count += volumes_keeps_copies(volumes->list[i], NULL);
+        count += volumes_keeps_replicas(volumes->list[i], NULL);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return count;
 }
@@ -453,10 +453,10 @@ void volumes_will_be_claimed(struct volumes *volumes)
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-void volumes_asked(struct volumes *volumes, size_t i)
+void volumes_check_started(struct volumes *volumes, size_t i)
 {
     (void)pthread_rwlock_wrlock(&volumes->lock);
-    volumes->list[i]->asked_ms = loop_now_ms();
+    volumes->list[i]->check_started_ms = loop_now_ms();
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
@@ -469,9 +469,9 @@ static void check_failed(struct volume *volume, const char *why)
     if (*why || strstr(volume->why, HTTP_TLS_FAULT) || strstr(volume->why, HTTP_REFUSED_FAULT))
         (void)snprintf(volume->why, sizeof volume->why, "%s", why);
     volume->errors++;
-    volume->silences++;
+    volume->missed_checks++;
     volume->claims = 0;
-    if (volume->silences >= 2 || !volume->checked)
+    if (volume->missed_checks >= 2 || !volume->checked)
         volumes_set_state(volume, VOLUME_DOWN, "health checks get no response");
     else if (volume->state == VOLUME_UP)
         volumes_set_state(volume, VOLUME_SLOW, "a health check got no response");
@@ -497,11 +497,11 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
 {
     bool first = false;
     struct volume_facts *facts = &volume->facts;
-    volume->silences = 0;
+    volume->missed_checks = 0;
     volume->kind = report->kind;
     volume->free = report->free;
     volume->total = report->total;
-    volume->scrub_values = report->scrub_values;
+    volume->scrub_objects = report->scrub_objects;
     volume->scrub_bytes = report->scrub_bytes;
     volume->waits = report->waits;
     if (report->claims != volume->claims)
@@ -554,9 +554,9 @@ bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *re
     bool first = false;
     (void)pthread_rwlock_wrlock(&volumes->lock);
     struct volume *volume = volumes->list[i];
-    volume->asked_ms = 0;
+    volume->check_started_ms = 0;
     if (strcmp(report->address, volume->facts.address) == 0) {
-        if (report->answered)
+        if (report->responded)
             first = check_succeeded(volumes, volume, report);
         else
             check_failed(volume, report->why);

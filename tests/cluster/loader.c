@@ -132,7 +132,7 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "Usage: loader put|get URL COUNT SIZE|SECONDS THREADS\n");
         return 2;
     }
-    char why[HTTP_TLS_WHY + SECRET_WHY];
+    char why[HTTP_TLS_WHY_SIZE + SECRET_WHY];
     const struct http_tls_files tls = {.ca = getenv("LARDER_TLS_CA")};
     if (!http_tls_setup(&tls, why) || !secret_setup(getenv("LARDER_SECRET_FILE"), why)) {
         (void)fprintf(stderr, "loader: %s\n", why);

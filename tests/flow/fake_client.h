@@ -36,12 +36,12 @@ struct http_call *http_call_start(struct http_client *client UNUSED,
     ck_assert_ptr_nonnull(call);
     call->spec = *spec;
     call->spec.url = call->spec.method = NULL; /* must not be looked at later */
-    call->spec.fields = NULL;
+    call->spec.headers = NULL;
     (void)snprintf(call->method, sizeof call->method, "%s", spec->method);
     (void)snprintf(call->url, sizeof call->url, "%s", spec->url);
-    for (size_t i = 0; spec->fields && spec->fields[i]; i++) {
+    for (size_t i = 0; spec->headers && spec->headers[i]; i++) {
         size_t len = strlen(call->fields);
-        (void)snprintf(call->fields + len, sizeof call->fields - len, "%s\n", spec->fields[i]);
+        (void)snprintf(call->fields + len, sizeof call->fields - len, "%s\n", spec->headers[i]);
     }
     struct http_call **at = &calls.first;
     while (*at)

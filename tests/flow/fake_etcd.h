@@ -23,7 +23,7 @@ enum fake_fault {
 };
 
 struct etcd {
-    struct etcd_answer answer;
+    struct etcd_response answer;
 };
 
 enum { FAKE_KEYS = 16, FAKE_STEPS = 8 };
@@ -95,7 +95,7 @@ static inline void fake_etcd_clear(void)
 }
 
 /* As it is, or was at an older revision, one change ago at most. */
-static inline void fake_answer_key(struct etcd_answer *answer, const char *key, int64_t revision)
+static inline void fake_answer_key(struct etcd_response *answer, const char *key, int64_t revision)
 {
     const struct fake_key *at = fake_key_find(key);
     bool old = at && revision && at->modified > revision;
@@ -130,7 +130,7 @@ static inline size_t fake_length(const struct etcd_put *put)
     return put->value_len ? put->value_len : strlen(put->value);
 }
 
-static inline void fake_do(const struct etcd_txn *txn, struct etcd_answer *answer)
+static inline void fake_do(const struct etcd_txn *txn, struct etcd_response *answer)
 {
     answer->succeeded = true;
     for (size_t i = 0; i < ETCD_COMPARES && txn->compares[i].key; i++)
@@ -176,11 +176,11 @@ static inline void fake_delay(const struct etcd_txn *txn)
 /* What was lost on its way for a while arrives. */
 static inline void fake_arrive(void)
 {
-    struct etcd_answer answer = {0};
+    struct etcd_response answer = {0};
     if (fake_etcd.late.there)
         fake_do(&fake_etcd.late.txn, &answer);
     fake_etcd.late.there = false;
-    etcd_answer_free(&answer);
+    etcd_response_free(&answer);
 }
 
 static inline enum fake_fault fake_next_fault(void)
@@ -189,15 +189,15 @@ static inline enum fake_fault fake_next_fault(void)
     return step < FAKE_STEPS ? fake_etcd.script[step] : FAULT_NONE;
 }
 
-const struct etcd_answer *etcd_last(const struct etcd *etcd)
+const struct etcd_response *etcd_last(const struct etcd *etcd)
 {
     return &etcd->answer;
 }
 
 enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms UNUSED)
 {
-    struct etcd_answer lost = {0};
-    etcd_answer_free(&etcd->answer);
+    struct etcd_response lost = {0};
+    etcd_response_free(&etcd->answer);
     fake_arrive();
     switch (fake_next_fault()) {
     case FAULT_AWAY:
@@ -206,7 +206,7 @@ enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms 
         return ST_NO_SPACE;
     case FAULT_FILLED:
         fake_do(txn, &lost);
-        etcd_answer_free(&lost);
+        etcd_response_free(&lost);
         return ST_NO_SPACE;
     case FAULT_LOST:
         return ST_OUTCOME_UNKNOWN;
@@ -215,7 +215,7 @@ enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms 
         return ST_OUTCOME_UNKNOWN;
     case FAULT_DONE:
         fake_do(txn, &lost);
-        etcd_answer_free(&lost);
+        etcd_response_free(&lost);
         return ST_OUTCOME_UNKNOWN;
     case FAULT_USURPED:
         fake_etcd.usurp();
@@ -229,8 +229,8 @@ enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms 
 
 enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsigned ms UNUSED)
 {
-    struct etcd_answer *answer = &etcd->answer;
-    etcd_answer_free(answer);
+    struct etcd_response *answer = &etcd->answer;
+    etcd_response_free(answer);
     fake_arrive();
     enum fake_fault fault = fake_next_fault();
     if (fault == FAULT_USURPED)

@@ -12,7 +12,7 @@ static struct {
     unsigned count;   /* questions so far */
     bool pending;
     size_t items;
-    void (*answered)(void *arg, const struct fanout_answer *answers, size_t count);
+    void (*answered)(void *arg, const struct fanout_response *answers, size_t count);
     void *arg;
 } questions;
 
@@ -20,7 +20,7 @@ static struct {
 enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSED,
                          const char *method, const struct key *key UNUSED,
                          const struct fanout_item *items, size_t count, unsigned timeout_ms,
-                         void (*answered)(void *arg, const struct fanout_answer *answers,
+                         void (*answered)(void *arg, const struct fanout_response *answers,
                                           size_t count),
                          void *arg)
 {
@@ -36,8 +36,8 @@ enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSE
         len +=
             (size_t)snprintf(text + len, sizeof text - len, "%s%s@%llu%s%s%s%s", i ? "," : "",
                              items[i].place, (unsigned long long)items[i].generation,
-                             items[i].naming == NAMING_MKV ? "mkv" : "", items[i].field ? "[" : "",
-                             items[i].field ? items[i].field : "", items[i].field ? "]" : "");
+                             items[i].naming == NAMING_MKV ? "mkv" : "", items[i].header ? "[" : "",
+                             items[i].header ? items[i].header : "", items[i].header ? "]" : "");
     note("ask:%s(%s)", method, text);
     questions.pending = true;
     questions.items = count;
@@ -50,7 +50,7 @@ enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSE
  * silence. */
 static inline void volumes_answer(const char *said)
 {
-    struct fanout_answer answers[ASKED_MAX];
+    struct fanout_response answers[ASKED_MAX];
     memset(answers, 0, sizeof answers);
     ck_assert(questions.pending);
     for (size_t i = 0; i < questions.items; i++) {

@@ -11,7 +11,7 @@ enum { QUESTIONS_MAX = 16 };
 
 struct question {
     size_t items;
-    void (*answered)(void *arg, const struct fanout_answer *answers, size_t count);
+    void (*answered)(void *arg, const struct fanout_response *answers, size_t count);
     void *arg;
 };
 
@@ -23,7 +23,7 @@ static struct {
 enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSED,
                          const char *method, const struct key *key UNUSED,
                          const struct fanout_item *items, size_t count, unsigned timeout_ms UNUSED,
-                         void (*answered)(void *arg, const struct fanout_answer *answers,
+                         void (*answered)(void *arg, const struct fanout_response *answers,
                                           size_t count),
                          void *arg)
 {
@@ -39,15 +39,16 @@ enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSE
 }
 
 /* The first copy is like this, the others are well. */
-static inline void copies_are(struct fanout_answer first)
+static inline void copies_are(struct fanout_response first)
 {
-    struct fanout_answer answers[3] = {first, {.http = 200, .md5 = MD5}, {.http = 200, .md5 = MD5}};
+    struct fanout_response answers[3] = {
+        first, {.http = 200, .md5 = MD5}, {.http = 200, .md5 = MD5}};
     ck_assert_uint_gt(asks.count, 0);
     struct question question = asks.list[--asks.count];
     question.answered(question.arg, answers, question.items);
 }
 
-static const struct fanout_answer well = {.http = 200, .md5 = MD5};
-static const struct fanout_answer missing = {.http = 404};
+static const struct fanout_response well = {.http = 200, .md5 = MD5};
+static const struct fanout_response missing = {.http = 404};
 
 #endif

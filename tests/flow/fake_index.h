@@ -26,7 +26,7 @@ static struct {
     enum status health;
     bool restored;
     enum status read_fails;
-    unsigned kept; /* The number of index_keep() calls. */
+    unsigned kept; /* The number of index_cache_view() calls. */
     bool knows;    /* Reads count as cache hits, with `stamp`. */
     uint64_t stamp;
 } fake_index;
@@ -78,11 +78,12 @@ enum status index_get(struct index *index UNUSED, const struct key *key UNUSED, 
     return !st && rec->state == KEY_ABSENT ? ST_NOT_FOUND : st;
 }
 
-enum status index_look(struct index *index UNUSED, const struct key *key UNUSED, struct buf *text,
-                       struct record_view *view, struct record_cache_ticket *ticket)
+enum status index_get_view(struct index *index UNUSED, const struct key *key UNUSED,
+                           struct buf *text, struct record_view *view,
+                           struct record_cache_ticket *ticket)
 {
     *ticket = (struct record_cache_ticket){
-        .time = 1, .known = fake_index.knows, .stamp = fake_index.knows ? fake_index.stamp : 0};
+        .time = 1, .found = fake_index.knows, .stamp = fake_index.knows ? fake_index.stamp : 0};
     buf_clear(text);
     buf_adds(text, fake_index.value);
     if (fake_index.read_fails || !fake_index.value[0])
@@ -90,8 +91,8 @@ enum status index_look(struct index *index UNUSED, const struct key *key UNUSED,
     return buf_ok(text) ? record_view_decode(view, text->data, text->len) : ST_NO_MEMORY;
 }
 
-void index_keep(struct index *index UNUSED, const struct key *key UNUSED,
-                const struct record_view *view, const struct record_cache_ticket *ticket)
+void index_cache_view(struct index *index UNUSED, const struct key *key UNUSED,
+                      const struct record_view *view, const struct record_cache_ticket *ticket)
 {
     ck_assert_uint_eq(ticket->time, 1);
     fake_index.stamp = fake_index.knows ? ticket->stamp : 0;

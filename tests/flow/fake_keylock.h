@@ -21,12 +21,12 @@ bool keylock_try(struct keylock *locks UNUSED, const struct key *key UNUSED)
     return true;
 }
 
-bool keylock_try_quietly(struct keylock *locks, const struct key *key)
+bool keylock_try_background(struct keylock *locks, const struct key *key)
 {
     return keylock_try(locks, key);
 }
 
-bool keylock_is_quiet(struct keylock *locks UNUSED, const struct key *key UNUSED)
+bool keylock_is_background(struct keylock *locks UNUSED, const struct key *key UNUSED)
 {
     return fake_lock.quiet;
 }

@@ -45,7 +45,7 @@ static inline void member_answers(size_t i, const char *id)
 {
     struct volume_facts facts = facts_of(volumes_name(members, i));
     struct volume_report report = {
-        .address = facts.address, .answered = id != NULL, .kind = VOLUME_LARDER};
+        .address = facts.address, .responded = id != NULL, .kind = VOLUME_LARDER};
     (void)snprintf(report.id, sizeof report.id, "%s", id ? id : "");
     (void)volumes_checked(members, i, &report);
 }

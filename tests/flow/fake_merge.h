@@ -13,14 +13,14 @@ void merge_start(struct merge *merge UNUSED)
     ck_abort();
 }
 
-void follow_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                  const struct buf *prefix UNUSED, const struct watch_id *since UNUSED,
-                  bool begun UNUSED)
+void merged_watch_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
+                        const struct buf *prefix UNUSED, const struct watch_id *since UNUSED,
+                        bool begun UNUSED)
 {
     ck_abort();
 }
 
-void follow_range(struct worker *worker UNUSED, struct http_request *req UNUSED)
+void merged_watch_range(struct worker *worker UNUSED, struct http_request *req UNUSED)
 {
     ck_abort();
 }

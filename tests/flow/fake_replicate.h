@@ -31,7 +31,7 @@ struct replicate *replicate_start(const struct replicate_spec *spec)
     rep->spec = *spec;
     (void)snprintf(rep->path, sizeof rep->path, "%s", spec->path);
     (void)snprintf(rep->type, sizeof rep->type, "%s", spec->type ? spec->type : "");
-    (void)snprintf(rep->fields, sizeof rep->fields, "%s", spec->fields ? spec->fields : "");
+    (void)snprintf(rep->fields, sizeof rep->fields, "%s", spec->headers ? spec->headers : "");
     (void)snprintf(rep->expected, sizeof rep->expected, "%s",
                    spec->expected_md5 ? spec->expected_md5 : "");
     for (size_t i = 0; i < spec->candidate_count; i++)
@@ -106,7 +106,7 @@ static inline void upload_ends(enum status st, const char *results)
 static inline void upload_has_room(size_t room)
 {
     uploads.room = room;
-    uploads.rep->spec.room(uploads.rep->spec.arg);
+    uploads.rep->spec.resume(uploads.rep->spec.arg);
 }
 
 #endif

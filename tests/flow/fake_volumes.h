@@ -158,24 +158,24 @@ void volumes_failed(struct volumes *volumes UNUSED, const char *place)
     volume_at(place)->failures++;
 }
 
-bool volumes_lost(struct volumes *volumes UNUSED, const char *place)
+bool volumes_unresponsive(struct volumes *volumes UNUSED, const char *place)
 {
     return volume_at(place)->lost;
 }
 
-bool volumes_look(struct volumes *volumes, const struct key *key, size_t most,
-                  const char *const *places, size_t count, struct buf *text,
-                  struct volume_copy *copies, uint64_t *stamp)
+bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t most,
+                    const char *const *places, size_t count, struct buf *text,
+                    struct replica_status *copies, uint64_t *stamp)
 {
     struct ranked *ranked;
     size_t wanted = 0;
     for (size_t i = 0; i < count; i++) {
         buf_adds(text, i ? "," : "");
-        copies[i] = (struct volume_copy){.at = text->len,
-                                         .state = volume_at(places[i])->state,
-                                         .hesitates = volume_at(places[i])->hesitates};
+        copies[i] = (struct replica_status){.offset = text->len,
+                                            .state = volume_at(places[i])->state,
+                                            .lagging = volume_at(places[i])->hesitates};
         volumes_add_address(volumes, places[i], text);
-        copies[i].len = text->len - copies[i].at;
+        copies[i].len = text->len - copies[i].offset;
     }
     *stamp = 1;
     bool same = volumes_wanted(volumes, key, most, &ranked, &wanted) == ST_OK && wanted == count;

@@ -165,14 +165,14 @@ static void first_key_is_asked(void)
 
 static void is_demanded(void)
 {
-    audit_demand(audit);
+    audit_request(audit);
     ck_assert(report().running); /* from then on, for who waits for its end */
-    audit_poke(audit);
+    audit_tick(audit);
     time_passes(0);
 }
 
 /* A demanded round goes on until orphans are looked for, or it is over. */
-static void runs_to_the_walk(struct fanout_answer answer)
+static void runs_to_the_walk(struct fanout_response answer)
 {
     while (report().running && !walk.under_way)
         if (fake_pool.job)
@@ -212,7 +212,7 @@ END_TEST
 START_TEST(what_is_suspect)
 {
     static const struct {
-        struct fanout_answer answer;
+        struct fanout_response answer;
         bool suspect;
     } cases[] = {{{.http = 404}, true},
                  {{.http = 200, .md5 = OTHER}, true},

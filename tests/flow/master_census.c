@@ -77,7 +77,7 @@ static void teardown(void)
 static struct census_report report(void)
 {
     struct census_report is;
-    census_look(census, &is);
+    census_get_report(census, &is);
     return is;
 }
 
@@ -93,13 +93,13 @@ static void lives_for(uint64_t ms)
 
 START_TEST(counted_in_pages)
 {
-    ck_assert(!report().whole);
+    ck_assert(!report().complete);
     lives_for(5000);
     struct census_report is = report();
-    ck_assert(is.whole);
+    ck_assert(is.complete);
     ck_assert_uint_eq(is.keys, KEYS - KEYS / 1000);
     ck_assert_uint_eq(is.count.unlinked, KEYS / 1000);
-    ck_assert_uint_eq(is.count.copies[3], is.keys);
+    ck_assert_uint_eq(is.count.replicas[3], is.keys);
     ck_assert_uint_eq(census_below(&is.count, 3), 0);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
 }
@@ -109,7 +109,7 @@ START_TEST(sizes_are_missing_or_of_another_version)
 {
     meta_of_all = _i ? "I1 5 7 1 \n" : NULL;
     lives_for(5000);
-    ck_assert(report().whole && !report().exact);
+    ck_assert(report().complete && !report().exact);
     ck_assert_uint_eq(report().sized, 0);
     ck_assert_uint_eq(report().bytes, 0);
 }
@@ -134,21 +134,21 @@ START_TEST(a_volume_goes_away)
 {
     lives_for(5000);
     fake_volumes[0].state = VOLUME_DOWN;
-    ck_assert(!report().whole); /* The old count is outdated at once. */
-    while (!report().count.copies[2])
+    ck_assert(!report().complete); /* The old count is outdated at once. */
+    while (!report().count.replicas[2])
         lives_for(10);
     struct census_report is = report();
     ck_assert_uint_eq(is.keys, KEYS - KEYS / 1000);
     ck_assert(is.exact);
     ck_assert_uint_eq(is.bytes, 7 * is.keys);
     ck_assert_uint_lt(is.count.keys, is.keys);
-    ck_assert_uint_eq(is.count.copies[2], is.count.keys);
+    ck_assert_uint_eq(is.count.replicas[2], is.count.keys);
     /* Another one goes before all were counted. */
     fake_volumes[1].state = VOLUME_FOREIGN;
     lives_for(5000);
     is = report();
-    ck_assert(is.whole);
-    ck_assert_uint_eq(is.count.copies[1], is.keys);
+    ck_assert(is.complete);
+    ck_assert_uint_eq(is.count.replicas[1], is.keys);
     ck_assert_uint_eq(census_below(&is.count, 3), is.keys);
 }
 END_TEST
@@ -158,7 +158,7 @@ START_TEST(a_record_is_damaged)
     fake_cursor.every = KEYS;
     fake_cursor.other = "L1 ?";
     lives_for(5000);
-    ck_assert(report().whole);
+    ck_assert(report().complete);
     ck_assert_uint_eq(report().keys, KEYS - 1);
     ck_trace("get/k000000 ");
 }
@@ -170,7 +170,7 @@ START_TEST(the_index_cannot_be_read)
     changes_made++;
     fake_cursor.fails = ST_IO;
     lives_for(LONG_MS);
-    ck_assert(report().whole); /* the last one stays, and says how old it is */
+    ck_assert(report().complete); /* the last one stays, and says how old it is */
     ck_assert_uint_ge(report().age_ms, LONG_MS);
     ck_assert_uint_le(fake_cursor.begun / 3, LONG_MS / 1000); /* three cursors a count */
     fake_cursor.fails = ST_OK;

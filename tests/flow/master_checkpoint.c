@@ -144,11 +144,11 @@ static const char *rest(void)
 {
     static char query[256];
     char chain[MD5_HEX + 1];
-    ck_assert_int_eq(checkpoint_reader_take(reader, client.body, client.body_len), ST_OK);
-    const struct checkpoint_point *point = checkpoint_reader_point(reader);
+    ck_assert_int_eq(checkpoint_reader_feed(reader, client.body, client.body_len), ST_OK);
+    const struct checkpoint_position *point = checkpoint_reader_position(reader);
     md5_hex(point->chain, chain);
     (void)snprintf(query, sizeof query, "id=%s&entries=%llu&bytes=%llu&chain=%s&after=%s",
-                   checkpoint_reader_head(reader)->id, (unsigned long long)point->entries,
+                   checkpoint_reader_header(reader)->id, (unsigned long long)point->entries,
                    (unsigned long long)point->bytes, chain,
                    buf_text(checkpoint_reader_key(reader)));
     return query;
@@ -158,10 +158,10 @@ static void check_whole(void)
 {
     ck_assert_int_eq(client.status, 200);
     ck_assert(client.whole);
-    ck_assert_int_eq(checkpoint_reader_take(reader, client.body, client.body_len), ST_OK);
-    ck_assert(checkpoint_reader_whole(reader));
-    ck_assert_uint_eq(checkpoint_reader_point(reader)->entries, fake.keys);
-    ck_assert_uint_eq(checkpoint_reader_head(reader)->sequence, 7);
+    ck_assert_int_eq(checkpoint_reader_feed(reader, client.body, client.body_len), ST_OK);
+    ck_assert(checkpoint_reader_complete(reader));
+    ck_assert_uint_eq(checkpoint_reader_position(reader)->entries, fake.keys);
+    ck_assert_uint_eq(checkpoint_reader_header(reader)->sequence, 7);
 }
 
 START_TEST(all_of_it)
@@ -256,7 +256,7 @@ START_TEST(a_refused_reader_lets_go_of_nothing)
         ck_assert_int_eq(snapshots_take(fake_master.snapshots, &taken[i]), ST_OK);
     (void)snprintf(query, sizeof query,
                    "id=%s&entries=0&bytes=0&chain=00000000000000000000000000000000",
-                   taken[0]->head.id);
+                   taken[0]->header.id);
     ask(query);
     finish();
     ck_trace("reply:503 ");

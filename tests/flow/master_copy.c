@@ -8,7 +8,7 @@ START_TEST(copies_to_all_targets)
     ck_assert_uint_gt(call->resumed, 0);
     ck_trace("upload:2 ");
     ck_assert_str_eq(uploads.rep->expected, FAKE_MD5); /* what differs never becomes a copy */
-    ck_assert(uploads.rep->spec.checked_there && !uploads.rep->spec.digest);
+    ck_assert(uploads.rep->spec.volumes_verify && !uploads.rep->spec.digest);
     ck_assert_ptr_nonnull(strstr(call->fields, "Larder-Check: none\n"));
     ck_assert_str_eq(uploads.rep->path, "/54/a9/L2s=");
     ck_assert_str_eq(uploads.rep->type, "image/png");
@@ -30,7 +30,7 @@ START_TEST(another_kind_of_volume_has_it_checked_here)
     fake_volumes[4].kind = VOLUME_PLAIN;
     struct http_call *call = start_copy();
     ck_assert(call_brings(call, "value"));
-    ck_assert(!uploads.rep->spec.checked_there && uploads.rep->spec.digest);
+    ck_assert(!uploads.rep->spec.volumes_verify && uploads.rep->spec.digest);
     call_ends(call, ST_OK, 200);
     upload_ends(ST_OK, "SS");
     ck_assert_int_eq(ended, ST_OK);

@@ -11,10 +11,10 @@ static const struct fanout_item items[] = {{"v1:1", 0, NAMING_LARDER, NULL},
                                            {"v2:1/sv01", 7, NAMING_LARDER, "X-Word: one"},
                                            {"v3:1", 0, NAMING_MKV, NULL}};
 static unsigned ends;
-static struct fanout_answer got[3];
+static struct fanout_response got[3];
 static size_t got_count;
 
-static void has_answers(void *arg, const struct fanout_answer *answers, size_t count)
+static void has_answers(void *arg, const struct fanout_response *answers, size_t count)
 {
     ck_assert_ptr_eq(arg, &ends);
     ends++;

@@ -27,7 +27,7 @@ void janitor_wake(struct janitor *janitor UNUSED)
     rings++;
 }
 
-void census_outdate(struct census *census UNUSED)
+void census_invalidate(struct census *census UNUSED)
 {
 }
 
@@ -56,7 +56,7 @@ static void flag(enum flag_reason reason)
 START_TEST(a_key_is_flagged)
 {
     index_holds(VALUE, "");
-    flag(_i ? FLAG_SUSPECT : FLAG_FEW);
+    flag(_i ? FLAG_SUSPECT : FLAG_UNDER_REPLICATED);
     ck_trace("lock commit ");
     ck_assert_uint_eq(ends, 0); /* not before the index has it */
     index_commits();
@@ -65,7 +65,7 @@ START_TEST(a_key_is_flagged)
     ck_assert_int_eq(ended, ST_OK);
     struct record rec;
     ck_assert_int_eq(read_index(&rec, true), ST_OK);
-    ck_assert(rec.suspect == (_i == 1) && rec.few_copies == (_i == 0));
+    ck_assert(rec.suspect == (_i == 1) && rec.under_replicated == (_i == 0));
     ck_assert_uint_eq(rec.since, WALL_MS);
     ck_assert_str_eq(fake_index.value, VALUE);
     record_free(&rec);
@@ -81,7 +81,7 @@ START_TEST(other_work_stays)
     flag(FLAG_SUSPECT);
     index_commits();
     ck_assert_int_eq(read_index(&rec, true), ST_OK);
-    ck_assert(rec.suspect && rec.few_copies);
+    ck_assert(rec.suspect && rec.under_replicated);
     ck_assert_uint_eq(rec.since, 1234);
     ck_assert_uint_eq(rec.garbage.count, 1);
     ck_assert_uint_eq(rec.garbage.list[0].generation, 3);
@@ -93,7 +93,7 @@ END_TEST
 START_TEST(an_unlinked_key_is_visible_too)
 {
     index_holds("DELETED" VALUE, "");
-    flag(FLAG_FEW);
+    flag(FLAG_UNDER_REPLICATED);
     index_commits();
     ck_assert_str_eq(fake_index.value, "DELETED" VALUE);
     ck_assert_ptr_nonnull(strstr(fake_index.work, "few"));
@@ -111,7 +111,7 @@ START_TEST(nothing_is_written)
                  {"", "W1;tombstone 3;garbage 3 larder v1:1;"},
                  {VALUE, "W1;few;"}};
     index_holds(cases[_i].value, cases[_i].work);
-    flag(FLAG_FEW);
+    flag(FLAG_UNDER_REPLICATED);
     ck_trace("lock unlock ");
     ck_index(cases[_i].value, cases[_i].work);
     ck_assert_uint_eq(ends, 1);
@@ -122,7 +122,7 @@ START_TEST(it_cannot_be_read)
 {
     index_holds(VALUE, "");
     fake_index.read_fails = ST_CORRUPT;
-    flag(FLAG_FEW);
+    flag(FLAG_UNDER_REPLICATED);
     ck_trace("lock unlock ");
     ck_assert_uint_eq(ends, 1);
     ck_assert_int_eq(ended, ST_CORRUPT);
@@ -135,7 +135,7 @@ START_TEST(the_janitor_is_called_to_a_suspect_key)
     index_holds(VALUE, "");
     fake_index.fail_at = _i == 2;
     fake_index.fail_with = ST_IO;
-    flag(_i == 1 ? FLAG_FEW : FLAG_SUSPECT);
+    flag(_i == 1 ? FLAG_UNDER_REPLICATED : FLAG_SUSPECT);
     ck_assert_uint_eq(rings, 0);
     index_commits();
     ck_assert_uint_eq(rings, _i == 0);
@@ -147,7 +147,7 @@ START_TEST(it_cannot_be_written)
     index_holds(VALUE, "");
     fake_index.fail_at = 1;
     fake_index.fail_with = ST_NO_SPACE;
-    flag(FLAG_FEW);
+    flag(FLAG_UNDER_REPLICATED);
     index_commits();
     ck_trace("lock commit unlock ");
     ck_index(VALUE, "");
@@ -160,7 +160,7 @@ START_TEST(somebody_works_on_the_key_for_a_while)
 {
     index_holds(VALUE, "");
     fake_lock.taken = true;
-    flag(FLAG_FEW);
+    flag(FLAG_UNDER_REPLICATED);
     time_passes(1000);
     ck_trace("");
     ck_assert_uint_eq(ends, 0);
@@ -177,7 +177,7 @@ START_TEST(somebody_works_on_the_key_for_long)
 {
     index_holds(VALUE, "");
     fake_lock.taken = true;
-    flag(FLAG_FEW);
+    flag(FLAG_UNDER_REPLICATED);
     time_passes(1900);
     ck_assert_uint_eq(ends, 0);
     time_passes(200);
@@ -211,7 +211,7 @@ static void play_without_memory(unsigned k)
     index_holds(VALUE, "W1;garbage 3 larder v4:1;");
     fake_lock.taken = true;
     memory_arm(k);
-    bool started = flag_start(&fake_worker, &fake_key, FLAG_FEW, has_flagged, &ends);
+    bool started = flag_start(&fake_worker, &fake_key, FLAG_UNDER_REPLICATED, has_flagged, &ends);
     fake_lock.taken = false;
     time_passes(50);
     if (fake_index.pending)

@@ -32,7 +32,7 @@ const char *index_path(const struct index *index UNUSED)
     return ".";
 }
 
-uint64_t index_damaged(struct index *index UNUSED)
+uint64_t index_corrupt_count(struct index *index UNUSED)
 {
     return 0;
 }
@@ -42,12 +42,12 @@ enum status cluster_ready(struct cluster *cluster UNUSED)
     return ST_OK;
 }
 
-const char *cluster_why_void(struct cluster *cluster UNUSED)
+const char *cluster_why_no_index(struct cluster *cluster UNUSED)
 {
     return NULL;
 }
 
-bool cluster_hears_etcd(struct cluster *cluster UNUSED)
+bool cluster_reaches_etcd(struct cluster *cluster UNUSED)
 {
     return true;
 }
@@ -57,12 +57,12 @@ bool etcd_is_emptied(void)
     return false;
 }
 
-bool etcd_trouble(char text[ETCD_TROUBLE_MAX] UNUSED)
+bool etcd_problem(char text[ETCD_PROBLEM_MAX] UNUSED)
 {
     return false;
 }
 
-void census_look(struct census *census UNUSED, struct census_report *report)
+void census_get_report(struct census *census UNUSED, struct census_report *report)
 {
     memset(report, 0, sizeof *report);
 }
@@ -79,7 +79,7 @@ static const char *look(void)
 {
     fake_master.volumes = volumes;
     health_assess(&fake_master, &verdict);
-    health_sentence(&verdict, sentence);
+    health_summary(&verdict, sentence);
     return sentence;
 }
 
@@ -175,12 +175,12 @@ END_TEST
 START_TEST(disks_that_need_a_look)
 {
     struct volume_report report = {
-        .address = "a:1", .answered = true, .kind = VOLUME_LARDER, .subvolume_count = 1};
+        .address = "a:1", .responded = true, .kind = VOLUME_LARDER, .subvolume_count = 1};
     all_are_up();
     report.subvolumes = __real_calloc(1, sizeof *report.subvolumes);
     ck_assert_ptr_nonnull(report.subvolumes);
     *report.subvolumes = (struct subvolume_report){
-        .name = "sv00", .state = VOLUME_UP, .quarantined = 3, .plain_files = true};
+        .name = "sv00", .state = VOLUME_UP, .quarantined = 3, .no_xattrs = true};
     (void)volumes_checked(volumes, 0, &report);
     ck_sentence("ready, but corruption is not detected on disks without extended attributes (a:1)");
     ck_assert_uint_eq(verdict.count, 2);

@@ -19,13 +19,13 @@ enum { AT_ONCE = 32, AT_ONCE_BUSY = 4, PAGE = 256 };
 static struct {
     bool cannot_start;
     unsigned started, under_way, repairs;
-    void (*done[PAGE])(void *arg, enum repair_key_end end);
+    void (*done[PAGE])(void *arg, enum repair_key_result end);
     void *arg;
     char last[KEY_MAX + 1];
 } repairs;
 
 bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key, bool copies,
-                      void (*done)(void *arg, enum repair_key_end end), void *arg)
+                      void (*done)(void *arg, enum repair_key_result end), void *arg)
 {
     ck_assert_ptr_eq(worker, &fake_worker);
     ck_assert_ptr_eq(home, fake_worker.loop);
@@ -40,14 +40,14 @@ bool repair_key_start(struct worker *worker, struct loop *home, const struct key
     return true;
 }
 
-static void one_is_done(enum repair_key_end end)
+static void one_is_done(enum repair_key_result end)
 {
     ck_assert_uint_gt(repairs.under_way, 0);
     repairs.done[--repairs.under_way](repairs.arg, end);
 }
 
 /* All that a round has to do; each key ends so. */
-static void round_ends(enum repair_key_end end)
+static void round_ends(enum repair_key_result end)
 {
     repairs.last[0] = 0;
     while (fake_pool.job || repairs.under_way)
@@ -69,7 +69,7 @@ struct sweep *sweep_new(struct worker *worker UNUSED)
     return (struct sweep *)(void *)&fake_sweep;
 }
 
-void sweep_forget(struct sweep *sweep UNUSED)
+void sweep_invalidate(struct sweep *sweep UNUSED)
 {
 }
 
@@ -78,7 +78,7 @@ void sweep_tick(struct sweep *sweep UNUSED)
     fake_sweep.ticks++;
 }
 
-void sweep_demand(struct sweep *sweep UNUSED)
+void sweep_request(struct sweep *sweep UNUSED)
 {
     fake_sweep.demands++;
 }
@@ -106,12 +106,12 @@ struct audit *audit_new(struct worker *worker UNUSED)
     return (struct audit *)(void *)&fake_audit;
 }
 
-void audit_poke(struct audit *audit UNUSED)
+void audit_tick(struct audit *audit UNUSED)
 {
     fake_audit.ticks++;
 }
 
-void audit_demand(struct audit *audit UNUSED)
+void audit_request(struct audit *audit UNUSED)
 {
     fake_audit.demands++;
 }
@@ -180,8 +180,8 @@ uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
     return loss_count;
 }
 
-void volumes_tally(struct volumes *volumes UNUSED, size_t *is_writable, size_t *checked,
-                   size_t *full)
+void volumes_count_states(struct volumes *volumes UNUSED, size_t *is_writable, size_t *checked,
+                          size_t *full)
 {
     *is_writable = *checked = writable;
     *full = 0;
@@ -348,9 +348,9 @@ START_TEST(a_wake_up_ends_the_pause)
     if (_i == 0)
         janitor_wake(janitor);
     else if (_i == 1)
-        janitor_demand_sweep(janitor);
+        janitor_request_sweep(janitor);
     else
-        janitor_demand_audit(janitor);
+        janitor_request_audit(janitor);
     janitor_wake(janitor); /* twice is once */
     time_passes(10);
     ck_assert_ptr_nonnull(fake_pool.job);

@@ -23,13 +23,13 @@ void shards_reply_when_known(struct worker *worker UNUSED, struct http_request *
 }
 
 void shards_broadcast(struct worker *worker UNUSED, const char *method UNUSED,
-                      const char *path UNUSED, unsigned timeout_ms UNUSED, shards_asked *asked,
-                      void *arg)
+                      const char *path UNUSED, unsigned timeout_ms UNUSED,
+                      shards_broadcast_done *asked, void *arg)
 {
     asked(arg, NULL);
 }
 
-unsigned shards_unaware(struct shards *shards UNUSED, bool all UNUSED)
+unsigned shards_with_old_volumes(struct shards *shards UNUSED, bool all UNUSED)
 {
     return 0;
 }
@@ -55,10 +55,10 @@ static struct record *record_of(const char *value, const char *work)
     return &rec;
 }
 
-enum status index_scan_naming(struct index *index UNUSED, const char *text,
-                              bool (*fn)(void *arg, const char *key, size_t len,
-                                         const struct record *rec),
-                              void *arg)
+enum status index_scan_containing(struct index *index UNUSED, const char *text,
+                                  bool (*fn)(void *arg, const char *key, size_t len,
+                                             const struct record *rec),
+                                  void *arg)
 {
     char places[256];
     note("scan");
@@ -86,7 +86,7 @@ enum status index_scan_work(struct index *index UNUSED, const struct buf *start,
     return scanned.fails;
 }
 
-void join_start(struct worker *worker UNUSED, struct http_request *req, const char *address)
+void add_volume_start(struct worker *worker UNUSED, struct http_request *req, const char *address)
 {
     note("join:%s", address);
     http_reply(req, 200, NULL, 0);

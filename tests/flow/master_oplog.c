@@ -24,7 +24,7 @@ static void setup(void)
     fake_etcd_clear();
     ck_assert(oplog_keys_init(&keys, "/t"));
     put_text(keys.head, "10", 0);
-    put_text(keys.writer, WRITER, 77);
+    put_text(keys.leader, WRITER, 77);
     pauses = 0;
     patience = 20;
 }
@@ -32,7 +32,7 @@ static void setup(void)
 static void teardown(void)
 {
     fake_etcd_clear();
-    etcd_answer_free(&etcd.answer);
+    etcd_response_free(&etcd.answer);
 }
 
 /* The lease of ours expires, another master takes over and appends an entry of its own. */
@@ -44,7 +44,7 @@ static void usurp(void)
     struct buf bytes = BUF_INIT;
     char key[OPLOG_KEY_MAX];
     char text[24];
-    struct fake_key *writer = fake_key_find(keys.writer);
+    struct fake_key *writer = fake_key_find(keys.leader);
     writer->created = ++fake_etcd.revision;
     writer->lease = 78;
     memcpy(entry.token, usurper, sizeof usurper);
@@ -65,7 +65,7 @@ static bool may_try(void *arg UNUSED, bool again)
 static enum status append(struct entry *entry)
 {
     const struct oplog_claim claim = {
-        .term = fake_key_find(keys.writer)->created, .lease = 77, .may_try = may_try};
+        .term = fake_key_find(keys.leader)->created, .lease = 77, .may_try = may_try};
     *entry = (struct entry){.first = 11, .count = 3, .ops = "", .ops_len = 0};
     fake_etcd.usurp = usurp;
     return oplog_append(&keys, &etcd, &claim, entry);
@@ -198,7 +198,7 @@ static unsigned seen;
 static enum status see(void *arg UNUSED, const struct entry *entry, size_t size)
 {
     ck_assert_uint_eq(entry->first, 11);
-    ck_assert_uint_eq(size, ENTRY_HEAD);
+    ck_assert_uint_eq(size, ENTRY_HEADER);
     seen++;
     return ST_OK;
 }
@@ -228,15 +228,15 @@ END_TEST
 START_TEST(the_writer_and_the_head_are_of_one_moment)
 {
     struct oplog_view view;
-    int64_t term = fake_key_find(keys.writer)->created;
+    int64_t term = fake_key_find(keys.leader)->created;
     fake_etcd.usurp = usurp;
     fake_etcd.script[1] = FAULT_USURPED;
-    ck_assert_int_eq(oplog_look(&keys, &etcd, 0, &view), ST_OK);
-    ck_assert_str_eq(view.writer, WRITER);
+    ck_assert_int_eq(oplog_read_view(&keys, &etcd, 0, &view), ST_OK);
+    ck_assert_str_eq(view.leader, WRITER);
     ck_assert_int_eq(view.term, term);
     ck_assert_int_eq(view.lease, 77);
     ck_assert_uint_eq(view.head, 10);
-    ck_assert_int_eq(oplog_look(&keys, &etcd, 0, &view), ST_OK);
+    ck_assert_int_eq(oplog_read_view(&keys, &etcd, 0, &view), ST_OK);
     ck_assert_int_ne(view.term, term);
     ck_assert_uint_eq(view.head, 11);
 
@@ -244,10 +244,10 @@ START_TEST(the_writer_and_the_head_are_of_one_moment)
         fake_etcd.requests = 0;
         fake_etcd.script[i] = FAULT_AWAY;
         fake_etcd.script[1 - i] = FAULT_NONE;
-        ck_assert_int_eq(oplog_look(&keys, &etcd, 0, &view), ST_UNAVAILABLE);
+        ck_assert_int_eq(oplog_read_view(&keys, &etcd, 0, &view), ST_UNAVAILABLE);
     }
     put_text(keys.head, "x", 0);
-    ck_assert_int_eq(oplog_look(&keys, &etcd, 0, &view), ST_CORRUPT);
+    ck_assert_int_eq(oplog_read_view(&keys, &etcd, 0, &view), ST_CORRUPT);
 }
 END_TEST
 

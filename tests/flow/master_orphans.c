@@ -151,7 +151,7 @@ START_TEST(a_shard_removes_nothing_while_keys_move)
     *map = (struct shard_map){.number = 2, .count = 2, .since_ms = _i == 2 ? STORED_MS + 1 : 0};
     map->shards[0].name = 1;
     map->shards[1].name = 2;
-    map->self = shard_map_way(map, "/k", 2).to;
+    map->self = shard_map_route(map, "/k", 2).to;
     map->leaves = _i == 1 ? 3 - map->self : 0;
     fake_master.shards = &shards;
     walk_to_file(NAME ".7", STORED_MS);
@@ -373,7 +373,7 @@ START_TEST(stopped)
     ck_trace(_i == 2 ? "lock ask:DELETE(v1:1@0) unlock " : "");
     time_passes(0);
     ck_assert_uint_eq(ends, 1);
-    ck_assert(!counts.whole);
+    ck_assert(!counts.complete);
     ck_assert_uint_eq(counts.orphans, _i == 2);
 }
 END_TEST
@@ -405,8 +405,8 @@ static void play_without_memory(unsigned k)
     ck_assert_uint_eq(counts.orphans, count_words(trace, "ask:DELETE(v1:1@0)"));
     ck_assert_ptr_null(fake_timers);
     /* Where not all directories were listed, they must not pass for free of orphans. */
-    ck_assert(!started || !counts.whole || count_words(trace, "GET:v1:1") == 3);
-    ck_assert(!started || memory.failed || counts.whole);
+    ck_assert(!started || !counts.complete || count_words(trace, "GET:v1:1") == 3);
+    ck_assert(!started || memory.failed || counts.complete);
 }
 
 START_TEST(memory_may_run_out_anywhere)

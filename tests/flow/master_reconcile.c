@@ -53,7 +53,8 @@ void shards_purge(struct worker *worker UNUSED, void (*done)(void *arg, enum sta
     done(arg, ST_INTERNAL);
 }
 
-void volumes_tally(struct volumes *volumes UNUSED, size_t *writable, size_t *checked, size_t *full)
+void volumes_count_states(struct volumes *volumes UNUSED, size_t *writable, size_t *checked,
+                          size_t *full)
 {
     *writable = *checked = *full = 0;
 }
@@ -63,7 +64,7 @@ size_t volumes_members(struct volumes *volumes UNUSED)
     return 0;
 }
 
-void janitor_demand_sweep(struct janitor *janitor UNUSED)
+void janitor_request_sweep(struct janitor *janitor UNUSED)
 {
     note("sweep");
 }

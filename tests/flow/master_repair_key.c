@@ -10,7 +10,7 @@
 
 #define VALUE "HASH00000000000000000000000000000001v1:1,v2:1"
 
-void census_outdate(struct census *census UNUSED)
+void census_invalidate(struct census *census UNUSED)
 {
 }
 
@@ -63,9 +63,9 @@ static void spreading_ends(enum status st, uint64_t moved)
 
 static bool copies;
 static unsigned ends;
-static enum repair_key_end ended;
+static enum repair_key_result ended;
 
-static void has_tended(void *arg, enum repair_key_end end)
+static void has_tended(void *arg, enum repair_key_result end)
 {
     ck_assert_ptr_eq(arg, &ends);
     ck_assert(!fake_lock.held);
@@ -216,7 +216,7 @@ START_TEST(too_few_copies_are_filled_up)
     tend();
     ck_trace("lock spread "); /* there is no garbage */
     ck_assert_int_eq(record_add_place(spreading.rec, "v3:1"), ST_OK);
-    spreading.rec->few_copies = false;
+    spreading.rec->under_replicated = false;
     spreading_ends(ST_OK, 100);
     ck_trace("commit "); /* synced: copies elsewhere may be deleted on the strength of it */
     index_commits();
@@ -245,7 +245,7 @@ START_TEST(other_work_than_before_is_written)
 {
     index_holds(VALUE, "W1;few;");
     tend();
-    spreading.rec->few_copies = false;
+    spreading.rec->under_replicated = false;
     ck_assert_int_eq(record_set_places(spreading.rec, (const char *[]){"v1:1"}, 1), ST_OK);
     ck_assert_int_eq(record_add_garbage(spreading.rec, 0, NAMING_MKV, "v2:1"), ST_OK);
     spreading_ends(ST_OK, 0);
@@ -286,7 +286,7 @@ START_TEST(copies_are_filled_up_before_garbage_is_due)
     tend();
     ck_trace("lock spread ");
     ck_assert_int_eq(record_add_place(spreading.rec, "v3:1"), ST_OK);
-    spreading.rec->few_copies = false;
+    spreading.rec->under_replicated = false;
     spreading_ends(ST_OK, 100);
     index_commits();
     ck_index(VALUE ",v3:1", "W1;due 1700005000;garbage 0 larder v4:1;");

@@ -86,7 +86,7 @@ static struct {
 bool flag_start(struct worker *worker UNUSED, const struct key *key, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg)
 {
-    ck_assert_int_eq(reason, FLAG_FEW);
+    ck_assert_int_eq(reason, FLAG_UNDER_REPLICATED);
     if (++flags.started == flags.fail_at)
         return false;
     ck_assert_int_gt(strcmp(key->bytes, flags.last), 0); /* each once, in order */
@@ -209,7 +209,7 @@ START_TEST(demanded)
     keys_are(40007, VALUE);
     fake_cursor.every = 1000;
     fake_cursor.other = FEW;
-    sweep_demand(sweep);
+    sweep_request(sweep);
     ck_assert(runs()); /* from then on, for who waits for its end */
     sweep_tick(sweep);
     pool_runs();
@@ -225,7 +225,7 @@ START_TEST(fewer_volumes_than_copies)
 {
     keys_are(9, FEW);
     keeping = 2;
-    sweep_demand(sweep);
+    sweep_request(sweep);
     sweep_tick(sweep);
     runs_to_the_end();
     ck_assert_uint_eq(flags.started, 0);
@@ -269,7 +269,7 @@ START_TEST(what_fails_is_repeated)
     static const uint64_t pauses[] = {1000, 2000, 4000, 8000, 16000, 32000, 60000, 60000};
     keys_are(PAGE + 1, VALUE);
     volume_is_lost();
-    sweep_demand(sweep);
+    sweep_request(sweep);
     for (int i = 0; i < 8; i++) {
         memset(flags.last, 0, sizeof flags.last);
         flags.fail_at = _i == 0 ? flags.started + 3 : 0;
@@ -282,7 +282,7 @@ START_TEST(what_fails_is_repeated)
             one_is_flagged(ST_NO_SPACE);
         }
         if (_i == 4)
-            sweep_forget(sweep); /* another master has written */
+            sweep_invalidate(sweep); /* another master has written */
         runs_to_the_end();
         ck_assert(runs());
         time_passes(pauses[i] - 1);

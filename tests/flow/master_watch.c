@@ -20,7 +20,7 @@ static void setup(void)
     fake_config.max_watchers = 2;
     fake_master.changes = changes_new((size_t)64 << 10);
     ck_assert_ptr_nonnull(fake_master.changes);
-    changes_lose(fake_master.changes, 100);
+    changes_reset(fake_master.changes, 100);
     method = HTTP_GET;
     fake_posts.wait = true; /* who feeds the ring holds its lock */
     client.path = "/a";
@@ -160,7 +160,7 @@ START_TEST(long_runs_go_in_pieces)
     key[sizeof key - 1] = 0;
     changes_free(fake_master.changes);
     fake_master.changes = changes_new((size_t)1 << 20);
-    changes_lose(fake_master.changes, 100);
+    changes_reset(fake_master.changes, 100);
     for (unsigned i = 1; i <= 200; i++)
         put(key, 100 + i);
     ask("watch&since=100");
@@ -176,7 +176,7 @@ START_TEST(others_events_are_passed_over)
 {
     changes_free(fake_master.changes);
     fake_master.changes = changes_new((size_t)1 << 20);
-    changes_lose(fake_master.changes, 100);
+    changes_reset(fake_master.changes, 100);
     for (unsigned i = 1; i <= 3000; i++)
         put("/b", 100 + i);
     put("/a", 3101);

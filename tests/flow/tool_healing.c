@@ -171,9 +171,9 @@ START_TEST(a_volume_with_keys_is_not_removed)
 {
     answer("POST", "http://m:1/admin/remove-volume", 409, "5 keys still have a copy there\n");
     answer("POST", "http://m:1/admin/remove-volume?lost", 200, "removed\n");
-    ck_assert_int_eq(fake_run(removevolume_run, "-m m:1 a:1"), EXIT_FAILED);
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 a:1"), EXIT_FAILED);
     ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 0);
-    ck_assert_int_eq(fake_run(removevolume_run, "-m m:1 --lost a:1"), EXIT_OK);
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 --lost a:1"), EXIT_OK);
 }
 END_TEST
 
@@ -181,9 +181,9 @@ START_TEST(a_replaced_volume_is_accepted)
 {
     answer("POST", "http://m:1/admin/add-volume", 200, "it was there\n");
     answer("POST", "http://m:1/admin/add-volume?replace", 200, "accepted\n");
-    ck_assert_int_eq(fake_run(addvolume_run, "-m m:1 a:1"), EXIT_OK);
+    ck_assert_int_eq(fake_run(add_volume_run, "-m m:1 a:1"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/add-volume?replace"), 0);
-    ck_assert_int_eq(fake_run(addvolume_run, "-m m:1 --replace a:1"), EXIT_OK);
+    ck_assert_int_eq(fake_run(add_volume_run, "-m m:1 --replace a:1"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/add-volume"), 1);
 }
 END_TEST

@@ -265,12 +265,12 @@ static inline int twin_bypass(int fd, bool on)
     (void)pthread_mutex_lock(&faults.lock);
     faults.bypasses += on;
     (void)pthread_mutex_unlock(&faults.lock);
-    return through_cache ? 0 : disk_real.bypass(fd, on);
+    return through_cache ? 0 : disk_real.set_direct(fd, on);
 }
 
 static inline void twin_forget(int fd, uint64_t offset, uint64_t len)
 {
-    disk_real.forget(fd, offset, len);
+    disk_real.drop_cache(fd, offset, len);
 }
 
 /* The test says what is in the page cache: the kernel drops pages when it likes. */
@@ -281,7 +281,7 @@ static inline int twin_cached(int fd UNUSED, uint64_t offset UNUSED, uint64_t le
 
 static inline int twin_spread(int fd, uint64_t offset, uint64_t len)
 {
-    return fault_now("spread") ? -1 : disk_real.spread(fd, offset, len);
+    return fault_now("spread") ? -1 : disk_real.start_writeback(fd, offset, len);
 }
 
 /* What matters is that it was asked for: waiting for a real disk would only take time. */
@@ -305,9 +305,9 @@ static inline int twin_sync_all(int fd UNUSED)
     return 0;
 }
 
-static inline enum disk_sharing twin_sharing(int fd UNUSED)
+static inline enum disk_syncfs_use twin_sharing(int fd UNUSED)
 {
-    return DISK_SHARES_ALL;
+    return DISK_SYNCFS_ALWAYS;
 }
 
 static inline int twin_written(int fd UNUSED)
@@ -363,7 +363,7 @@ static inline int twin_set_attribute(int fd, const char *name, const void *value
 
 static inline ssize_t twin_attribute(int fd, const char *name, void *to, size_t max)
 {
-    return fault_now("attribute") ? -1 : disk_real.attribute(fd, name, to, max);
+    return fault_now("attribute") ? -1 : disk_real.get_attribute(fd, name, to, max);
 }
 
 static const struct disk twin = {
@@ -373,21 +373,21 @@ static const struct disk twin = {
     .write = twin_write,
     .read = twin_read,
     .read_cached = twin_read_cached,
-    .bypass = twin_bypass,
-    .forget = twin_forget,
+    .set_direct = twin_bypass,
+    .drop_cache = twin_forget,
     .cached = twin_cached,
-    .spread = twin_spread,
+    .start_writeback = twin_spread,
     .sync = twin_sync,
     .sync_all = twin_sync_all,
-    .sharing = twin_sharing,
-    .written = twin_written,
+    .syncfs_use = twin_sharing,
+    .wait_writeback = twin_written,
     .rename = twin_rename,
     .unlink = twin_unlink,
     .mkdir = twin_mkdir,
     .stat = twin_stat,
     .stat_at = twin_stat_at,
     .set_attribute = twin_set_attribute,
-    .attribute = twin_attribute,
+    .get_attribute = twin_attribute,
 };
 
 #endif

@@ -129,7 +129,7 @@ static inline int ask(const char *method, const char *path, const char *body, si
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u%s", server_port(volume), path);
     struct http_call_spec spec = {.method = method,
                                   .url = url,
-                                  .fields = fields,
+                                  .headers = fields,
                                   .has_body = body != NULL,
                                   .body_length = in_chunks ? -1 : (int64_t)len,
                                   .read = send_more,

@@ -48,7 +48,7 @@ static enum status get(const char *method, const char *at, const char *field)
     const char *fields[] = {field, NULL};
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u%s", server_port(volume), at);
     struct http_call_spec spec = {
-        .method = method, .url = url, .fields = fields, .timeout_ms = 20000};
+        .method = method, .url = url, .headers = fields, .timeout_ms = 20000};
     return http_fetch(fetcher, &spec);
 }
 

@@ -201,7 +201,7 @@ static void *ask_once(void *arg)
                    asker->port);
     const char *const fields[] = {field, NULL};
     const struct http_call_spec spec = {
-        .method = "PUT", .url = url, .fields = fields, .timeout_ms = PATIENCE_MS};
+        .method = "PUT", .url = url, .headers = fields, .timeout_ms = PATIENCE_MS};
     asker->status = own && !http_fetch(own, &spec) ? http_fetch_status(own) : -1;
     http_fetcher_free(own);
     return NULL;

@@ -55,7 +55,7 @@ static int put_with(struct http_fetcher *own, const char *path, const char *fiel
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u%s", server_port(volume), path);
     struct http_call_spec spec = {.method = "PUT",
                                   .url = url,
-                                  .fields = fields,
+                                  .headers = fields,
                                   .has_body = true,
                                   .body_length = (int64_t)len,
                                   .read = send_more,

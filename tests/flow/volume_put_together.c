@@ -84,9 +84,9 @@ static bool has_no_temp_files(void)
 /* Finishes the first `count` of them together; what could not be begun has its result already. */
 static void put_all(unsigned count, enum status results[VALUES])
 {
-    struct store_at where[VALUES];
+    struct store_op where[VALUES];
     struct writing_end ends[VALUES] = {0};
-    struct writing_last list[VALUES];
+    struct writing_item list[VALUES];
     unsigned whose[VALUES];
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++) {
@@ -101,7 +101,7 @@ static void put_all(unsigned count, enum status results[VALUES])
             writing_abort(value);
             continue;
         }
-        list[n] = (struct writing_last){.value = value, .end = &ends[i]};
+        list[n] = (struct writing_item){.writing = value, .end = &ends[i]};
         whose[n++] = i;
     }
     writing_finish_many(list, n);

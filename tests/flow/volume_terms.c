@@ -77,7 +77,7 @@ static int ask_as(const char *method, const char *at, const char *term, const ch
     const char *const fields[] = {term, field, NULL};
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u%s", server_port(volume), at);
     const struct http_call_spec spec = {
-        .method = method, .url = url, .fields = fields, .timeout_ms = PATIENCE_MS};
+        .method = method, .url = url, .headers = fields, .timeout_ms = PATIENCE_MS};
     int status = own && !http_fetch(own, &spec) ? http_fetch_status(own) : -1;
     http_fetcher_free(own);
     return status;

@@ -44,7 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         check(used == used_in_pieces, "the same bytes");
         check(whole.status == pieces.status && whole.status >= 200 && whole.status <= 599,
               "a final status");
-        check(whole.got == body.len && whole_body.len == body.len, "the same body");
+        check(whole.received == body.len && whole_body.len == body.len, "the same body");
         check(!body.len || !memcmp(whole_body.data, body.data, body.len), "the same bytes of it");
         size_t nuls = 0;
         for (size_t i = 0; i < whole.head.len; i++)

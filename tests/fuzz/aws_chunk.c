@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         enum aws_chunk_event event = aws_chunk_next(&chunk, (char)bytes[i]);
         check(!broken || event == AWS_CHUNK_BAD, "broken stays broken");
         broken = event == AWS_CHUNK_BAD;
-        if (event == AWS_CHUNK_OVER || event == AWS_CHUNK_TRAILER)
+        if (event == AWS_CHUNK_END || event == AWS_CHUNK_TRAILER)
             check(strlen(chunk.value) < sizeof chunk.line, "a value is within the line");
         check(!aws_chunk_complete(&chunk) || (!broken && !chunk.left), "complete is whole");
     }

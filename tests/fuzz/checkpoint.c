@@ -13,7 +13,7 @@ struct seen {
     struct buf last;
 };
 
-static enum status see_head(void *arg, const struct checkpoint_head *head)
+static enum status see_head(void *arg, const struct checkpoint_header *head)
 {
     struct seen *seen = arg;
     check(strlen(head->id) == IDENTITY_SIZE, "an id is whole");
@@ -56,10 +56,11 @@ static enum status read_all(const char *data, size_t len, size_t piece, struct s
         return ST_NO_MEMORY;
     enum status st = ST_OK;
     for (size_t at = 0; at < len && !st; at += piece)
-        st = checkpoint_reader_take(reader, data + at, len - at < piece ? len - at : piece);
-    bool whole = checkpoint_reader_whole(reader);
-    check(!whole || checkpoint_reader_point(reader)->entries == seen->entries, "counts are right");
-    check(!whole || checkpoint_reader_point(reader)->bytes == seen->bytes, "so are bytes");
+        st = checkpoint_reader_feed(reader, data + at, len - at < piece ? len - at : piece);
+    bool whole = checkpoint_reader_complete(reader);
+    check(!whole || checkpoint_reader_position(reader)->entries == seen->entries,
+          "counts are right");
+    check(!whole || checkpoint_reader_position(reader)->bytes == seen->bytes, "so are bytes");
     checkpoint_reader_free(reader);
     return st;
 }

@@ -14,7 +14,7 @@ static void read_as_headers(char *lines)
     const char *why;
     for (const char *name, *value;
          head.header_count < 8 && stored_headers_next(&lines, &name, &value);)
-        head.fields[head.header_count++] = (struct http_header){name, value};
+        head.headers[head.header_count++] = (struct http_header){name, value};
     bool refused = checksum_read_request(&request, &head, &why) != ST_OK;
     check(refused == (why != NULL), "a refusal has a reason");
 }

@@ -38,7 +38,7 @@ static struct outcome decode(const char *bytes, size_t len, size_t piece, size_t
                 out.sum = out.sum * 31 + (unsigned char)data[i];
             out.body += n;
             out.used += n;
-            http_chunk_took(&chunk, n);
+            http_chunk_consume(&chunk, n);
         } while (out.used < have);
     }
     return out;

@@ -6,7 +6,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct credentials *c = credentials_of(bytes, len);
     struct account *a = NULL;
     if (c && credentials_find(c, "K", &a))
-        check(*account_secret(a) && account_sees(a, "/", 1), "it has a secret and some keys");
+        check(*account_secret(a) && account_may_see(a, "/", 1), "it has a secret and some keys");
     credentials_free(c);
     account_release(a);
     return 0;

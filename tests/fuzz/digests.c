@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     const char *why;
     buf_add(&text, bytes, len);
     const char *value = buf_text(&text);
-    const struct http_head head = {.fields = {{"Content-Digest", value}, {"Digest", value}},
+    const struct http_head head = {.headers = {{"Content-Digest", value}, {"Digest", value}},
                                    .header_count = 2};
     bool refused = digests_new(&digests, &head, &why) != ST_OK;
     check(refused == (why != NULL), "a refusal has a reason");

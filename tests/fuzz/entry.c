@@ -28,8 +28,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct buf again = BUF_INIT;
     struct entry entry;
     buf_add(&copy, bytes, len);
-    if (len >= ENTRY_HEAD)
-        check(md5_pair(copy.data, DIGEST, copy.data + ENTRY_HEAD, len - ENTRY_HEAD,
+    if (len >= ENTRY_HEADER)
+        check(md5_pair(copy.data, DIGEST, copy.data + ENTRY_HEADER, len - ENTRY_HEADER,
                        (unsigned char *)copy.data + DIGEST) == ST_OK,
               "a digest");
     if (entry_decode(&entry, buf_text(&copy), len) == ST_OK) {

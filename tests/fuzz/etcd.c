@@ -1,5 +1,5 @@
 /* etcd's answers: whatever it is, it is taken whole or refused, and freed. */
-#include "common/format/etcd_answer.h"
+#include "common/format/etcd_response.h"
 
 #include <string.h>
 
@@ -7,15 +7,15 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct etcd_answer answer;
-    enum status st = etcd_answer_parse(&answer, (const char *)bytes, len);
+    struct etcd_response answer;
+    enum status st = etcd_response_parse(&answer, (const char *)bytes, len);
     for (size_t i = 0; i < answer.count && st == ST_OK; i++) {
         const struct etcd_kv *kv = &answer.kvs[i];
         check(kv->key && kv->value && !kv->key[kv->key_len] && !kv->value[kv->value_len],
               "texts end in a NUL");
-        check(etcd_answer_find(&answer, kv->key) || strlen(kv->key) < kv->key_len, "it is found");
+        check(etcd_response_find(&answer, kv->key) || strlen(kv->key) < kv->key_len, "it is found");
     }
     check(answer.code == 0 || answer.message[0], "a refusal has a reason");
-    etcd_answer_free(&answer);
+    etcd_response_free(&answer);
     return 0;
 }

@@ -20,7 +20,7 @@ static void check_fields(const struct http_head *head)
     size_t hosts = 0;
     check(head->header_count <= HTTP_HEADERS_MAX, "at most 100 fields");
     for (size_t i = 0; i < head->header_count; i++) {
-        const struct http_header *field = &head->fields[i];
+        const struct http_header *field = &head->headers[i];
         check(*field->name && !strpbrk(field->name, " \t\r\n:"), "a name is a token");
         check(!strpbrk(field->value, "\r\n"), "a value is one line");
         check(!strchr(" \t", *field->value) || !*field->value, "no white space before a value");

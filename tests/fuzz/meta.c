@@ -14,10 +14,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     char etag[META_ETAG];
     buf_adds(&text, "I1 0 ");
     buf_add(&text, bytes, len);
-    if (meta_look(&meta, text.data, 0, "")) {
+    if (meta_decode(&meta, text.data, 0, "")) {
         meta_encode(&again, &meta, 0, "");
-        check(meta_look(&read, again.data, 0, "") && read.size == meta.size &&
-                  read.time_ms == meta.time_ms && !strcmp(read.fields, meta.fields),
+        check(meta_decode(&read, again.data, 0, "") && read.size == meta.size &&
+                  read.time_ms == meta.time_ms && !strcmp(read.headers, meta.headers),
               "written again, it is the same");
         meta_etag(&meta, "", etag);
         check(strchr(etag + 1, '"') == etag + strlen(etag) - 1, "a tag stands in quotes");

@@ -36,7 +36,7 @@ static void check_path(const struct key *key, uint64_t generation, enum naming n
         check(name_parse(buf_text(&path), path.len, &again, &parsed, &as) == ST_OK,
               "a path is a name");
         check(same_key(key, &again) && parsed == generation, "a name tells its key");
-        check(as == naming || (generation == 0 && name_same(key)), "and its naming");
+        check(as == naming || (generation == 0 && name_is_same_in_both(key)), "and its naming");
     }
     buf_free(&path);
 }

@@ -14,12 +14,13 @@ static void check_owner(const char *text)
     if (owner_parse(&owner, text)) {
         owner_write(&owner, &out);
         check(owner_parse(&again, buf_text(&out)), "an owner is read again");
-        check(strcmp(owner.store, again.store) == 0 && strcmp(owner.turn.id, again.turn.id) == 0 &&
-                  owner.turn.number == again.turn.number && strcmp(owner.place, again.place) == 0 &&
-                  strcmp(owner.master, again.master) == 0,
+        check(strcmp(owner.store, again.store) == 0 &&
+                  strcmp(owner.epoch.id, again.epoch.id) == 0 &&
+                  owner.epoch.number == again.epoch.number &&
+                  strcmp(owner.place, again.place) == 0 && strcmp(owner.master, again.master) == 0,
               "and is the same");
     } else {
-        check(!owner.store[0] && !owner.turn.id[0], "who cannot be read is nobody");
+        check(!owner.store[0] && !owner.epoch.id[0], "who cannot be read is nobody");
     }
     buf_free(&out);
 }
@@ -63,7 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     check_owner(text);
     check_turn(text);
     check_list(text);
-    (void)owner_of_file(text);
+    (void)owner_shard_of_file(text);
     free(text);
     return 0;
 }

@@ -18,8 +18,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     if (query_headers_merge(&head, &merged) || !merged)
         return 0;
     for (size_t i = 0; i < merged->header_count; i++)
-        check(!strpbrk(merged->fields[i].name, ": \r\n") &&
-                  !strpbrk(merged->fields[i].value, "\r\n"),
+        check(!strpbrk(merged->headers[i].name, ": \r\n") &&
+                  !strpbrk(merged->headers[i].value, "\r\n"),
               "a parameter cannot add further headers");
     free(merged);
     return 0;

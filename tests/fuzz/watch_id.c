@@ -16,7 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         check(watch_id_parse(&again, buf_text(&out)), "an id is read again");
         check(id.last == again.last && id.count == again.count, "and has the same shards");
         for (size_t i = 0; i < id.count; i++)
-            check(id.places[i].seen == again.places[i].seen, "and numbers");
+            check(id.positions[i].seen == again.positions[i].seen, "and numbers");
     }
     buf_free(&out);
     free(text);

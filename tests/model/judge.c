@@ -20,11 +20,11 @@ int judge(const char *owner, const char *store, const char *place, const char *t
                                 .place = place,
                                 .volume = place,
                                 .has_epoch = true,
-                                .knows = last >= 0,
+                                .knows_epoch = last >= 0,
                                 .last = (uint64_t)last, /* means nothing where it is not known */
                                 .fresh = fresh,
                                 .restored = restored};
-    if ((owner[0] && !owner_parse(&has, owner)) || !owner_parse_epoch(&is.turn, turn))
+    if ((owner[0] && !owner_parse(&has, owner)) || !owner_parse_epoch(&is.epoch, turn))
         return -1;
     return (int)ownership_judge(&is, why);
 }

@@ -68,9 +68,9 @@ static inline void add_own(struct buf *entries)
 static inline void make_stream(char mark)
 {
     static const struct checkpoint_sink sink = {NULL, no_entry, note_block};
-    const struct checkpoint_head head = {"0123456789abcdef0123456789abcdef",
-                                         "fedcba9876543210fedcba9876543210", 77, 1700000000000};
-    struct checkpoint_point point;
+    const struct checkpoint_header head = {"0123456789abcdef0123456789abcdef",
+                                           "fedcba9876543210fedcba9876543210", 77, 1700000000000};
+    struct checkpoint_position point;
     struct buf entries = BUF_INIT;
     buf_clear(&stream);
     ck_assert_int_eq(checkpoint_begin(&stream, &head, &point), ST_OK);
@@ -92,7 +92,7 @@ static inline void make_stream(char mark)
     buf_free(&entries);
     end_count = 0;
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, NULL);
-    ck_assert_int_eq(checkpoint_reader_take(reader, stream.data, stream.len), ST_OK);
+    ck_assert_int_eq(checkpoint_reader_feed(reader, stream.data, stream.len), ST_OK);
     checkpoint_reader_free(reader);
 }
 
@@ -163,8 +163,8 @@ static inline struct checkpoint_load *load_all(enum checkpoint_load_kind kind)
     struct checkpoint_load *load;
     ck_assert_int_eq(checkpoint_load_begin(&load, dir, kind, &why), ST_OK);
     struct checkpoint_reader *reader = checkpoint_reader_new(&checkpoint_load_sink, load);
-    ck_assert_int_eq(checkpoint_reader_take(reader, stream.data, stream.len), ST_OK);
-    ck_assert(checkpoint_reader_whole(reader));
+    ck_assert_int_eq(checkpoint_reader_feed(reader, stream.data, stream.len), ST_OK);
+    ck_assert(checkpoint_reader_complete(reader));
     checkpoint_reader_free(reader);
     return load;
 }

@@ -86,7 +86,8 @@ START_TEST(rights_and_prefixes_outlive_a_reload)
     struct account *a = signer.account;
     ck_assert(account_may(a, RIGHT_READ, "/a/", 3) && account_may(a, RIGHT_WRITE, "/b cd", 5));
     ck_assert(!account_may(a, RIGHT_ADMIN, "/a/", 3) && !account_may(a, RIGHT_READ, "/a/", 2));
-    ck_assert(account_sees(a, "/", 1) && account_sees(a, "/a/x", 4) && !account_sees(a, "/d", 2));
+    ck_assert(account_may_see(a, "/", 1) && account_may_see(a, "/a/x", 4) &&
+              !account_may_see(a, "/d", 2));
     ck_assert(credentials_find(credentials, "L", &a) && account_may(a, RIGHT_WRITE, "/x", 2));
     account_release(a);
     ck_assert(account_may(NULL, RIGHT_ADMIN, "/", 1));
@@ -185,7 +186,7 @@ START_TEST(any_key_can_be_granted_and_signed_for)
         ck_assert(!check(buf_text(&text)));
         ck_assert(account_may(signer.account, RIGHT_READ, key, sizeof key));
         key[below(sizeof key)] ^= 1;
-        ck_assert(!account_sees(signer.account, key, sizeof key));
+        ck_assert(!account_may_see(signer.account, key, sizeof key));
         buf_free(&target);
         buf_free(&text);
     }

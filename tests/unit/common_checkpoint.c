@@ -20,7 +20,7 @@ struct told {
     enum status refusal; /* what the sink returns for an entry */
 };
 
-static enum status told_head(void *arg, const struct checkpoint_head *head)
+static enum status told_head(void *arg, const struct checkpoint_header *head)
 {
     struct told *told = arg;
     buf_addf(&told->text, "head %s %s %llu %llu\n", head->id, head->store,
@@ -67,14 +67,14 @@ static void add_entries(struct buf *entries, int block)
     }
 }
 
-static const struct checkpoint_head some_head = {
+static const struct checkpoint_header some_head = {
     "0123456789abcdef0123456789abcdef", "fedcba9876543210fedcba9876543210", 77, 1700000000000ULL};
 
 static struct buf make_stream(void)
 {
     struct buf out = BUF_INIT;
     struct buf entries = BUF_INIT;
-    struct checkpoint_point point;
+    struct checkpoint_position point;
     ck_assert_int_eq(checkpoint_begin(&out, &some_head, &point), ST_OK);
     for (int block = 0; block < BLOCKS; block++) {
         add_entries(&entries, block);
@@ -92,7 +92,7 @@ static enum status feed(struct checkpoint_reader *reader, const char *data, size
 {
     enum status st = ST_OK;
     for (size_t at = 0; at < len && !st; at += piece)
-        st = checkpoint_reader_take(reader, data + at, len - at < piece ? len - at : piece);
+        st = checkpoint_reader_feed(reader, data + at, len - at < piece ? len - at : piece);
     return st;
 }
 
@@ -103,9 +103,9 @@ static bool reads_whole(const char *data, size_t len)
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
     ck_assert_ptr_nonnull(reader);
     enum status st = feed(reader, data, len, len);
-    bool whole = !st && checkpoint_reader_whole(reader);
+    bool whole = !st && checkpoint_reader_complete(reader);
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
-        ck_assert_str_ne(checkpoint_reader_fault(reader), "");
+        ck_assert_str_ne(checkpoint_reader_error(reader), "");
     checkpoint_reader_free(reader);
     told_free(&told);
     return whole;
@@ -114,8 +114,8 @@ static bool reads_whole(const char *data, size_t len)
 static void find_blocks(const struct buf *stream, struct told *told)
 {
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, told);
-    ck_assert_int_eq(checkpoint_reader_take(reader, stream->data, stream->len), ST_OK);
-    ck_assert(checkpoint_reader_whole(reader));
+    ck_assert_int_eq(checkpoint_reader_feed(reader, stream->data, stream->len), ST_OK);
+    ck_assert(checkpoint_reader_complete(reader));
     checkpoint_reader_free(reader);
     ck_assert_uint_eq(told->end_count, BLOCKS + 2); /* head and end */
 }
@@ -131,10 +131,10 @@ START_TEST(what_is_written_is_read)
         struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
         ck_assert(!checkpoint_reader_begun(reader));
         ck_assert_int_eq(feed(reader, stream.data, stream.len, piece), ST_OK);
-        ck_assert(checkpoint_reader_whole(reader));
-        ck_assert_uint_eq(checkpoint_reader_point(reader)->entries, ENTRIES);
+        ck_assert(checkpoint_reader_complete(reader));
+        ck_assert_uint_eq(checkpoint_reader_position(reader)->entries, ENTRIES);
         ck_assert_uint_eq(checkpoint_reader_offset(reader), stream.len);
-        ck_assert_uint_eq(checkpoint_reader_head(reader)->sequence, 77);
+        ck_assert_uint_eq(checkpoint_reader_header(reader)->sequence, 77);
         ck_assert_str_eq(buf_text(checkpoint_reader_key(reader)), "/k32");
         if (!first.len)
             buf_add(&first, told.text.data, told.text.len);
@@ -154,7 +154,7 @@ END_TEST
 START_TEST(an_empty_index_has_a_checkpoint)
 {
     struct buf stream = BUF_INIT;
-    struct checkpoint_point point;
+    struct checkpoint_position point;
     ck_assert_int_eq(checkpoint_begin(&stream, &some_head, &point), ST_OK);
     ck_assert_int_eq(checkpoint_end(&stream, &point), ST_OK);
     ck_assert(reads_whole(stream.data, stream.len));
@@ -232,12 +232,12 @@ START_TEST(it_goes_on_behind_any_block)
         size_t part = stream.len - end < 9 ? stream.len - end : 9;
         struct told told = {0};
         struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
-        ck_assert_int_eq(checkpoint_reader_take(reader, stream.data, end + part), ST_OK);
+        ck_assert_int_eq(checkpoint_reader_feed(reader, stream.data, end + part), ST_OK);
         ck_assert_uint_eq(checkpoint_reader_offset(reader), end);
-        checkpoint_reader_cut(reader);
-        ck_assert_int_eq(checkpoint_reader_take(reader, stream.data + end, stream.len - end),
+        checkpoint_reader_drop_partial(reader);
+        ck_assert_int_eq(checkpoint_reader_feed(reader, stream.data + end, stream.len - end),
                          ST_OK);
-        ck_assert(checkpoint_reader_whole(reader));
+        ck_assert(checkpoint_reader_complete(reader));
         ck_assert_str_eq(buf_text(&told.text), buf_text(&all.text));
         checkpoint_reader_free(reader);
         told_free(&told);
@@ -255,8 +255,8 @@ START_TEST(a_second_writer_continues_the_first)
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
     struct told all = {0};
     find_blocks(&stream, &all);
-    ck_assert_int_eq(checkpoint_reader_take(reader, stream.data, all.ends[2]), ST_OK);
-    struct checkpoint_point point = *checkpoint_reader_point(reader);
+    ck_assert_int_eq(checkpoint_reader_feed(reader, stream.data, all.ends[2]), ST_OK);
+    struct checkpoint_position point = *checkpoint_reader_position(reader);
     struct buf rest = BUF_INIT;
     struct buf entries = BUF_INIT;
     for (int block = 2; block < BLOCKS; block++) {
@@ -280,7 +280,7 @@ static bool block_reads(const char *const *keys, size_t count, uint64_t claimed)
 {
     struct buf out = BUF_INIT;
     struct buf entries = BUF_INIT;
-    struct checkpoint_point point;
+    struct checkpoint_position point;
     ck_assert_int_eq(checkpoint_begin(&out, &some_head, &point), ST_OK);
     for (size_t i = 0; i < count; i++)
         checkpoint_add(&entries, keys[i], strlen(keys[i]), "v", 1);
@@ -312,16 +312,16 @@ START_TEST(what_is_none_is_refused_at_once)
     struct told told = {0};
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
     char huge[] = "LARDERCP\0\0\0\1H\xff\xff\xff\xff";
-    ck_assert_int_eq(checkpoint_reader_take(reader, "#!/bin/sh\necho hello\n", 21), ST_CORRUPT);
-    ck_assert_ptr_nonnull(strstr(checkpoint_reader_fault(reader), "not a larder checkpoint"));
-    ck_assert_int_eq(checkpoint_reader_take(reader, "x", 1), ST_CORRUPT); /* it stays so */
+    ck_assert_int_eq(checkpoint_reader_feed(reader, "#!/bin/sh\necho hello\n", 21), ST_CORRUPT);
+    ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "not a larder checkpoint"));
+    ck_assert_int_eq(checkpoint_reader_feed(reader, "x", 1), ST_CORRUPT); /* it stays so */
     checkpoint_reader_reset(reader);
-    ck_assert_int_eq(checkpoint_reader_take(reader, "LARDERCP\0\0\0\2", 12), ST_NOT_IMPLEMENTED);
-    ck_assert_ptr_nonnull(strstr(checkpoint_reader_fault(reader), "version 2"));
+    ck_assert_int_eq(checkpoint_reader_feed(reader, "LARDERCP\0\0\0\2", 12), ST_NOT_IMPLEMENTED);
+    ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "version 2"));
     checkpoint_reader_reset(reader);
     /* Before memory is taken for it. */
-    ck_assert_int_eq(checkpoint_reader_take(reader, huge, sizeof huge), ST_CORRUPT);
-    ck_assert_ptr_nonnull(strstr(checkpoint_reader_fault(reader), "too large"));
+    ck_assert_int_eq(checkpoint_reader_feed(reader, huge, sizeof huge), ST_CORRUPT);
+    ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "too large"));
     checkpoint_reader_free(reader);
     told_free(&told);
 }
@@ -332,8 +332,8 @@ START_TEST(a_refusal_of_the_sink_ends_it)
     struct buf stream = make_stream();
     struct told told = {.refusal = ST_NO_SPACE};
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
-    ck_assert_int_eq(checkpoint_reader_take(reader, stream.data, stream.len), ST_NO_SPACE);
-    ck_assert(!checkpoint_reader_whole(reader));
+    ck_assert_int_eq(checkpoint_reader_feed(reader, stream.data, stream.len), ST_NO_SPACE);
+    ck_assert(!checkpoint_reader_complete(reader));
     checkpoint_reader_free(reader);
     told_free(&told);
     buf_free(&stream);

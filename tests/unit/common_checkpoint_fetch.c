@@ -100,7 +100,7 @@ static void stop_master(void)
 static enum status fetch_index(const char *other)
 {
     const char *const masters[] = {other ? other : master.url, other ? master.url : NULL, NULL};
-    struct checkpoint_head head = {0};
+    struct checkpoint_header head = {0};
     enum status st = checkpoint_load_fetch(masters, dir, NULL, NULL, &head, &why);
     if (!st) {
         ck_assert_uint_eq(head.sequence, 77);
@@ -160,7 +160,7 @@ END_TEST
 START_TEST(nobody_answers)
 {
     static const char *const masters[] = {"http://127.0.0.1:1", "http://127.0.0.1:2", NULL};
-    struct checkpoint_head head;
+    struct checkpoint_header head;
     ck_assert_int_eq(checkpoint_load_fetch(masters, dir, NULL, NULL, &head, &why), ST_UNAVAILABLE);
     ck_assert_ptr_nonnull(strstr(buf_text(&why), "no master responds"));
 }
@@ -196,7 +196,7 @@ static bool stop_soon(void *arg)
 START_TEST(it_can_be_stopped)
 {
     const char *const masters[] = {master.url, NULL};
-    struct checkpoint_head head;
+    struct checkpoint_header head;
     start_master(_i ? "s" : "b", 0);
     stop_questions = 0;
     ck_assert_int_eq(checkpoint_load_fetch(masters, dir, stop_soon, NULL, &head, &why), ST_CLOSED);
@@ -210,7 +210,7 @@ START_TEST(patience_ends)
     static const struct checkpoint_sink sink = {NULL, no_entry, NULL};
     const char *const masters[] = {master.url, NULL};
     start_master(_i == 0 ? "s" : _i == 1 ? "b" : "c", (size_t)100);
-    struct checkpoint_fetch fetch = {.masters = masters, .patience_ms = 700};
+    struct checkpoint_fetch fetch = {.masters = masters, .timeout_ms = 700};
     fetch.reader = checkpoint_reader_new(&sink, NULL);
     enum status st = checkpoint_fetch(&fetch, &why);
     ck_assert_int_eq(st, _i == 0 ? ST_PEER_TIMEOUT : ST_PEER);

@@ -56,10 +56,10 @@ END_TEST
 START_TEST(what_is_begun_anew_forgets_the_first)
 {
     struct checkpoint_load *load = load_all(CHECKPOINT_LOAD_COPY);
-    ck_assert_int_eq(checkpoint_load_anew(load), ST_OK);
+    ck_assert_int_eq(checkpoint_load_restart(load), ST_OK);
     make_stream('b');
     struct checkpoint_reader *reader = checkpoint_reader_new(&checkpoint_load_sink, load);
-    ck_assert_int_eq(checkpoint_reader_take(reader, stream.data, stream.len), ST_OK);
+    ck_assert_int_eq(checkpoint_reader_feed(reader, stream.data, stream.len), ST_OK);
     checkpoint_reader_free(reader);
     ck_assert_int_eq(checkpoint_load_finish(load, &why), ST_OK);
     checkpoint_load_free(load);
@@ -101,7 +101,7 @@ START_TEST(a_disk_that_takes_no_more)
     limit.rlim_cur = 4096;
     ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
     struct checkpoint_reader *reader = checkpoint_reader_new(&checkpoint_load_sink, load);
-    enum status st = checkpoint_reader_take(reader, stream.data, stream.len);
+    enum status st = checkpoint_reader_feed(reader, stream.data, stream.len);
     if (!st) /* all of it was in one batch */
         st = checkpoint_load_finish(load, &why);
     ck_assert_int_ne(st, ST_OK);

@@ -6,7 +6,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/text.h"
-#include "common/format/etcd_answer.h"
+#include "common/format/etcd_response.h"
 #include "tests/unit/suite.h"
 
 static void encode(struct buf *out, struct buf *ops)
@@ -137,14 +137,14 @@ END_TEST
 
 /* --- etcd --- */
 
-static enum status parse(struct etcd_answer *answer, const char *text)
+static enum status parse(struct etcd_response *answer, const char *text)
 {
-    return etcd_answer_parse(answer, text, strlen(text));
+    return etcd_response_parse(answer, text, strlen(text));
 }
 
 START_TEST(answers_of_etcd)
 {
-    struct etcd_answer answer;
+    struct etcd_response answer;
     ck_assert_int_eq(
         parse(
             &answer,
@@ -156,14 +156,14 @@ START_TEST(answers_of_etcd)
     ck_assert_int_eq(answer.revision, INT64_MAX);
     ck_assert_uint_eq(answer.count, 2);
     ck_assert(answer.more);
-    const struct etcd_kv *kv = etcd_answer_find(&answer, "/t/head");
+    const struct etcd_kv *kv = etcd_response_find(&answer, "/t/head");
     ck_assert_ptr_nonnull(kv);
     ck_assert_str_eq(kv->value, "0");
     ck_assert_int_eq(kv->create_revision, 2);
     ck_assert_int_eq(kv->lease, 7758191425771470087);
-    ck_assert_uint_eq(etcd_answer_find(&answer, "a")->value_len, 0);
-    ck_assert_ptr_null(etcd_answer_find(&answer, "/t/hea"));
-    etcd_answer_free(&answer);
+    ck_assert_uint_eq(etcd_response_find(&answer, "a")->value_len, 0);
+    ck_assert_ptr_null(etcd_response_find(&answer, "/t/hea"));
+    etcd_response_free(&answer);
 
     ck_assert_int_eq(
         parse(&answer,
@@ -173,19 +173,19 @@ START_TEST(answers_of_etcd)
         ST_OK);
     ck_assert(!answer.succeeded);
     ck_assert_uint_eq(answer.count, 2);
-    etcd_answer_free(&answer);
+    etcd_response_free(&answer);
 
     ck_assert_int_eq(parse(&answer, "{\"result\":{\"header\":{\"revision\":\"2\"},\"ID\":\"12\"}}"),
                      ST_OK);
     ck_assert_int_eq(answer.lease, 12);
     ck_assert_int_eq(answer.ttl, 0);
-    etcd_answer_free(&answer);
+    etcd_response_free(&answer);
 }
 END_TEST
 
 START_TEST(refusals_of_etcd)
 {
-    struct etcd_answer answer;
+    struct etcd_response answer;
     ck_assert_int_eq(parse(&answer, "{\"error\":\"etcdserver: mvcc: database space exceeded\","
                                     "\"message\":\"etcdserver: mvcc: database space exceeded\","
                                     "\"code\":8}"),
@@ -215,9 +215,9 @@ START_TEST(what_etcd_never_answers)
         "{\"header\":{\"revision\":\"2\"},\"kvs\":[{\"key\":\"YQ==\",\"lease\":\"\"}]}",
     };
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        struct etcd_answer answer;
+        struct etcd_response answer;
         ck_assert_msg(parse(&answer, bad[i]) == ST_PEER, "%s", bad[i]);
-        etcd_answer_free(&answer);
+        etcd_response_free(&answer);
     }
 }
 END_TEST

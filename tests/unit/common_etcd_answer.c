@@ -1,5 +1,5 @@
 /* How each line of etcd words its errors. */
-#include "common/format/etcd_answer.h"
+#include "common/format/etcd_response.h"
 
 #include <string.h>
 
@@ -22,14 +22,14 @@ START_TEST(errors_of_all_lines)
          "gone"}, /* streams */
         {"{\"error\":{\"code\":5,\"message\":\"gone\",\"details\":[]}}", 5, "gone"},
         {"{\"code\":14}", 14, "no reason given"},
-        {"{\"error\":\"\"}", ETCD_UNSAID, "no reason given"},
+        {"{\"error\":\"\"}", ETCD_UNKNOWN, "no reason given"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct etcd_answer answer;
-        ck_assert_int_eq(etcd_answer_parse(&answer, rows[i].text, strlen(rows[i].text)), ST_OK);
+        struct etcd_response answer;
+        ck_assert_int_eq(etcd_response_parse(&answer, rows[i].text, strlen(rows[i].text)), ST_OK);
         ck_assert_int_eq(answer.code, rows[i].code);
         ck_assert_str_eq(answer.message, rows[i].message);
-        etcd_answer_free(&answer);
+        etcd_response_free(&answer);
     }
 }
 END_TEST
@@ -39,9 +39,9 @@ START_TEST(other_json_is_no_answer)
     static const char *const texts[] = {"", "[]", "{}", "404 page not found",
                                         "{\"message\":\"x\"}"};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        struct etcd_answer answer;
-        ck_assert_int_eq(etcd_answer_parse(&answer, texts[i], strlen(texts[i])), ST_PEER);
-        etcd_answer_free(&answer);
+        struct etcd_response answer;
+        ck_assert_int_eq(etcd_response_parse(&answer, texts[i], strlen(texts[i])), ST_PEER);
+        etcd_response_free(&answer);
     }
 }
 END_TEST

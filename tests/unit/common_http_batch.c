@@ -203,7 +203,7 @@ START_TEST(each_call_ends_when_its_response_arrives)
     static const char *const headers[] = {"Content-MD5: x", NULL};
     char expected[200];
     start_many(2, get);
-    start_many(1, (struct http_call_spec){.body = "data", .body_length = 4, .fields = headers});
+    start_many(1, (struct http_call_spec){.body = "data", .body_length = 4, .headers = headers});
     start_many(1, delete);
     http_call_cancel(results[0].call);
     run_until(&batches_complete, 1);

@@ -38,7 +38,7 @@ static enum http_chunk_result decode(const char *bytes, size_t len, size_t piece
             memcpy(body + body_len, data, n);
             body_len += n;
             at += n;
-            http_chunk_took(&chunk, n);
+            http_chunk_consume(&chunk, n);
         } while (at < have);
     }
     *rest = len - at;

@@ -156,7 +156,7 @@ START_TEST(request_is_sent_as_it_was_asked_for)
     char expected[300];
     run(&of, (struct http_call_spec){.method = "UNLINK",
                                      .url = url("/a/../%2e%2e//b%2Fc?x=1"),
-                                     .fields = fields,
+                                     .headers = fields,
                                      .has_body = true,
                                      .body = "value",
                                      .body_length = 5});

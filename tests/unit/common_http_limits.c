@@ -38,7 +38,7 @@ static void start_few(void)
 
 static void start_few_that_pause(void)
 {
-    start_server((struct http_server_options){.max_connections = 3, .yield_ms = SHORT_MS});
+    start_server((struct http_server_options){.max_connections = 3, .evict_ms = SHORT_MS});
     client = client_new();
 }
 

@@ -164,7 +164,7 @@ START_TEST(a_connection_is_not_reused_after_the_name_has_moved)
         char other[32], addresses[HTTP_NAMES_ADDRESSES];
         int error;
         (void)snprintf(other, sizeof other, "other%d.test", i);
-        while (http_names_find(other, addresses, &error) == HTTP_NAME_ASKED)
+        while (http_names_find(other, addresses, &error) == HTTP_NAME_PENDING)
             (void)sched_yield();
     }
     ck_assert_int_eq(fetch("moved.test", 30000), ST_UNAVAILABLE);

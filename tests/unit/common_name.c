@@ -130,10 +130,10 @@ START_TEST(namings_agree_for_most_keys)
     struct key slash = text_key("/k?k?k?");
     struct key fits = long_key('x', 189);
     struct key cut = long_key('x', 190);
-    ck_assert(name_same(&same));
-    ck_assert(!name_same(&slash));
-    ck_assert(name_same(&fits));
-    ck_assert(!name_same(&cut));
+    ck_assert(name_is_same_in_both(&same));
+    ck_assert(!name_is_same_in_both(&slash));
+    ck_assert(name_is_same_in_both(&fits));
+    ck_assert(!name_is_same_in_both(&cut));
 }
 END_TEST
 
@@ -151,7 +151,7 @@ static void check_round_trip(struct key key, uint64_t generation, enum naming na
         ck_assert_uint_eq(found.len, key.len);
         ck_assert_mem_eq(found.bytes, key.bytes, key.len);
         ck_assert_uint_eq(found_generation, generation);
-        ck_assert_int_eq(found_naming, name_same(&key) ? NAMING_LARDER : naming);
+        ck_assert_int_eq(found_naming, name_is_same_in_both(&key) ? NAMING_LARDER : naming);
     }
     buf_free(&path);
 }
@@ -294,11 +294,11 @@ START_TEST(new_files_have_minikeyvalues_name_where_it_is_safe)
     };
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         struct key key = text_key(all[i].key);
-        ck_assert_int_eq(name_naming(&key, all[i].generation), all[i].naming);
+        ck_assert_int_eq(name_choose_naming(&key, all[i].generation), all[i].naming);
     }
     struct key late = long_key('a', 400); /* its only '/' comes too late for the first component */
     late.bytes[398] = '?';
-    ck_assert_int_eq(name_naming(&late, 0), NAMING_LARDER);
+    ck_assert_int_eq(name_choose_naming(&late, 0), NAMING_LARDER);
 }
 END_TEST
 

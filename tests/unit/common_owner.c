@@ -25,9 +25,9 @@ static struct owner random_owner(void)
     static const char names[] = "abcxyz019.-:/[]%";
     struct owner owner = {0};
     random_word(owner.store, "0123456789abcdef", IDENTITY_SIZE);
-    random_word(owner.turn.id, "0123456789abcdef", IDENTITY_SIZE);
-    owner.turn.number = (uint64_t)rand_r(&seed) << 33 ^ (uint64_t)rand_r(&seed);
-    owner.turn.number >>= rand_r(&seed) % 64;
+    random_word(owner.epoch.id, "0123456789abcdef", IDENTITY_SIZE);
+    owner.epoch.number = (uint64_t)rand_r(&seed) << 33 ^ (uint64_t)rand_r(&seed);
+    owner.epoch.number >>= rand_r(&seed) % 64;
     random_word(owner.place, names, 1 + (size_t)rand_r(&seed) % (sizeof owner.place - 1));
     random_word(owner.master, names, 1 + (size_t)rand_r(&seed) % (sizeof owner.master - 1));
     return owner;
@@ -36,8 +36,8 @@ static struct owner random_owner(void)
 static void check_same(const struct owner *a, const struct owner *b)
 {
     ck_assert_str_eq(a->store, b->store);
-    ck_assert_str_eq(a->turn.id, b->turn.id);
-    ck_assert_uint_eq(a->turn.number, b->turn.number);
+    ck_assert_str_eq(a->epoch.id, b->epoch.id);
+    ck_assert_uint_eq(a->epoch.number, b->epoch.number);
     ck_assert_str_eq(a->place, b->place);
     ck_assert_str_eq(a->master, b->master);
 }
@@ -57,10 +57,10 @@ START_TEST(what_was_written_is_read)
         ck_assert_msg(owner_parse(&again, buf_text(&text)), "seed 1, %d: %s", i, buf_text(&text));
         check_same(&again, &owner);
         buf_clear(&text);
-        owner_write_epoch(&owner.turn, &text);
+        owner_write_epoch(&owner.epoch, &text);
         ck_assert(owner_parse_epoch(&turn, buf_text(&text)));
-        ck_assert_str_eq(turn.id, owner.turn.id);
-        ck_assert_uint_eq(turn.number, owner.turn.number);
+        ck_assert_str_eq(turn.id, owner.epoch.id);
+        ck_assert_uint_eq(turn.number, owner.epoch.number);
     }
     buf_free(&text);
 }
@@ -86,7 +86,7 @@ START_TEST(damaged_ones_do_no_harm)
             continue;
         }
         ck_assert_uint_eq(strlen(read.store), IDENTITY_SIZE);
-        ck_assert_uint_eq(strlen(read.turn.id), IDENTITY_SIZE);
+        ck_assert_uint_eq(strlen(read.epoch.id), IDENTITY_SIZE);
         ck_assert(read.place[0] && read.master[0]);
         buf_clear(&back);
         owner_write(&read, &back);
@@ -118,10 +118,10 @@ START_TEST(what_is_none)
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         ck_assert_msg(!owner_parse(&owner, texts[i]), "\"%s\"", texts[i]);
         ck_assert_str_eq(owner.store, "");
-        ck_assert_str_eq(owner.turn.id, "");
+        ck_assert_str_eq(owner.epoch.id, "");
     }
     ck_assert(owner_parse(&owner, STORE " " TURN " 18446744073709551615 v1:1/sv00 -\n"));
-    ck_assert_uint_eq(owner.turn.number, UINT64_MAX);
+    ck_assert_uint_eq(owner.epoch.number, UINT64_MAX);
     ck_assert(owner_has_released(&owner));
 }
 END_TEST
@@ -160,10 +160,10 @@ START_TEST(a_shard_has_one_file)
     static const char *const others[] = {"id",      "owner.new",       "owner.2.new",
                                          "owner.1", "owner.02",        "owner.",
                                          "other.2", "owner.4294967298"};
-    ck_assert_uint_eq(owner_of_file("owner"), 1);
-    ck_assert_uint_eq(owner_of_file("owner.27"), 27);
+    ck_assert_uint_eq(owner_shard_of_file("owner"), 1);
+    ck_assert_uint_eq(owner_shard_of_file("owner.27"), 27);
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        ck_assert_uint_eq(owner_of_file(others[i]), 0);
+        ck_assert_uint_eq(owner_shard_of_file(others[i]), 0);
 }
 END_TEST
 

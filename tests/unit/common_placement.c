@@ -220,15 +220,15 @@ START_TEST(the_best_few_begin_the_order)
         struct key key = make_key(text);
         unsigned subvolumes = disks[i % 3];
         ck_assert_int_eq(placement_rank(&key, names, VOLUMES, subvolumes, places), ST_OK);
-        struct placement_best best = {.most = 1 + i % (VOLUMES + 2)};
+        struct placement_best best = {.limit = 1 + i % (VOLUMES + 2)};
         for (unsigned v = 0; v < VOLUMES; v++) {
             const char *name = names[(v * 4 + i) % VOLUMES];
             ck_assert_int_eq(placement_offer(&best, &key, name, strlen(name)), ST_OK);
         }
-        ck_assert_uint_eq(best.count, best.most < VOLUMES ? best.most : VOLUMES);
+        ck_assert_uint_eq(best.count, best.limit < VOLUMES ? best.limit : VOLUMES);
         for (size_t v = 0; v < best.count; v++) {
-            ck_assert(placement_is(&best, v, subvolumes, places[v].name));
-            ck_assert(!placement_is(&best, v, subvolumes, places[(v + 1) % VOLUMES].name));
+            ck_assert(placement_matches(&best, v, subvolumes, places[v].name));
+            ck_assert(!placement_matches(&best, v, subvolumes, places[(v + 1) % VOLUMES].name));
         }
     }
 }

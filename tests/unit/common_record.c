@@ -155,7 +155,7 @@ START_TEST(state_follows_from_what_is_there)
     record_free(&rec);
     ck_assert_int_eq(decode(&rec, "DELETEDa", "W1\nfew\n"), ST_OK);
     ck_assert_int_eq(rec.state, KEY_UNLINKED);
-    ck_assert(rec.few_copies);
+    ck_assert(rec.under_replicated);
     record_free(&rec);
 }
 END_TEST
@@ -270,11 +270,11 @@ END_TEST
 START_TEST(too_many_places_are_damage)
 {
     struct buf text = BUF_INIT;
-    for (int i = 0; i < RECORD_COPIES_MAX; i++)
+    for (int i = 0; i < RECORD_REPLICAS_MAX; i++)
         buf_addf(&text, "%sh:%d", i ? "," : "", i + 1);
     struct record rec;
     ck_assert_int_eq(decode(&rec, buf_text(&text), NULL), ST_OK);
-    ck_assert_uint_eq(rec.place_count, RECORD_COPIES_MAX);
+    ck_assert_uint_eq(rec.place_count, RECORD_REPLICAS_MAX);
     record_free(&rec);
     buf_adds(&text, ",h:999");
     ck_assert_int_eq(decode(&rec, buf_text(&text), NULL), ST_CORRUPT);

@@ -56,10 +56,10 @@ START_TEST(a_look_sees_what_a_record_has)
     };
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         check_look(texts[i]);
-    for (size_t i = 0; i < RECORD_COPIES_MAX; i++)
+    for (size_t i = 0; i < RECORD_REPLICAS_MAX; i++)
         memcpy(many + 4 * i, ",h:1", 5);
     check_look(many + 1);
-    memcpy(many + (size_t)4 * RECORD_COPIES_MAX, ",h:1", 5);
+    memcpy(many + (size_t)4 * RECORD_REPLICAS_MAX, ",h:1", 5);
     check_look(many + 1); /* one too many */
 }
 END_TEST

@@ -39,7 +39,8 @@ START_TEST(a_new_shard_takes_an_even_share_from_each)
     unsigned given[4] = {0};
     for (unsigned n = 0; n < 12000; n++) {
         char key[16];
-        struct shard_way way = shard_map_way(map, key, (size_t)snprintf(key, sizeof key, "/%u", n));
+        struct shard_route way =
+            shard_map_route(map, key, (size_t)snprintf(key, sizeof key, "/%u", n));
         ck_assert(way.from < 4 && (way.to == way.from || way.to == 4));
         ck_assert_uint_eq(shard_map_destination(map, key, strlen(key)),
                           way.from == 1 && way.to == 4 ? 4 : 0);
@@ -64,7 +65,7 @@ START_TEST(redirects_end_at_the_one_owner)
     for (unsigned n = 0; n < 1000; n++) {
         char key[16];
         size_t len = (size_t)snprintf(key, sizeof key, "/%u", n);
-        struct shard_way way = shard_map_way(maps[1], key, len);
+        struct shard_route way = shard_map_route(maps[1], key, len);
         bool flies = way.from == 4 && key[1] >= '3' && key[1] < '6';
         unsigned owner = key[1] >= '6' ? way.from : flies && way.to != 1 ? 0 : way.to;
         for (unsigned first = 1; first <= 4; first++) {
@@ -82,22 +83,22 @@ END_TEST
 START_TEST(a_lost_index_is_placed_by_the_others)
 {
     struct shard_map *giver = map_of(4, 0, 4), *taker = map_of(4, 4, 0);
-    struct shard_news news[4] = {{.number = 7, .sent = "/a", .taken = "/6"},
-                                 {.number = 6, .sent = "/b", .taken = "/3"},
-                                 {.number = 7, .astray = true}};
-    ck_assert_uint_eq(shard_map_place(giver, news), 2);
+    struct peer_status news[4] = {{.number = 7, .sent = "/a", .taken = "/6"},
+                                  {.number = 6, .sent = "/b", .taken = "/3"},
+                                  {.number = 7, .stale = true}};
+    ck_assert_uint_eq(shard_map_recover_positions(giver, news), 2);
     news[1].number = 7;
-    ck_assert_uint_eq(shard_map_place(giver, news), 0);
+    ck_assert_uint_eq(shard_map_recover_positions(giver, news), 0);
     ck_assert_str_eq(giver->given, "/3");
     ck_assert_str_eq(giver->sent, "/6");
-    ck_assert_uint_eq(shard_map_place(taker, news), 3);
-    news[2].astray = false;
-    ck_assert_uint_eq(shard_map_place(taker, news), 0);
+    ck_assert_uint_eq(shard_map_recover_positions(taker, news), 3);
+    news[2].stale = false;
+    ck_assert_uint_eq(shard_map_recover_positions(taker, news), 0);
     ck_assert_str_eq(taker->shards[1].taken, "/b");
-    taker->shards[3].life++;
-    ck_assert_uint_eq(shard_map_place(taker, news), 1);
-    news[0].astray = news[1].astray = news[2].astray = true;
-    ck_assert_uint_eq(shard_map_place(giver, news), 0);
+    taker->shards[3].incarnation++;
+    ck_assert_uint_eq(shard_map_recover_positions(taker, news), 1);
+    news[0].stale = news[1].stale = news[2].stale = true;
+    ck_assert_uint_eq(shard_map_recover_positions(giver, news), 0);
     ck_assert(!strcmp(giver->given, "/3") && !strcmp(giver->sent, "/3"));
     free(giver);
     free(taker);
@@ -127,7 +128,7 @@ START_TEST(what_was_written_is_read_and_damage_does_no_harm)
         free(read);
         text.data[below(text.len)] = "0123459-%/\","[below(12)];
         read = read_text(&text);
-        ck_assert(!read || shard_map_find(read, shard_map_way(read, "/k", 2).to));
+        ck_assert(!read || shard_map_find(read, shard_map_route(read, "/k", 2).to));
         free(read);
         free(map);
         buf_free(&text);

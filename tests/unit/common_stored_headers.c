@@ -47,7 +47,7 @@ START_TEST(no_more_than_there_can_be)
     ck_assert_int_eq(stored_headers_add(&lines, "Cookie", "a"), ST_OK);
     ck_assert_int_eq(stored_headers_add(&lines, "X-Amz-Meta-A", ""), ST_OK);
     ck_assert_str_eq(buf_text(&lines), "x-amz-meta-a: \n");
-    for (unsigned i = 1; i < STORED_HEADERS; i++)
+    for (unsigned i = 1; i < STORED_LINES_MAX; i++)
         ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_OK);
     ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_METADATA_TOO_LARGE);
     buf_free(&lines);
@@ -60,17 +60,17 @@ START_TEST(metadata_is_of_one_version)
     for (unsigned i = 0; i < 1000; i++) {
         struct buf text = BUF_INIT;
         uint64_t generation = (uint64_t)rand_r(&seed) >> i % 32;
-        const char *md5 = i % 2 ? MD5_OF_NOTHING : "";
+        const char *md5 = i % 2 ? MD5_OF_EMPTY : "";
         struct meta read, meta = {(uint64_t)rand_r(&seed) << i % 32, (uint64_t)rand_r(&seed),
                                   i % 3 ? "Expires: 0\n" : ""};
         meta_encode(&text, &meta, generation, md5);
-        ck_assert(meta_look(&read, text.data, generation, md5));
+        ck_assert(meta_decode(&read, text.data, generation, md5));
         ck_assert(read.size == meta.size && read.time_ms == meta.time_ms);
-        ck_assert_str_eq(read.fields, meta.fields);
-        ck_assert(!meta_look(&read, text.data, generation + 1, md5));
-        ck_assert(!meta_look(&read, text.data, generation, i % 2 ? "" : MD5_OF_NOTHING));
-        buf_truncate(&text, (size_t)rand_r(&seed) % (text.len - strlen(meta.fields)));
-        ck_assert(!meta_look(&read, text.data, generation, md5));
+        ck_assert_str_eq(read.headers, meta.headers);
+        ck_assert(!meta_decode(&read, text.data, generation + 1, md5));
+        ck_assert(!meta_decode(&read, text.data, generation, i % 2 ? "" : MD5_OF_EMPTY));
+        buf_truncate(&text, (size_t)rand_r(&seed) % (text.len - strlen(meta.headers)));
+        ck_assert(!meta_decode(&read, text.data, generation, md5));
         buf_free(&text);
     }
 }

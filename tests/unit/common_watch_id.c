@@ -13,7 +13,7 @@ START_TEST(what_was_written_is_read)
         struct watch_id id = {.count = round % (SHARDS_MAX + 1)}, back;
         for (size_t i = 0; i < id.count; i++) {
             id.last += 1 + (unsigned)rand_r(&seed) % 100000;
-            id.places[i] = (struct watch_place){id.last, UINT64_MAX >> rand_r(&seed) % 64};
+            id.positions[i] = (struct watch_position){id.last, UINT64_MAX >> rand_r(&seed) % 64};
         }
         id.last += !id.count || rand_r(&seed) % 2;
         buf_clear(&text);
@@ -21,8 +21,8 @@ START_TEST(what_was_written_is_read)
         bool same =
             watch_id_parse(&back, text.data) && back.last == id.last && back.count == id.count;
         for (size_t i = 0; same && i < id.count; i++)
-            same = back.places[i].shard == id.places[i].shard &&
-                   back.places[i].seen == id.places[i].seen;
+            same = back.positions[i].shard == id.positions[i].shard &&
+                   back.positions[i].seen == id.positions[i].seen;
         ck_assert(same && text.len < WATCH_ID_TEXT);
         buf_addf(&text, "-%u.0", id.last + 1);
         ck_assert(watch_id_parse(&back, text.data) ==

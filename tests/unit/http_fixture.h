@@ -241,7 +241,7 @@ static inline void send_block(struct http_request *req)
     for (size_t i = 0; i < size; i++)
         block[i] = (char)('0' + i % 10);
     atomic_fetch_add(&blocks, 1);
-    http_reply_block(req, 200, block, size, block_over, block);
+    http_reply_block_eager(req, 200, block, size, block_over, block);
 }
 
 /* /file?OFFSET-LENGTH of a file in which each byte is the lowest of its offset / 3. */
@@ -265,7 +265,7 @@ static inline void send_test_file(struct http_request *req)
     size_t len;
     char *end;
     unsigned long long offset = strtoull(http_request_query(req, &len), &end, 10);
-    http_reply_file(req, 206, fd, offset, strtoull(end + 1, NULL, 10), NULL, NULL);
+    http_reply_file_eager(req, 206, fd, offset, strtoull(end + 1, NULL, 10), NULL, NULL);
 }
 
 static inline void reply_stats(struct http_request *req)

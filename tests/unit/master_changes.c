@@ -19,7 +19,7 @@ static void setup(void)
     loop = loop_new();
     changes = changes_new((size_t)256 << 10);
     ck_assert(loop && changes);
-    changes_lose(changes, 100);
+    changes_reset(changes, 100);
 }
 
 static void teardown(void)
@@ -171,7 +171,7 @@ START_TEST(what_is_not_known_is_not_told)
     struct changes_watcher one = watcher_of("/", 100);
     put("/a", 101);
     stage(CHANGES_PUT, "/b");
-    changes_lose(changes, 102); /* it may be there, or not */
+    changes_reset(changes, 102); /* it may be there, or not */
     ck_assert_int_eq(look(&one, SIZE_MAX, &more), ST_GONE);
     struct changes_watcher again = watcher_of("/", 102);
     put("/c", 103);
@@ -247,7 +247,7 @@ START_TEST(all_are_woken_at_the_end)
     ck_assert(changes_wait(changes, &one));
     ck_assert(changes_wait(changes, &two));
     if (_i)
-        changes_lose(changes, 105);
+        changes_reset(changes, 105);
     else
         changes_stop(changes);
     ck_assert(!one.waiting && !two.waiting);

@@ -262,7 +262,7 @@ static const char *scan_naming(const char *text)
 {
     seen[0] = 0;
     stop_after = 0;
-    ck_assert_int_eq(index_scan_naming(tested, text, see_key, NULL), ST_OK);
+    ck_assert_int_eq(index_scan_containing(tested, text, see_key, NULL), ST_OK);
     return seen;
 }
 

@@ -29,24 +29,24 @@ static struct record_cache_ticket ticket;
 static const char *look(const char *name)
 {
     struct key key = key_of(name);
-    enum status st = index_look(tested, &key, &text, &view, &ticket);
+    enum status st = index_get_view(tested, &key, &text, &view, &ticket);
     ck_assert(st == ST_OK || st == ST_NOT_FOUND);
     if (st)
         return "";
-    index_keep(tested, &key, &view, &ticket);
+    index_cache_view(tested, &key, &view, &ticket);
     return view.places[0];
 }
 
 #define ck_read(name, place)                                                                       \
     do {                                                                                           \
         ck_assert_str_eq(look(name), place);                                                       \
-        ck_assert(!ticket.known);                                                                  \
+        ck_assert(!ticket.found);                                                                  \
     } while (0)
 
 #define ck_known(name, place)                                                                      \
     do {                                                                                           \
         ck_assert_str_eq(look(name), place);                                                       \
-        ck_assert(ticket.known);                                                                   \
+        ck_assert(ticket.found);                                                                   \
     } while (0)
 
 START_TEST(what_was_read_is_known_until_it_changes)
@@ -66,7 +66,7 @@ START_TEST(what_was_read_is_known_until_it_changes)
     ck_assert_int_eq(save("/a", "", ""), ST_OK);
     ck_read("/a", "");
     ck_read("/a", "");
-    index_recalled(tested, &hits, &misses, &keys);
+    index_cache_counters(tested, &hits, &misses, &keys);
     ck_assert_uint_eq(hits, 3);
     ck_assert_uint_eq(misses, 5);
     ck_assert_uint_eq(keys, 0);
@@ -83,7 +83,7 @@ START_TEST(an_index_may_keep_nothing)
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
     ck_read("/a", "v:1");
     ck_read("/a", "v:1");
-    index_recalled(tested, &hits, &misses, &keys);
+    index_cache_counters(tested, &hits, &misses, &keys);
     ck_assert_uint_eq(hits + misses + keys, 0);
 }
 END_TEST
@@ -111,7 +111,7 @@ START_TEST(nothing_is_known_after_the_database_was_opened_anew)
     ck_assert_int_eq(save("/c", "v:1", ""), ST_OK); /* opens it anew */
     ck_read("/b", "v:1");
     (void)look("/a");
-    ck_assert(!ticket.known);
+    ck_assert(!ticket.found);
 }
 END_TEST
 
@@ -146,7 +146,7 @@ static void wait_for_keys(uint64_t count)
     while (keys != count) {
         ck_assert_uint_lt(loop_now_ms(), until);
         (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
-        index_recalled(tested, &hits, &misses, &keys);
+        index_cache_counters(tested, &hits, &misses, &keys);
     }
 }
 

@@ -58,7 +58,7 @@ START_TEST(damaged_work_is_passed_over)
     ldb_close(db);
     struct index_options options = {.path = path, .sync = true};
     ck_assert_int_eq(index_open(&index_of_test, &options), ST_OK);
-    ck_assert_uint_eq(index_damaged(index_of_test), 0);
+    ck_assert_uint_eq(index_corrupt_count(index_of_test), 0);
     ck_assert_int_ge(dup2(fileno(captured), STDERR_FILENO), 0);
     log_set_level(LOG_ERROR);
     for (int i = 0; i < 3; i++) {
@@ -72,7 +72,7 @@ START_TEST(damaged_work_is_passed_over)
     ck_assert_int_eq(index_get_all(index_of_test, &key, &rec), ST_CORRUPT);
     ck_assert_int_ge(dup2(kept_stderr, STDERR_FILENO), 0);
     (void)close(kept_stderr);
-    ck_assert_uint_eq(index_damaged(index_of_test), 2);
+    ck_assert_uint_eq(index_corrupt_count(index_of_test), 2);
     char line[1024];
     unsigned told[2] = {0};
     rewind(captured);

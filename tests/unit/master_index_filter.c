@@ -58,7 +58,7 @@ static enum status look(const char *name)
     struct buf text = BUF_INIT;
     struct record_view view;
     struct record_cache_ticket ticket;
-    enum status st = index_look(tested, &key, &text, &view, &ticket);
+    enum status st = index_get_view(tested, &key, &text, &view, &ticket);
     buf_free(&text);
     return st;
 }

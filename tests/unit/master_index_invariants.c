@@ -45,7 +45,7 @@ static unsigned violate(struct record *rec, int how)
         ck_assert_int_eq(record_set_places(rec, NULL, 0), ST_OK);
         return 1;
     case 1:
-        while (rec->place_count <= RECORD_COPIES_MAX)
+        while (rec->place_count <= RECORD_REPLICAS_MAX)
             ck_assert_int_eq(record_add_place(rec, "b:1"), ST_OK);
         return 1;
     case 2:
@@ -154,7 +154,7 @@ START_TEST(accepted_records_are_read_back_intact)
         record_init(&rec);
         rec.state = (enum key_state)(rand_r(&seed) % 5);
         rec.generation = (uint64_t)rand_r(&seed) % 3;
-        rec.naming = name_naming(&key, rec.generation);
+        rec.naming = name_choose_naming(&key, rec.generation);
         rec.has_tombstone = rand_r(&seed) % 2;
         rec.tombstone = (uint64_t)rand_r(&seed) % 3;
         ck_assert_int_eq(record_set_places(&rec, places, (size_t)rand_r(&seed) % 3), ST_OK);

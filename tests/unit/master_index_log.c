@@ -294,7 +294,7 @@ START_TEST(a_blank_one_becomes_that_of_a_store)
     reopen(&fake_log);
     index_id(tested, its);
     ck_assert_str_eq(its, id);
-    ck_assert_uint_eq(index_born_ms(tested), 77);
+    ck_assert_uint_eq(index_created_ms(tested), 77);
     ck_assert(index_follows_log(tested));
     ck_assert_int_eq(apply(1, 1, "/a", "v1:1"), ST_OK);
     ck_assert_int_eq(index_flush(tested, &(uint64_t){0}), ST_OK);
@@ -310,9 +310,9 @@ static enum status look(const char *name)
     struct buf text = BUF_INIT;
     struct record_view view;
     struct record_cache_ticket ticket;
-    enum status st = index_look(tested, &key, &text, &view, &ticket);
+    enum status st = index_get_view(tested, &key, &text, &view, &ticket);
     if (!st)
-        index_keep(tested, &key, &view, &ticket);
+        index_cache_view(tested, &key, &view, &ticket);
     buf_free(&text);
     return st;
 }
@@ -322,7 +322,7 @@ static uint64_t known(void)
     uint64_t hits;
     uint64_t misses;
     uint64_t keys;
-    index_recalled(tested, &hits, &misses, &keys);
+    index_cache_counters(tested, &hits, &misses, &keys);
     return keys;
 }
 

@@ -51,7 +51,7 @@ START_TEST(it_says_nothing_of_another_index)
 {
     key_filter_complete(key_filter);
     ck_assert(lacks("/a"));
-    key_filter_void(key_filter);
+    key_filter_disable(key_filter);
     ck_assert(!lacks("/a"));
     key_filter_complete(key_filter); /* who was still reading the old one */
     ck_assert(!lacks("/a"));

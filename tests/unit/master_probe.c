@@ -14,7 +14,7 @@ static struct volume_report report_of(const char *text)
 {
     struct volume_report report = {0};
     probe_parse(&report, text, strlen(text));
-    ck_assert(report.answered);
+    ck_assert(report.responded);
     return report;
 }
 

@@ -64,7 +64,7 @@ static void keep_with(const char *name, const char *place, const struct record_c
 {
     struct key key = key_of(name);
     struct record_view view = view_of(place);
-    record_cache_keep(record_cache, &key, &view, ticket);
+    record_cache_put(record_cache, &key, &view, ticket);
 }
 
 static void keep(const char *name, const char *place)
@@ -94,14 +94,14 @@ START_TEST(all_of_a_record_is_kept)
         struct key key = key_of(names[i]);
         struct record_cache_ticket ticket = ticket_for(names[i]);
         ticket.stamp = 1000 + i;
-        record_cache_keep(record_cache, &key, &views[i], &ticket);
+        record_cache_put(record_cache, &key, &views[i], &ticket);
     }
     for (size_t i = 0; i < 4; i++) {
         struct key key = key_of(names[i]);
         struct record_view view;
         struct record_cache_ticket ticket;
         ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
-        ck_assert(ticket.known && ticket.stamp == 1000 + i);
+        ck_assert(ticket.found && ticket.stamp == 1000 + i);
         ck_assert_int_eq(view.state, views[i].state);
         ck_assert_int_eq(view.naming, views[i].naming);
         ck_assert_uint_eq(view.generation, views[i].generation);
@@ -121,13 +121,13 @@ START_TEST(the_largest_record_is_kept)
 {
     struct key key = {.len = KEY_MAX};
     struct record_view view = {
-        .state = KEY_LIVE, .generation = 1, .place_count = RECORD_COPIES_MAX};
+        .state = KEY_LIVE, .generation = 1, .place_count = RECORD_REPLICAS_MAX};
     struct record_cache_ticket ticket;
-    static char places[RECORD_COPIES_MAX][16];
+    static char places[RECORD_REPLICAS_MAX][16];
     memset(key.bytes, 'k', KEY_MAX);
     key.bytes[0] = '/';
     memset(view.md5, 'a', MD5_HEX);
-    for (int i = 0; i < RECORD_COPIES_MAX; i++) {
+    for (int i = 0; i < RECORD_REPLICAS_MAX; i++) {
         (void)snprintf(places[i], sizeof places[i], "v:%d", i);
         view.places[i] = places[i];
     }
@@ -135,10 +135,10 @@ START_TEST(the_largest_record_is_kept)
         (void)snprintf(key.bytes + 1, 16, "%07u", i);
         key.bytes[8] = 'k';
         ck_assert(!record_cache_find(record_cache, &key, &view, &ticket));
-        record_cache_keep(record_cache, &key, &view, &ticket);
+        record_cache_put(record_cache, &key, &view, &ticket);
         ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
-        ck_assert_uint_eq(view.place_count, RECORD_COPIES_MAX);
-        ck_assert_str_eq(view.places[RECORD_COPIES_MAX - 1], "v:63");
+        ck_assert_uint_eq(view.place_count, RECORD_REPLICAS_MAX);
+        ck_assert_str_eq(view.places[RECORD_REPLICAS_MAX - 1], "v:63");
     }
 }
 END_TEST
@@ -152,7 +152,7 @@ START_TEST(a_stamp_is_kept_later)
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
     ck_assert_uint_eq(ticket.stamp, 0);
     ticket.stamp = 7;
-    record_cache_keep(record_cache, &key, &view, &ticket);
+    record_cache_put(record_cache, &key, &view, &ticket);
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
     ck_assert_uint_eq(ticket.stamp, 7);
     /* One that is of an older version is no stamp of the new one. */
@@ -160,7 +160,7 @@ START_TEST(a_stamp_is_kept_later)
     record_cache_changed(record_cache);
     keep("/a", "v:2");
     ticket.stamp = 8;
-    record_cache_keep(record_cache, &key, &view, &ticket);
+    record_cache_put(record_cache, &key, &view, &ticket);
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
     ck_assert_uint_eq(ticket.stamp, 0);
     ck_assert_str_eq(view.places[0], "v:2");
@@ -212,7 +212,7 @@ START_TEST(all_of_it_can_be_forgotten)
         (void)snprintf(name, sizeof name, "/key/%d", i);
         keep(name, "v:1");
     }
-    record_cache_forget(record_cache);
+    record_cache_clear(record_cache);
     keep_with("/b", "v:1", &before);
     ck_assert_str_eq(known("/b"), "");
     for (int i = 0; i < 1000; i++) {
@@ -305,7 +305,7 @@ START_TEST(entries_of_any_length_share_the_memory)
         } else {
             view = view_of("v:1");
             view.generation = versions[n];
-            record_cache_keep(record_cache, &key, &view, &ticket);
+            record_cache_put(record_cache, &key, &view, &ticket);
         }
     }
     ck_assert_uint_gt(found, STEPS / 5);
@@ -341,7 +341,7 @@ static uint64_t look(size_t i)
     view.generation = atomic_load(&numbers[i].now);
     if (i % 4 == 0)
         (void)sched_yield(); /* it takes long, now and then */
-    record_cache_keep(record_cache, &key, &view, &ticket);
+    record_cache_put(record_cache, &key, &view, &ticket);
     return view.generation;
 }
 

@@ -256,7 +256,7 @@ END_TEST
 START_TEST(who_can_try_again_does_not_wait)
 {
     spec.candidate_count = 3;
-    spec.impatient = true;
+    spec.drop_stalled = true;
     start_big();
     (void)replicate_data(rep, big, WINDOW + 1);
     time_passes(5500);

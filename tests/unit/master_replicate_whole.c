@@ -149,7 +149,7 @@ START_TEST(the_volumes_compare_the_digest)
 {
     spec.expected_md5 = VALUE_MD5;
     spec.digest = false;
-    spec.checked_there = true;
+    spec.volumes_verify = true;
     start();
     for (int i = 0; i < 3; i++) {
         const struct http_call *call = call_to(places[i]);

@@ -76,13 +76,13 @@ START_TEST(one_silence_makes_it_slow)
     (void)checked(0, ID_A);
     (void)checked(0, NULL);
     ck_state("a:1", VOLUME_SLOW);
-    ck_assert(!volumes_lost(volumes, "a:1/sv00"));
+    ck_assert(!volumes_unresponsive(volumes, "a:1/sv00"));
     (void)checked(0, NULL);
     ck_state("a:1", VOLUME_DOWN);
-    ck_assert(volumes_lost(volumes, "a:1/sv00"));
+    ck_assert(volumes_unresponsive(volumes, "a:1/sv00"));
     (void)checked(0, ID_A);
     ck_state("a:1", VOLUME_UP);
-    ck_assert(!volumes_lost(volumes, "a:1/sv00"));
+    ck_assert(!volumes_unresponsive(volumes, "a:1/sv00"));
     (void)checked(0, NULL); /* counted anew */
     ck_state("a:1", VOLUME_SLOW);
 }
@@ -100,7 +100,7 @@ START_TEST(a_failed_request_makes_it_down)
     (void)checked(0, ID_A);
     volumes_failed(volumes, "a:1/sv01");
     ck_state("a:1/sv00", VOLUME_DOWN);
-    ck_assert(!volumes_lost(volumes, "a:1")); /* what is under way may go on */
+    ck_assert(!volumes_unresponsive(volumes, "a:1")); /* what is under way may go on */
     (void)checked(0, ID_A);
     ck_state("a:1/sv00", VOLUME_UP);
     volumes_failed(volumes, "nobody:1");

@@ -152,11 +152,11 @@ START_TEST(one_that_moves_is_unknown_until_it_is_asked)
     memcpy(facts.address, "y:1", 4);
     ck_assert_int_eq(volumes_set(volumes, "a:1/sub", &facts), ST_OK);
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UNKNOWN);
-    report.answered = true;
+    report.responded = true;
     memcpy(report.id, ID_A, sizeof report.id);
     (void)volumes_checked(volumes, 1, &report); /* who is at the old address now */
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UNKNOWN);
-    report = (struct volume_report){.address = "y:1", .answered = true};
+    report = (struct volume_report){.address = "y:1", .responded = true};
     memcpy(report.id, ID_B, sizeof report.id);
     (void)volumes_checked(volumes, 1, &report);
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UP);
@@ -176,7 +176,7 @@ START_TEST(copies_cease_to_count)
     ck_assert(!volumes_keeps(volumes, "b:1/sv00"));
     loss_count = volumes_loss_count(volumes);
     (void)volumes_facts(volumes, "b:1", &facts);
-    ck_assert_uint_eq(facts.turns, 1);
+    ck_assert_uint_eq(facts.drain_changes, 1);
     removed("a:1/sub");
     ck_assert_uint_gt(volumes_loss_count(volumes), loss_count);
     ck_assert_uint_eq(volumes_members(volumes), 2);

@@ -10,31 +10,31 @@ START_TEST(stamps_are_of_the_volumes_that_keep_copies)
     const char *const names[] = {"a:1", "b:1", "b:1/sub"};
     ck_assert_int_eq(placement_rank(&key, names, 3, 3, ranked), ST_OK);
     const char *const places[] = {ranked[0].name, ranked[1].name};
-    struct volume_copy copies[2];
+    struct replica_status copies[2];
     struct buf text = BUF_INIT;
     uint64_t stamp = 0;
-    ck_assert(volumes_look(volumes, &key, 2, places, 2, &text, copies, &stamp));
+    ck_assert(volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp));
     uint64_t first = stamp;
     ck_assert_uint_ne(first, 0);
     ck_assert_uint_eq(volumes_stamp(volumes, &key, 2, places, 2), first);
-    ck_assert(volumes_look(volumes, &key, 2, places, 2, &text, copies, &stamp));
+    ck_assert(volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp));
     ck_assert_uint_eq(stamp, first);
     stamp ^= 1; /* it is believed */
-    ck_assert(!volumes_look(volumes, &key, 2, places, 2, &text, copies, &stamp));
+    ck_assert(!volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp));
 
     struct volume_facts facts;
     ck_assert(volumes_facts(volumes, names[ranked[0].volume], &facts));
     facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, names[ranked[0].volume], &facts), ST_OK);
     stamp = first;
-    ck_assert(!volumes_look(volumes, &key, 2, places, 2, &text, copies, &stamp));
+    ck_assert(!volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp));
     ck_assert_uint_ne(stamp, first);
     facts.draining = false;
     ck_assert_int_eq(volumes_set(volumes, names[ranked[0].volume], &facts), ST_OK);
-    ck_assert(volumes_look(volumes, &key, 2, places, 2, &text, copies, &stamp));
+    ck_assert(volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp));
     ck_assert_uint_eq(stamp, first);
     add("new:1", NULL);
-    (void)volumes_look(volumes, &key, 2, places, 2, &text, copies, &stamp);
+    (void)volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp);
     ck_assert_uint_ne(stamp >> 1, first >> 1);
 
     for (int i = 4; i <= 62; i++) { /* so many have a bit each */
@@ -53,7 +53,7 @@ START_TEST(it_hesitates_while_an_answer_is_late)
     (void)checked(0, ID_A);
     fake_now += 5000; /* nobody has asked */
     ck_assert(!hesitates("a:1/sv00"));
-    volumes_asked(volumes, 0);
+    volumes_check_started(volumes, 0);
     fake_now += 249;
     ck_assert(!hesitates("a:1/sv00"));
     fake_now += 1;

@@ -9,12 +9,12 @@ START_TEST(tallies)
     size_t writable;
     size_t seen;
     size_t full;
-    volumes_tally(volumes, &writable, &seen, &full);
+    volumes_count_states(volumes, &writable, &seen, &full);
     ck_assert_uint_eq(writable, 3); /* not known: as if they were up */
     ck_assert_uint_eq(seen, 0);
     (void)checked(0, NULL);
     checked_subvolume(1, "sv00", VOLUME_FULL);
-    volumes_tally(volumes, &writable, &seen, &full);
+    volumes_count_states(volumes, &writable, &seen, &full);
     ck_assert_uint_eq(writable, 2);
     ck_assert_uint_eq(seen, 2);
     ck_assert_uint_eq(full, 1);

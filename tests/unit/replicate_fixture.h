@@ -52,7 +52,7 @@ static inline void setup(void)
                                    .minimum = 2,
                                    .length = -1, /* what is short and known goes another way */
                                    .digest = true,
-                                   .room = has_room,
+                                   .resume = has_room,
                                    .done = has_ended,
                                    .arg = &spec};
 }

@@ -91,10 +91,10 @@ END_TEST
 
 START_TEST(numbers_of_arguments)
 {
-    ck_assert(arguments_fit("larder put", 1, 1, 2));
-    ck_assert(arguments_fit("larder put", 2, 1, 2));
-    ck_assert(!arguments_fit("larder put", 0, 1, 2));
-    ck_assert(!arguments_fit("larder put", 3, 1, 2));
+    ck_assert(arguments_check_count("larder put", 1, 1, 2));
+    ck_assert(arguments_check_count("larder put", 2, 1, 2));
+    ck_assert(!arguments_check_count("larder put", 0, 1, 2));
+    ck_assert(!arguments_check_count("larder put", 3, 1, 2));
 }
 END_TEST
 
@@ -123,7 +123,7 @@ START_TEST(wrong_usage_is_status_2)
     ck_assert_int_eq(run(ls_run, "a", "b", NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(stat_run, NULL, NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(status_run, "x", NULL, NULL), EXIT_TROUBLE);
-    ck_assert_int_eq(run(addvolume_run, "nonsense", NULL, NULL), EXIT_TROUBLE);
+    ck_assert_int_eq(run(add_volume_run, "nonsense", NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(rebuild_run, "--db=x", NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(rebuild_run, "--volumes=a:1", NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(rebuild_run, "--db=x", "--volumes=a:1,a:1", NULL), EXIT_TROUBLE);

@@ -51,15 +51,15 @@ END_TEST
 
 START_TEST(merged_is_as_if_counted_together)
 {
-    static struct benchtally one, two, both;
+    static struct benchstats one, two, both;
     memset(&one, 0, sizeof one);
     memset(&two, 0, sizeof two);
     memset(&both, 0, sizeof both);
     for (uint64_t i = 0; i < 1000; i++) {
-        benchhist_add(i % 3 ? &one.whole : &two.whole, i * i * i);
-        benchhist_add(&both.whole, i * i * i);
+        benchhist_add(i % 3 ? &one.latency : &two.latency, i * i * i);
+        benchhist_add(&both.latency, i * i * i);
     }
-    benchtally_merge(&one, &two);
+    benchstats_merge(&one, &two);
     ck_assert_mem_eq(&one, &both, sizeof one);
 }
 END_TEST
@@ -167,12 +167,12 @@ static struct benchplan plan_of(uint64_t seed)
 }
 
 /* The first `size` bytes of a value, gathered from its pieces. */
-static char *whole_value(const struct benchplan *plan, const struct benchvalue *value, size_t size)
+static char *whole_value(const struct benchplan *plan, const struct benchobject *value, size_t size)
 {
     char *bytes = malloc(size);
     ck_assert_ptr_nonnull(bytes);
     for (size_t have = 0; have < size;) {
-        struct iovec piece = benchvalue_piece(plan, value, have, size);
+        struct iovec piece = benchobject_piece(plan, value, have, size);
         ck_assert_uint_gt(piece.iov_len, 0);
         ck_assert_uint_le(piece.iov_len, size - have);
         memcpy(bytes + have, piece.iov_base, piece.iov_len);
@@ -185,13 +185,13 @@ START_TEST(a_value_matches_itself_in_any_pieces)
 {
     enum { SIZE = 3 * 1024 * 1024 + 77 };
     struct benchplan plan = plan_of(1);
-    struct benchvalue value;
-    benchvalue_of(&plan, "/a", 2, &value);
+    struct benchobject value;
+    benchobject_of(&plan, "/a", 2, &value);
     ck_assert_uint_eq(value.size, 1024);
     char *bytes = whole_value(&plan, &value, SIZE);
     for (size_t at = 0, len = 1; at < SIZE; at += len, len = len * 3 % 70001 + 1) {
         size_t piece = len < SIZE - at ? len : SIZE - at;
-        ck_assert(benchvalue_matches(&plan, &value, at, bytes + at, piece));
+        ck_assert(benchobject_matches(&plan, &value, at, bytes + at, piece));
     }
     free(bytes);
     free(plan.sequence);
@@ -202,12 +202,12 @@ START_TEST(every_wrong_byte_is_seen)
 {
     enum { SIZE = 3000 };
     struct benchplan plan = plan_of(1);
-    struct benchvalue value;
-    benchvalue_of(&plan, "/a", 2, &value);
+    struct benchobject value;
+    benchobject_of(&plan, "/a", 2, &value);
     char *bytes = whole_value(&plan, &value, SIZE);
     for (size_t i = 0; i < SIZE; i++) {
         bytes[i] ^= 1;
-        ck_assert(!benchvalue_matches(&plan, &value, 0, bytes, SIZE));
+        ck_assert(!benchobject_matches(&plan, &value, 0, bytes, SIZE));
         bytes[i] ^= 1;
     }
     free(bytes);
@@ -219,10 +219,10 @@ END_TEST
 START_TEST(values_stay_what_they_are)
 {
     struct benchplan plan = plan_of(1);
-    struct benchvalue value;
+    struct benchobject value;
     char md5[MD5_HEX + 1];
-    benchvalue_of(&plan, "/bench/0000000000", 17, &value);
-    ck_assert(benchvalue_md5(&plan, &value, 2000000, md5));
+    benchobject_of(&plan, "/bench/0000000000", 17, &value);
+    ck_assert(benchobject_md5(&plan, &value, 2000000, md5));
     ck_assert_str_eq(md5, "c25156fcdb8e1f5adc2ba7e8ba2f4d67");
     free(plan.sequence);
 }
@@ -233,17 +233,17 @@ START_TEST(other_keys_seeds_and_places_have_other_bytes)
     enum { SIZE = 2 * 1024 * 1024 };
     struct benchplan plan = plan_of(1);
     struct benchplan others = plan_of(2);
-    struct benchvalue value, other;
-    benchvalue_of(&plan, "/a", 2, &value);
+    struct benchobject value, other;
+    benchobject_of(&plan, "/a", 2, &value);
     char *bytes = whole_value(&plan, &value, SIZE);
-    benchvalue_of(&plan, "/b", 2, &other);
-    ck_assert(!benchvalue_matches(&plan, &other, 0, bytes, BENCHVALUE_FRONT));
-    ck_assert(!benchvalue_matches(&plan, &other, 8, bytes + 8, 64));
-    benchvalue_of(&others, "/a", 2, &other);
-    ck_assert(!benchvalue_matches(&others, &other, 0, bytes, 64));
+    benchobject_of(&plan, "/b", 2, &other);
+    ck_assert(!benchobject_matches(&plan, &other, 0, bytes, BENCHOBJECT_FRONT));
+    ck_assert(!benchobject_matches(&plan, &other, 8, bytes + 8, 64));
+    benchobject_of(&others, "/a", 2, &other);
+    ck_assert(!benchobject_matches(&others, &other, 0, bytes, 64));
     /* A block that was put where another belongs. */
     for (size_t block = 4096; block <= (size_t)1 << 20; block *= 2)
-        ck_assert(!benchvalue_matches(&plan, &value, 65536, bytes + 65536 + block, 4096));
+        ck_assert(!benchobject_matches(&plan, &value, 65536, bytes + 65536 + block, 4096));
     free(bytes);
     free(others.sequence);
     free(plan.sequence);
@@ -254,14 +254,14 @@ START_TEST(the_md5_is_that_of_the_bytes)
 {
     static const size_t sizes[] = {1, 8, 9, 1000, 1048583, 2500000};
     struct benchplan plan = plan_of(7);
-    struct benchvalue value;
-    benchvalue_of(&plan, "/a", 2, &value);
+    struct benchobject value;
+    benchobject_of(&plan, "/a", 2, &value);
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         char told[MD5_HEX + 1];
         char own[MD5_HEX + 1];
         unsigned char digest[MD5_SIZE];
         char *bytes = whole_value(&plan, &value, sizes[i]);
-        ck_assert(benchvalue_md5(&plan, &value, sizes[i], told));
+        ck_assert(benchobject_md5(&plan, &value, sizes[i], told));
         ck_assert_int_eq(md5_pair(bytes, sizes[i], NULL, 0, digest), ST_OK);
         md5_hex(digest, own);
         ck_assert_str_eq(told, own);
@@ -316,16 +316,16 @@ END_TEST
 
 START_TEST(tallies_add_up)
 {
-    struct benchtally *one = calloc(1, sizeof *one);
-    struct benchtally *two = calloc(1, sizeof *two);
+    struct benchstats *one = calloc(1, sizeof *one);
+    struct benchstats *two = calloc(1, sizeof *two);
     ck_assert(one && two);
-    benchtally_fail(one, BENCH_STATUS, 503, "first");
-    benchtally_fail(one, BENCH_STATUS, 503, "second");
-    benchtally_fail(two, BENCH_STATUS, 404, "third");
-    benchtally_fail(two, BENCH_BYTES, 200, "fourth");
+    benchstats_fail(one, BENCH_STATUS, 503, "first");
+    benchstats_fail(one, BENCH_STATUS, 503, "second");
+    benchstats_fail(two, BENCH_STATUS, 404, "third");
+    benchstats_fail(two, BENCH_BYTES, 200, "fourth");
     one->operations = two->operations = 5;
     one->last_ns = 7;
-    benchtally_merge(one, two);
+    benchstats_merge(one, two);
     ck_assert_uint_eq(one->operations, 10);
     ck_assert_uint_eq(one->errors, 4);
     ck_assert_uint_eq(one->last_ns, 7);

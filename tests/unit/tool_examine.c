@@ -77,7 +77,7 @@ static void expect(enum problem problem, const char *place)
 {
     compare_as(&info);
     ck_assert_uint_eq(findings.count, 1);
-    ck_assert_str_eq(problem_word(findings.list[0].problem), problem_word(problem));
+    ck_assert_str_eq(problem_name(findings.list[0].problem), problem_name(problem));
     ck_assert_str_eq(findings.list[0].place, place);
     ck_assert(findings.list[0].detail[0] != 0);
 }
@@ -182,8 +182,8 @@ END_TEST
 
 START_TEST(few_copies)
 {
-    info.record.few_copies = true;
-    expect(PROBLEM_FEW, "");
+    info.record.under_replicated = true;
+    expect(PROBLEM_UNDER_REPLICATED, "");
 }
 END_TEST
 

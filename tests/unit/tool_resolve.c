@@ -45,7 +45,7 @@ static void chooses(const char *ranks)
 static bool has_garbage(size_t rank, uint64_t generation)
 {
     for (size_t i = 0; i < got.record.garbage.count; i++) {
-        const struct copy *of = &got.record.garbage.list[i];
+        const struct garbage_entry *of = &got.record.garbage.list[i];
         if (of->generation == generation && strcmp(of->place, volumes[order[rank]]) == 0)
             return true;
     }
@@ -61,7 +61,7 @@ START_TEST(three_copies_make_a_record)
     ck_assert_int_eq(got.record.state, KEY_LIVE);
     ck_assert_uint_eq(got.record.generation, 0);
     ck_assert_str_eq(got.record.md5, MD5_A);
-    ck_assert(!got.record.few_copies && !got.conflict);
+    ck_assert(!got.record.under_replicated && !got.conflict);
     ck_assert_uint_eq(got.record.garbage.count, 0);
 }
 END_TEST
@@ -71,7 +71,7 @@ START_TEST(copies_on_other_volumes_are_kept_and_few_are_flagged)
     copy(3, 0, MD5_A);
     copy(1, 0, MD5_A);
     chooses("13");
-    ck_assert(got.record.few_copies);
+    ck_assert(got.record.under_replicated);
 }
 END_TEST
 
@@ -85,7 +85,7 @@ START_TEST(the_newest_version_wins_and_older_ones_are_garbage)
     chooses("01");
     ck_assert_uint_eq(got.record.generation, 77);
     ck_assert_str_eq(got.record.md5, MD5_B);
-    ck_assert(got.record.few_copies);
+    ck_assert(got.record.under_replicated);
     ck_assert_uint_eq(got.record.garbage.count, 3);
     ck_assert(has_garbage(0, 0) && has_garbage(1, 0) && has_garbage(2, 0));
     ck_assert(!got.conflict);
@@ -122,8 +122,8 @@ START_TEST(a_short_copy_is_damaged)
     copy(2, 0, MD5_A);
     chooses("02");
     ck_assert(has_garbage(1, 0));
-    ck_assert(got.record.few_copies);
-    ck_assert_uint_eq(got.damaged, 1);
+    ck_assert(got.record.under_replicated);
+    ck_assert_uint_eq(got.corrupt, 1);
     ck_assert(!got.conflict);
 }
 END_TEST
@@ -146,7 +146,7 @@ START_TEST(the_majority_of_md5s_decides)
     ck_assert_str_eq(got.record.md5, MD5_A);
     ck_assert(has_garbage(0, 0));
     ck_assert(got.conflict);
-    ck_assert_uint_eq(got.damaged, 1);
+    ck_assert_uint_eq(got.corrupt, 1);
 }
 END_TEST
 
@@ -215,7 +215,7 @@ START_TEST(where_all_is_damaged_nothing_is_forgotten_or_removed)
     chooses("1");
     ck_assert_int_eq(got.record.state, KEY_LIVE);
     ck_assert_uint_eq(got.record.generation, 9);
-    ck_assert(got.none_is_sound && got.record.few_copies);
+    ck_assert(got.none_intact && got.record.under_replicated);
     ck_assert_uint_eq(got.record.garbage.count, 0);
 }
 END_TEST
@@ -252,7 +252,7 @@ START_TEST(a_tombstone_covers_its_generation_and_older_ones)
     ck_assert(has_garbage(0, 5) && has_garbage(1, 4));
     ck_assert_uint_eq(got.record.holder_count, 1);
     ck_assert_str_eq(got.record.holders[0], volumes[order[2]]);
-    ck_assert(!got.record.few_copies);
+    ck_assert(!got.record.under_replicated);
 }
 END_TEST
 
@@ -305,7 +305,7 @@ START_TEST(falling_back_stops_at_the_tombstone)
     tombstone(2, 5);
     chooses("0");
     ck_assert_uint_eq(got.record.generation, 9);
-    ck_assert(got.none_is_sound);
+    ck_assert(got.none_intact);
     ck_assert(has_garbage(1, 3) && !has_garbage(0, 9));
 }
 END_TEST
@@ -332,7 +332,7 @@ START_TEST(the_naming_of_most_copies_is_taken)
     chooses("12");
     ck_assert_int_eq(got.record.naming, NAMING_MKV);
     ck_assert(has_garbage(0, 0));
-    ck_assert_uint_eq(got.damaged, 0);
+    ck_assert_uint_eq(got.corrupt, 0);
 }
 END_TEST
 
@@ -359,7 +359,7 @@ START_TEST(disks_of_one_volume_count_as_one_copy)
     ck_assert_uint_eq(got.record.place_count, 3);
     ck_assert_str_eq(got.record.places[0], volumes[order[0]]); /* where placement wants it */
     ck_assert_str_eq(got.record.places[1], name);
-    ck_assert(got.record.few_copies);
+    ck_assert(got.record.under_replicated);
 }
 END_TEST
 

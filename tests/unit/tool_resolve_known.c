@@ -36,11 +36,11 @@ static void reconcile(void)
 
 /* Reconciles, and looks at what came of it: the state of the record and its version, how many
  * places it has, and how much garbage. */
-static void reconciles_to(enum resolve_end expected, enum key_state state, uint64_t generation,
+static void reconciles_to(enum resolve_change expected, enum key_state state, uint64_t generation,
                           size_t copies, size_t garbage)
 {
     reconcile();
-    ck_assert_int_eq(got.end, expected);
+    ck_assert_int_eq(got.change, expected);
     ck_assert_int_eq(got.record.state, state);
     ck_assert_uint_eq(got.record.generation, generation);
     ck_assert_uint_eq(got.record.place_count, copies);
@@ -81,7 +81,7 @@ START_TEST(it_was_overwritten)
     add_copy(0, 5, MD5_A); /* not removed yet */
     add_copy(1, 7, MD5_B);
     add_copy(2, 7, MD5_B);
-    reconciles_to(RESOLVE_VERSION, KEY_LIVE, 7, 2, 1);
+    reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 7, 2, 1);
     ck_assert_str_eq(got.record.md5, MD5_B);
 }
 END_TEST
@@ -103,8 +103,8 @@ START_TEST(its_last_copies_are_in_quarantine)
     add_mark(&group.quarantined, 0, 2);
     add_mark(&group.quarantined, 1, _i ? 7 : 5);
     reconcile();
-    ck_assert(got.laid_aside);
-    ck_assert_int_eq(got.end, _i < 2 ? RESOLVE_KEPT : RESOLVE_SAME);
+    ck_assert(got.quarantined);
+    ck_assert_int_eq(got.change, _i < 2 ? RESOLVE_KEPT : RESOLVE_SAME);
 }
 END_TEST
 
@@ -119,8 +119,10 @@ START_TEST(a_quarantine_that_does_not_count)
     else if (_i > 1)
         add_copy(0, _i == 2 ? 5 : 6, MD5_A);
     reconcile();
-    ck_assert(!got.laid_aside);
-    ck_assert_int_eq(got.end, _i < 2 ? RESOLVE_DELETED : _i == 2 ? RESOLVE_MOVED : RESOLVE_VERSION);
+    ck_assert(!got.quarantined);
+    ck_assert_int_eq(got.change, _i < 2    ? RESOLVE_DELETED
+                                 : _i == 2 ? RESOLVE_MOVED
+                                           : RESOLVE_OVERWRITTEN);
 }
 END_TEST
 
@@ -182,7 +184,7 @@ START_TEST(it_was_unlinked)
     index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
     add_copy(0, 5, MD5_A)->unlinked = true;
     add_copy(1, 5, MD5_A);
-    reconciles_to(RESOLVE_HIDDEN, KEY_UNLINKED, 5, 2, 0);
+    reconciles_to(RESOLVE_UNLINKED, KEY_UNLINKED, 5, 2, 0);
 }
 END_TEST
 
@@ -231,7 +233,7 @@ START_TEST(deleted_and_put_again)
 {
     index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
     came_at(AFTER);
-    reconciles_to(RESOLVE_VERSION, KEY_LIVE, 0, 2, 0);
+    reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 0, 2, 0);
     ck_assert_str_eq(got.record.md5, MD5_B);
     record_free(&got.record);
     made = 0; /* not known: as the index says */
@@ -313,7 +315,7 @@ START_TEST(in_doubt_it_stays)
     unseen = "c:1";
     index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
     reconcile(); /* it may have been moved there */
-    ck_assert_int_eq(got.end, RESOLVE_KEPT);
+    ck_assert_int_eq(got.change, RESOLVE_KEPT);
 }
 END_TEST
 
@@ -323,7 +325,7 @@ START_TEST(a_tombstone_leaves_no_doubt)
     index_says("L1 live 5 larder " MD5_A " a:1,c:1", "");
     add_mark(&group.tombstones, 1, 5);
     reconcile();
-    ck_assert_int_eq(got.end, RESOLVE_DELETED);
+    ck_assert_int_eq(got.change, RESOLVE_DELETED);
     ck_assert_int_eq(got.record.state, KEY_DELETED);
     ck_assert_uint_ge(got.record.garbage.count, 1); /* what c:1 may have */
 }
@@ -338,7 +340,7 @@ START_TEST(unseen_copies_count)
     record_free(&got.record);
     /* But not of an older version. */
     add_copy(0, 7, MD5_B);
-    reconciles_to(RESOLVE_VERSION, KEY_LIVE, 7, 1, 3); /* which is to go from there as well */
+    reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 7, 1, 3); /* which is to go from there as well */
     ck_assert_uint_eq(got.record.garbage.list[1].generation, 5);
     ck_assert_str_eq(got.record.garbage.list[1].place, "c:1");
 }

@@ -43,7 +43,7 @@ static void check_answer(const char *text, bool to_head, bool ends,
         if (state == RESPONSE_DONE) {
             ck_assert_uint_eq(used, strlen(text) - behind);
             ck_assert_int_eq(parser.status, status);
-            ck_assert_uint_eq(parser.got, strlen(content));
+            ck_assert_uint_eq(parser.received, strlen(content));
             ck_assert_str_eq(buf_text(&body), content);
         }
     }
@@ -103,19 +103,19 @@ START_TEST(answers_that_are_cut_off)
 {
     struct response_parser answer = {.on_body = keep};
     feed(&answer, "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab", 7, false, true);
-    ck_assert(answer.state == RESPONSE_BAD && answer.cut && answer.begun && !answer.reusable);
+    ck_assert(answer.state == RESPONSE_BAD && answer.truncated && answer.begun && !answer.reusable);
     feed(&answer, "HTTP/1.1 200 OK\r\nContent-Le", 7, false, true);
-    ck_assert(answer.state == RESPONSE_BAD && answer.cut && answer.begun);
+    ck_assert(answer.state == RESPONSE_BAD && answer.truncated && answer.begun);
     feed(&answer, "", 1, false, true);
-    ck_assert(answer.state == RESPONSE_BAD && answer.cut && !answer.begun);
+    ck_assert(answer.state == RESPONSE_BAD && answer.truncated && !answer.begun);
     feed(&answer, "SSH-2.0-x\r\n\r\n", 7, false, true);
-    ck_assert(answer.state == RESPONSE_BAD && !answer.cut);
+    ck_assert(answer.state == RESPONSE_BAD && !answer.truncated);
     feed(&answer, "HTTP/1.0 200 OK\r\n\r\nto the end", 7, false, true);
-    ck_assert(answer.state == RESPONSE_DONE && !answer.cut && !answer.reusable);
+    ck_assert(answer.state == RESPONSE_DONE && !answer.truncated && !answer.reusable);
     feed(&answer, "HTTP/1.1 204 No Content\r\n\r\n", 7, false, false);
     ck_assert(answer.state == RESPONSE_DONE && answer.reusable);
-    response_parser_spoil(&answer); /* as its owner does where more came */
-    ck_assert(answer.state == RESPONSE_BAD && !answer.cut && !answer.reusable);
+    response_parser_fail(&answer); /* as its owner does where more came */
+    ck_assert(answer.state == RESPONSE_BAD && !answer.truncated && !answer.reusable);
     response_parser_free(&answer);
     buf_free(&body);
 }
@@ -156,7 +156,7 @@ START_TEST(the_fields_of_an_answer)
     ck_assert(answer.reusable);
     ck_field(&answer, "Location", "-");
     ck_assert_uint_eq(answer.length, 12); /* a HEAD is told it */
-    ck_assert_uint_eq(answer.got, 0);
+    ck_assert_uint_eq(answer.received, 0);
     response_parser_free(&answer);
     buf_free(&body);
 }
@@ -172,7 +172,7 @@ START_TEST(a_body_may_be_thrown_away)
     response_parser_skip(&answer, 4);
     ck_assert_int_eq(answer.state, RESPONSE_DONE);
     ck_assert_uint_eq(response_parser_left(&answer), 0);
-    ck_assert_uint_eq(answer.got, 10);
+    ck_assert_uint_eq(answer.received, 10);
     /* Between chunks stand bytes that have to be read. */
     feed(&answer, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\na\r\nab", 100, false,
          false);

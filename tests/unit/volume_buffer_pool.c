@@ -49,13 +49,13 @@ START_TEST(the_last_that_came_back_leaves_first)
     char *a = take();
     char *b = take();
     ck_assert_ptr_ne(a, b);
-    buffer_pool_give(buffer_pool, a, BYTES);
-    buffer_pool_give(buffer_pool, b, BYTES);
-    buffer_pool_give(buffer_pool, NULL, BYTES);
+    buffer_pool_return(buffer_pool, a, BYTES);
+    buffer_pool_return(buffer_pool, b, BYTES);
+    buffer_pool_return(buffer_pool, NULL, BYTES);
     ck_assert_ptr_eq(take(), b);
     ck_assert_ptr_eq(take(), a);
-    buffer_pool_give(buffer_pool, a, BYTES);
-    buffer_pool_give(buffer_pool, b, BYTES);
+    buffer_pool_return(buffer_pool, a, BYTES);
+    buffer_pool_return(buffer_pool, b, BYTES);
 }
 END_TEST
 
@@ -66,7 +66,7 @@ START_TEST(no_more_are_kept_than_asked)
     for (int i = 0; i < MOST + 2; i++)
         pieces[i] = take();
     for (int i = 0; i < MOST + 2; i++)
-        buffer_pool_give(buffer_pool, pieces[i], BYTES);
+        buffer_pool_return(buffer_pool, pieces[i], BYTES);
     unsigned before = allocated;
     for (int i = MOST; i-- > 0;)
         ck_assert_ptr_eq(take(), pieces[i + 2]);
@@ -74,7 +74,7 @@ START_TEST(no_more_are_kept_than_asked)
     pieces[1] = take();
     ck_assert_uint_eq(allocated, before + 1);
     for (int i = 1; i < MOST + 2; i++)
-        buffer_pool_give(buffer_pool, pieces[i], BYTES);
+        buffer_pool_return(buffer_pool, pieces[i], BYTES);
 }
 END_TEST
 
@@ -86,7 +86,7 @@ static unsigned count_kept(void)
     for (unsigned before = allocated; allocated == before; kept++)
         taken[kept] = take();
     for (unsigned i = kept; i-- > 0;) /* the new one last, and so not kept where there are MOST */
-        buffer_pool_give(buffer_pool, taken[i], BYTES);
+        buffer_pool_return(buffer_pool, taken[i], BYTES);
     return kept - 1;
 }
 
@@ -97,11 +97,11 @@ START_TEST(none_are_kept_while_many_are_used)
     for (int i = 0; i < MOST; i++)
         slow[i] = take();
     unsigned before = allocated;
-    buffer_pool_give(buffer_pool, take(), BYTES);
-    buffer_pool_give(buffer_pool, take(), BYTES);
+    buffer_pool_return(buffer_pool, take(), BYTES);
+    buffer_pool_return(buffer_pool, take(), BYTES);
     ck_assert_uint_eq(allocated, before + 2);
     for (int i = 0; i < MOST; i++)
-        buffer_pool_give(buffer_pool, slow[i], BYTES);
+        buffer_pool_return(buffer_pool, slow[i], BYTES);
     ck_assert_uint_eq(count_kept(), MOST);
 }
 END_TEST
@@ -112,23 +112,23 @@ START_TEST(what_nobody_needs_is_freed)
     for (int i = 0; i < MOST; i++)
         pieces[i] = take();
     for (int i = 0; i < MOST; i++)
-        buffer_pool_give(buffer_pool, pieces[i], BYTES);
+        buffer_pool_return(buffer_pool, pieces[i], BYTES);
     buffer_pool_shrink(buffer_pool); /* all were needed since the beginning */
-    buffer_pool_give(buffer_pool, take(), BYTES);
+    buffer_pool_return(buffer_pool, take(), BYTES);
     buffer_pool_shrink(buffer_pool); /* one was needed, the others go */
     ck_assert_ptr_eq(take(), pieces[MOST - 1]);
     unsigned before = allocated;
     char *new = take();
     ck_assert_uint_eq(allocated, before + 1);
-    buffer_pool_give(buffer_pool, new, BYTES);
-    buffer_pool_give(buffer_pool, pieces[MOST - 1], BYTES);
+    buffer_pool_return(buffer_pool, new, BYTES);
+    buffer_pool_return(buffer_pool, pieces[MOST - 1], BYTES);
     ck_assert_uint_eq(count_kept(), 2);
 }
 END_TEST
 
 START_TEST(all_are_freed_in_the_end)
 {
-    buffer_pool_give(buffer_pool, take(), BYTES);
+    buffer_pool_return(buffer_pool, take(), BYTES);
     ck_assert_uint_eq(count_kept(), 1);
     buffer_pool_shrink(buffer_pool);
     buffer_pool_shrink(buffer_pool);
@@ -149,17 +149,17 @@ START_TEST(there_is_an_end_to_it)
     ck_assert_ptr_null(buffer_pool_take(buffer_pool, 10));
     void *last = buffer_pool_take(buffer_pool, 9);
     ck_assert_ptr_nonnull(last);
-    buffer_pool_give(buffer_pool, last, 9);
-    buffer_pool_give(buffer_pool, small[0], BYTES - 1);
+    buffer_pool_return(buffer_pool, last, 9);
+    buffer_pool_return(buffer_pool, small[0], BYTES - 1);
     small[0] = take();
-    buffer_pool_give(buffer_pool, small[0], BYTES);
+    buffer_pool_return(buffer_pool, small[0], BYTES);
     for (int i = 1; i < 9; i++)
-        buffer_pool_give(buffer_pool, small[i], BYTES - 1);
-    buffer_pool_give(buffer_pool, all, BYTES);
+        buffer_pool_return(buffer_pool, small[i], BYTES - 1);
+    buffer_pool_return(buffer_pool, all, BYTES);
     for (int i = 0; i < 9; i++)
         small[i] = take();
     for (int i = 0; i < 9; i++)
-        buffer_pool_give(buffer_pool, small[i], BYTES);
+        buffer_pool_return(buffer_pool, small[i], BYTES);
 }
 END_TEST
 
@@ -174,7 +174,7 @@ static void *take_and_give(void *arg)
         (void)sched_yield();
         if (*piece != mark)
             return "somebody else has it, too";
-        buffer_pool_give(buffer_pool, piece, BYTES);
+        buffer_pool_return(buffer_pool, piece, BYTES);
         if (i % 64 == 0)
             buffer_pool_shrink(buffer_pool);
     }

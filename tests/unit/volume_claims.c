@@ -51,8 +51,9 @@ static void end(void)
 
 static struct owner_claim claim_for(const struct epoch *turn, const struct epoch *saw)
 {
-    struct owner_claim claim = {
-        .owner = {.turn = *turn, .place = "v1:1/sv00", .master = "m1:1"}, .by = *turn, .saw = *saw};
+    struct owner_claim claim = {.owner = {.epoch = *turn, .place = "v1:1/sv00", .master = "m1:1"},
+                                .epoch = *turn,
+                                .expected = *saw};
     memcpy(claim.owner.store, STORE, sizeof claim.owner.store);
     return claim;
 }
@@ -73,22 +74,22 @@ static void claim_soon(const struct epoch *turn, const struct epoch *saw)
     ck_assert_msg(st == ST_OK, "%s: %s", status_text(st), why);
 }
 
-static struct store_at at_by(const char *file, const struct epoch *by)
+static struct store_op at_by(const char *file, const struct epoch *by)
 {
-    struct store_at where = at(file);
-    where.by = *by;
+    struct store_op where = at(file);
+    where.epoch = *by;
     return where;
 }
 
 static enum status put_by(const char *file, const struct epoch *by)
 {
-    const struct store_at where = at_by(file, by);
+    const struct store_op where = at_by(file, by);
     return put_at(&where, "text", NULL);
 }
 
 static enum status delete_by(const char *file, const struct epoch *by)
 {
-    const struct store_at where = at_by(file, by);
+    const struct store_op where = at_by(file, by);
     return store_delete(&where);
 }
 
@@ -121,14 +122,14 @@ START_TEST(only_its_owner_changes_a_disk)
 {
     ck_assert_int_eq(put_by("early", &first), ST_NOT_LEADER); /* it has to claim it first */
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
-    ck_assert_str_eq(owner_on_disk("sv00").turn.id, first.id);
+    ck_assert_str_eq(owner_on_disk("sv00").epoch.id, first.id);
     ck_assert_int_eq(put_by("a", &first), ST_OK);
     ck_assert_int_eq(put_by("b", &second), ST_NOT_LEADER);
     ck_assert_int_eq(delete_by("a", &second), ST_NOT_LEADER);
     ck_assert(exists("sv00/a") && !exists("sv00/b") && !exists("sv00/early"));
-    ck_assert(owners_hear(all, 1, &first));
-    ck_assert(!owners_hear(all, 1, &second));
-    ck_assert(owners_hear(all, 1, &nobody));
+    ck_assert(owners_note_request(all, 1, &first));
+    ck_assert(!owners_note_request(all, 1, &second));
+    ck_assert(owners_note_request(all, 1, &nobody));
     ck_assert_int_eq(delete_by("a", &first), ST_OK);
 }
 END_TEST
@@ -146,7 +147,7 @@ START_TEST(without_a_turn)
     ck_assert(exists("sv00/owned"));
 
     struct owner_claim gone = claim_for(&first, &nobody);
-    ck_assert_int_eq(owners_end(all, &gone, why), ST_OK);
+    ck_assert_int_eq(owners_release(all, &gone, why), ST_OK);
     const struct owner left = owner_on_disk("sv00");
     ck_assert(owner_has_released(&left));
     ck_assert_int_eq(put_by("late", &first), ST_NOT_LEADER); /* that turn is over */
@@ -162,7 +163,7 @@ START_TEST(one_that_is_heard_keeps_it)
     ck_assert_ptr_nonnull(strstr(why, "changed meanwhile"));
     for (int i = 0; i < 3; i++) {
         seen.number++;
-        ck_assert(owners_hear(all, 1, &seen));
+        ck_assert(owners_note_request(all, 1, &seen));
         ck_assert_int_eq(claim(&second, &seen), ST_CONFLICT);
         ck_assert_ptr_nonnull(strstr(why, "m1:1"));
     }
@@ -180,7 +181,7 @@ START_TEST(a_claim_names_what_was_written_last)
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("a", &later), ST_OK);
     struct owner_claim gone = claim_for(&first, &nobody);
-    ck_assert_int_eq(owners_end(all, &gone, why), ST_OK); /* nobody is waited for */
+    ck_assert_int_eq(owners_release(all, &gone, why), ST_OK); /* nobody is waited for */
     ck_assert_int_eq(claim(&second, &first), ST_CONFLICT);
     ck_assert_int_eq(claim(&second, &later), ST_OK);
 }
@@ -189,7 +190,7 @@ END_TEST
 START_TEST(only_if_it_is_empty)
 {
     struct owner_claim empty = claim_for(&first, &nobody);
-    empty.empty = true;
+    empty.only_if_empty = true;
     ck_assert_int_eq(put_by("aa/bb/loose", &nobody), ST_OK);
     ck_assert_int_eq(owners_claim(all, 1, &empty, why), ST_CONFLICT);
     ck_assert_ptr_nonnull(strstr(why, "holds objects"));
@@ -205,7 +206,7 @@ static enum status claim_with_unreadable(const char *locked)
     char path[128];
     uid_t user = geteuid();
     struct owner_claim empty = claim_for(&first, &nobody);
-    empty.empty = true;
+    empty.only_if_empty = true;
     (void)snprintf(path, sizeof path, "%s/%s", dir, locked);
     ck_assert_int_eq(mkdir(path, 0), 0);
     if (user == 0) { /* Root can read any directory. */
@@ -234,7 +235,7 @@ START_TEST(a_subvolume_may_be_a_link)
 {
     char link[128], target[128];
     struct owner_claim empty = claim_for(&first, &nobody);
-    empty.empty = true;
+    empty.only_if_empty = true;
     (void)snprintf(link, sizeof link, "%s/sv01", dir);
     (void)snprintf(target, sizeof target, "%s/.disk/x", dir);
     ck_assert_int_eq(symlink(".disk", link), 0);
@@ -262,7 +263,7 @@ START_TEST(a_claim_waits_for_changes)
     pthread_t thread;
     void *failed;
     char path[80];
-    const struct store_at where = at_by("a", &first);
+    const struct store_op where = at_by("a", &first);
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     (void)snprintf(path, sizeof path, "%s/sv00", dir);
     int root = open(path, O_RDONLY | O_DIRECTORY);
@@ -272,7 +273,7 @@ START_TEST(a_claim_waits_for_changes)
     ck_assert_int_eq(pthread_create(&thread, NULL, claims, NULL), 0);
     (void)usleep(200000);
     ck_assert(!atomic_load(&claimed));
-    ck_assert_str_eq(owner_on_disk("sv00").turn.id, first.id);
+    ck_assert_str_eq(owner_on_disk("sv00").epoch.id, first.id);
     owners_end_change(subvolumes_find(all, 1));
     ck_assert_int_eq(pthread_join(thread, &failed), 0);
     ck_assert_msg(!failed, "%s", why);
@@ -295,8 +296,8 @@ START_TEST(a_restart_keeps_owner_and_number)
         began = loop_now_ms();
         volume_starts();
     } while (loop_now_ms() - began > 700);
-    ck_assert_str_eq(owner_of(1).turn.id, first.id);
-    ck_assert_uint_eq(owner_of(1).turn.number, 77);
+    ck_assert_str_eq(owner_of(1).epoch.id, first.id);
+    ck_assert_uint_eq(owner_of(1).epoch.number, 77);
     ck_assert_str_eq(owner_of(1).place, "v1:1/sv00");
     ck_assert_int_eq(claim(&second, &later), ST_CONFLICT); /* the owner may be there still */
     ck_assert_int_eq(put_by("b", &later), ST_OK);
@@ -308,14 +309,14 @@ END_TEST
 START_TEST(a_new_subvolume)
 {
     struct owner_claim root = claim_for(&first, &nobody);
-    struct store_at where = at_by("a", &second);
+    struct store_op where = at_by("a", &second);
     memcpy(root.owner.place, "v1:1", sizeof "v1:1");
     ck_assert_int_eq(owners_claim(all, 0, &root, why), ST_OK);
     where.subvolume = 2;
     ck_assert_int_eq(put_at(&where, "text", NULL), ST_NOT_LEADER);
-    where.by = first;
+    where.epoch = first;
     ck_assert_int_eq(put_at(&where, "text", NULL), ST_OK);
-    ck_assert_str_eq(owner_on_disk("sv01").turn.id, first.id);
+    ck_assert_str_eq(owner_on_disk("sv01").epoch.id, first.id);
     ck_assert_str_eq(owner_on_disk("sv01").place, "v1:1/sv01");
 }
 END_TEST
@@ -357,9 +358,9 @@ END_TEST
 
 START_TEST(one_that_is_given_up)
 {
-    struct owner_claim none = {.by = first};
+    struct owner_claim none = {.epoch = first};
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
-    ck_assert_int_eq(owners_end(all, &none, why), ST_OK);
+    ck_assert_int_eq(owners_release(all, &none, why), ST_OK);
     ck_assert_str_eq(owner_of(1).store, "");
     ck_assert(!exists("sv00/.larder/owner"));
     ck_assert_int_eq(claim(&second, &nobody), ST_OK);

@@ -80,12 +80,12 @@ static inline void teardown(void)
 }
 
 /* Something in sv00. */
-static inline struct store_at at(const char *file)
+static inline struct store_op at(const char *file)
 {
-    return (struct store_at){.all = all, .subvolume = 1, .file = file, .request = "test"};
+    return (struct store_op){.disks = all, .subvolume = 1, .file = file, .request = "test"};
 }
 
-static inline enum status put_at(const struct store_at *where, const char *text, const char *type)
+static inline enum status put_at(const struct store_op *where, const char *text, const char *type)
 {
     struct writing *writing;
     struct writing_end end = {.type = type};
@@ -102,7 +102,7 @@ static inline enum status put_at(const struct store_at *where, const char *text,
 
 static inline enum status put(const char *file, const char *text)
 {
-    struct store_at where = at(file);
+    struct store_op where = at(file);
     return put_at(&where, text, NULL);
 }
 

@@ -17,15 +17,15 @@ END_TEST
 START_TEST(test_older_terms_are_over)
 {
     struct fence fence = {0};
-    ck_assert(fence_hear(&fence, 5, 1000));
-    ck_assert(fence_hear(&fence, 5, 1001));
-    ck_assert(fence_holds(&fence, 5, 1002));
-    ck_assert(fence_hear(&fence, 9, 1003));
-    ck_assert(!fence_holds(&fence, 5, 1004)); /* one that had begun before */
-    ck_assert(!fence_hear(&fence, 8, 1005));
-    ck_assert(fence_holds(&fence, 9, 1006)); /* 8 has left no trace */
-    ck_assert(fence_hear(&fence, 0, 1007));  /* of an only master */
-    ck_assert(fence_holds(&fence, 0, 1008));
+    ck_assert(fence_note_term(&fence, 5, 1000));
+    ck_assert(fence_note_term(&fence, 5, 1001));
+    ck_assert(fence_allows(&fence, 5, 1002));
+    ck_assert(fence_note_term(&fence, 9, 1003));
+    ck_assert(!fence_allows(&fence, 5, 1004)); /* one that had begun before */
+    ck_assert(!fence_note_term(&fence, 8, 1005));
+    ck_assert(fence_allows(&fence, 9, 1006));    /* 8 has left no trace */
+    ck_assert(fence_note_term(&fence, 0, 1007)); /* of an only master */
+    ck_assert(fence_allows(&fence, 0, 1008));
 }
 END_TEST
 
@@ -33,11 +33,11 @@ END_TEST
 START_TEST(test_a_term_that_is_silent_is_forgotten)
 {
     struct fence fence = {0};
-    ck_assert(fence_hear(&fence, 1000, 1));
-    ck_assert(!fence_hear(&fence, 3, 1 + FENCE_FORGETS_MS));
-    ck_assert(fence_hear(&fence, 3, 2 + FENCE_FORGETS_MS));
-    ck_assert(fence_holds(&fence, 3, 3 + FENCE_FORGETS_MS));
-    ck_assert(!fence_hear(&fence, 2, 3 + FENCE_FORGETS_MS));
+    ck_assert(fence_note_term(&fence, 1000, 1));
+    ck_assert(!fence_note_term(&fence, 3, 1 + FENCE_EXPIRY_MS));
+    ck_assert(fence_note_term(&fence, 3, 2 + FENCE_EXPIRY_MS));
+    ck_assert(fence_allows(&fence, 3, 3 + FENCE_EXPIRY_MS));
+    ck_assert(!fence_note_term(&fence, 2, 3 + FENCE_EXPIRY_MS));
 }
 END_TEST
 

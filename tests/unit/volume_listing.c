@@ -15,7 +15,7 @@ enum { PIECE_MAX = 80 * 1024 };
 static enum status list(const char *file, enum listing_form form, struct buf *text,
                         unsigned *pieces)
 {
-    struct store_at where = at(file);
+    struct store_op where = at(file);
     struct listing *listing;
     struct buf piece = BUF_INIT;
     bool more = true;
@@ -110,7 +110,7 @@ START_TEST(test_meta)
 {
     struct buf text = BUF_INIT;
     unsigned pieces;
-    struct store_at where = at("m/two");
+    struct store_op where = at("m/two");
     ck_assert_int_eq(put("m/one", "hello"), ST_OK);
     ck_assert_int_eq(put("m/two", ""), ST_OK);
     ck_assert_int_eq(store_unlink(&where), ST_OK);
@@ -282,7 +282,7 @@ START_TEST(test_changes_meanwhile)
     char name[64], full[128];
     struct buf text = BUF_INIT;
     struct listing *listing;
-    struct store_at where = at("busy");
+    struct store_op where = at("busy");
     bool more;
     for (unsigned i = 0; i < 2000; i++) {
         (void)snprintf(name, sizeof name, "sv00/busy/%04u", i);

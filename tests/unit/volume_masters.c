@@ -110,15 +110,15 @@ static void restart(const struct option_list *list)
 /* And whoever comes later is not, however he speaks. */
 START_TEST(test_the_first_that_tells_the_name)
 {
-    ck_assert(!access_list_know(masters, "10.0.0.1:4000"));
-    access_list_named(masters, "10.0.0.1:4000");
-    ck_assert(access_list_know(masters, "10.0.0.1:4001")); /* another connection */
-    access_list_named(masters, "10.0.0.2:4000");
-    ck_assert(!access_list_know(masters, "10.0.0.2:4000"));
+    ck_assert(!access_list_contains(masters, "10.0.0.1:4000"));
+    access_list_trust_first(masters, "10.0.0.1:4000");
+    ck_assert(access_list_contains(masters, "10.0.0.1:4001")); /* another connection */
+    access_list_trust_first(masters, "10.0.0.2:4000");
+    ck_assert(!access_list_contains(masters, "10.0.0.2:4000"));
     restart(&none); /* it need not tell the name again */
-    ck_assert(access_list_know(masters, "10.0.0.1:9"));
-    access_list_named(masters, "10.0.0.2:4000");
-    ck_assert(!access_list_know(masters, "10.0.0.2:4000"));
+    ck_assert(access_list_contains(masters, "10.0.0.1:9"));
+    access_list_trust_first(masters, "10.0.0.2:4000");
+    ck_assert(!access_list_contains(masters, "10.0.0.2:4000"));
 }
 END_TEST
 
@@ -129,23 +129,23 @@ START_TEST(test_only_those_of_the_list)
     char third[] = "127.0.0.8:3000/path";
     char *items[] = {first, second, third};
     const struct option_list list = {.items = items, .count = 3};
-    access_list_named(masters, "10.0.0.1:4000"); /* which is not asked for any more */
+    access_list_trust_first(masters, "10.0.0.1:4000"); /* which is not asked for any more */
     restart(&list);
-    ck_assert(access_list_know(masters, "127.0.0.7:1"));
-    ck_assert(access_list_know(masters, "[::1]:1"));
-    ck_assert(access_list_know(masters, "[::ffff:127.0.0.8]:1"));
-    ck_assert(!access_list_know(masters, "10.0.0.1:4000"));
-    access_list_named(masters, "10.0.0.1:4000");
-    ck_assert(!access_list_know(masters, "10.0.0.1:4000"));
-    ck_assert(!access_list_look_up(masters, "10.0.0.1:4000"));
-    ck_assert(access_list_know(masters, "127.0.0.7:1"));
+    ck_assert(access_list_contains(masters, "127.0.0.7:1"));
+    ck_assert(access_list_contains(masters, "[::1]:1"));
+    ck_assert(access_list_contains(masters, "[::ffff:127.0.0.8]:1"));
+    ck_assert(!access_list_contains(masters, "10.0.0.1:4000"));
+    access_list_trust_first(masters, "10.0.0.1:4000");
+    ck_assert(!access_list_contains(masters, "10.0.0.1:4000"));
+    ck_assert(!access_list_resolve_peer(masters, "10.0.0.1:4000"));
+    ck_assert(access_list_contains(masters, "127.0.0.7:1"));
 }
 END_TEST
 
 static void wait_until_it_may_look(void)
 {
     uint64_t until = loop_now_ms() + PATIENCE_MS;
-    while (!access_list_may_look(masters)) {
+    while (!access_list_may_resolve(masters)) {
         ck_assert_uint_lt(loop_now_ms(), until);
         (void)usleep(20000);
     }
@@ -162,24 +162,25 @@ START_TEST(test_names_are_resolved_again)
     many[2] = "fd00::1";
     asked = 0;
     restart(&list);
-    ck_assert(access_list_know(masters, "10.0.0.1:1"));
-    ck_assert(access_list_know(masters, "10.0.0.2:1"));
-    ck_assert(access_list_know(masters, "[fd00::1]:1"));
+    ck_assert(access_list_contains(masters, "10.0.0.1:1"));
+    ck_assert(access_list_contains(masters, "10.0.0.2:1"));
+    ck_assert(access_list_contains(masters, "[fd00::1]:1"));
     ck_assert_uint_eq(asked, 1);
 
     many[2] = "10.0.0.3";
-    ck_assert(access_list_may_look(masters));
-    ck_assert(access_list_look_up(masters, "10.0.0.3:1"));
+    ck_assert(access_list_may_resolve(masters));
+    ck_assert(access_list_resolve_peer(masters, "10.0.0.3:1"));
     ck_assert_uint_eq(asked, 2);
     many[2] = "10.0.0.4";
     for (int i = 0; i < 100; i++) /* however many strangers come, it is not asked for each */
-        ck_assert(!access_list_look_up(masters, "10.0.0.4:1"));
-    ck_assert(!access_list_may_look(masters));
+        ck_assert(!access_list_resolve_peer(masters, "10.0.0.4:1"));
+    ck_assert(!access_list_may_resolve(masters));
     ck_assert_uint_eq(asked, 2);
     wait_until_it_may_look();
-    ck_assert(access_list_look_up(masters, "10.0.0.4:1"));
+    ck_assert(access_list_resolve_peer(masters, "10.0.0.4:1"));
     ck_assert_uint_eq(asked, 3);
-    ck_assert(access_list_know(masters, "[fd00::1]:1")); /* it may be told again the next time */
+    ck_assert(
+        access_list_contains(masters, "[fd00::1]:1")); /* it may be told again the next time */
 }
 END_TEST
 
@@ -191,11 +192,11 @@ START_TEST(test_a_name_that_is_not_known_at_the_start)
     const struct option_list list = {.items = items, .count = 1};
     many[0] = NULL;
     restart(&list);
-    ck_assert(!access_list_know(masters, "10.0.0.1:1"));
+    ck_assert(!access_list_contains(masters, "10.0.0.1:1"));
     many[0] = "10.0.0.1";
     many[1] = NULL;
-    access_list_named(masters, "10.0.0.1:1");
-    ck_assert(access_list_know(masters, "10.0.0.1:1"));
+    access_list_trust_first(masters, "10.0.0.1:1");
+    ck_assert(access_list_contains(masters, "10.0.0.1:1"));
 }
 END_TEST
 
@@ -204,23 +205,23 @@ END_TEST
 static const char *living(void)
 {
     static char address[ACCESS_LIST_ADDRESS];
-    return access_list_living(masters, address) ? address : NULL;
+    return access_list_live_master(masters, address) ? address : NULL;
 }
 
 /* By the address that its requests come from, and the port that it says; by its own word where it
  * knows its host. */
 START_TEST(test_a_master_says_where_it_is)
 {
-    access_list_heard(masters, "10.0.0.1:4000", ":3000"); /* who is that? */
+    access_list_note_check(masters, "10.0.0.1:4000", ":3000"); /* who is that? */
     ck_assert_ptr_null(living());
-    access_list_named(masters, "10.0.0.1:4000");
+    access_list_trust_first(masters, "10.0.0.1:4000");
     ck_assert_ptr_null(living());
-    access_list_heard(masters, "10.0.0.1:4000", ":3000");
+    access_list_note_check(masters, "10.0.0.1:4000", ":3000");
     ck_assert_str_eq(living(), "10.0.0.1:3000");
-    access_list_heard(masters, "10.0.0.1:4000", "store.example:3000");
-    access_list_heard(masters, "10.0.0.2:4000", ":3000");
-    access_list_heard(masters, "10.0.0.1:4000", "evil/path:1");
-    access_list_heard(masters, "10.0.0.1:4000", "no port");
+    access_list_note_check(masters, "10.0.0.1:4000", "store.example:3000");
+    access_list_note_check(masters, "10.0.0.2:4000", ":3000");
+    access_list_note_check(masters, "10.0.0.1:4000", "evil/path:1");
+    access_list_note_check(masters, "10.0.0.1:4000", "no port");
     ck_assert_str_eq(living(), "store.example:3000");
 }
 END_TEST
@@ -236,14 +237,14 @@ START_TEST(test_one_that_lives)
     const struct option_list list = {.items = items, .count = 3};
     restart(&list);
     ck_assert_str_eq(living(), first); /* nobody was heard of */
-    access_list_heard(masters, "[::1]:4000", ":3000");
+    access_list_note_check(masters, "[::1]:4000", ":3000");
     ck_assert_str_eq(living(), third);
-    access_list_heard(masters, "127.0.0.7:4000", ":3001");
+    access_list_note_check(masters, "127.0.0.7:4000", ":3001");
     ck_assert_str_eq(living(), second);
     uint64_t until = loop_now_ms() + PATIENCE_MS;
     while (strcmp(living(), second) == 0 || strcmp(living(), first) == 0) {
         ck_assert_uint_lt(loop_now_ms(), until); /* the third one goes on, the second does not */
-        access_list_heard(masters, "[::1]:4000", ":3000");
+        access_list_note_check(masters, "[::1]:4000", ":3000");
         (void)usleep(20000);
     }
     ck_assert_str_eq(living(), third);
@@ -274,7 +275,7 @@ START_TEST(test_strangers_are_told_what_to_do)
     ck_assert(captured && kept_stderr >= 0);
     access_list_refuse(masters, "10.0.0.1:4000", advice);
     ck_assert_ptr_nonnull(strstr(advice, "not part of a store yet"));
-    access_list_named(masters, "10.0.0.2:4000");
+    access_list_trust_first(masters, "10.0.0.2:4000");
     access_list_refuse(masters, "10.0.0.1:4000", advice);
     ck_assert_ptr_nonnull(strstr(advice, ".larder/master"));
 

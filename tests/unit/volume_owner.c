@@ -27,16 +27,16 @@ static struct epoch turn(const char *id, uint64_t number)
 static enum status claim(const char *id, uint64_t number, struct epoch saw)
 {
     struct owner_claim asked = {
-        .owner = {.store = STORE, .turn = turn(id, number), .place = "v", .master = "m:1"},
-        .by = turn(id, number),
-        .saw = saw};
+        .owner = {.store = STORE, .epoch = turn(id, number), .place = "v", .master = "m:1"},
+        .epoch = turn(id, number),
+        .expected = saw};
     return owners_claim(all, 0, &asked, why);
 }
 
 static void let_go(uint64_t number)
 {
-    struct owner_claim asked = {.owner = {.store = "-"}, .by = turn(TURN, number)};
-    ck_assert_int_eq(owners_end(all, &asked, why), ST_OK);
+    struct owner_claim asked = {.owner = {.store = "-"}, .epoch = turn(TURN, number)};
+    ck_assert_int_eq(owners_release(all, &asked, why), ST_OK);
 }
 
 static struct owner owner(void)
@@ -49,7 +49,7 @@ static struct owner owner(void)
 
 static void put_one(uint64_t number)
 {
-    struct store_at where = {.all = all, .file = "aa/bb/x", .by = turn(TURN, number)};
+    struct store_op where = {.disks = all, .file = "aa/bb/x", .epoch = turn(TURN, number)};
     int root = open(dir, O_RDONLY | O_DIRECTORY);
     ck_assert_int_eq(store_begin_change(&where, root), ST_OK);
     owners_end_change(subvolumes_find(all, 0));
@@ -62,9 +62,9 @@ START_TEST(test_late_claim)
     ck_assert_int_eq(claim(TURN, 5, turn("", 0)), ST_OK);
     put_one(7);
     ck_assert_int_eq(claim(TURN, 5, turn("", 0)), ST_OK);
-    ck_assert_uint_eq(owner().turn.number, 7);
+    ck_assert_uint_eq(owner().epoch.number, 7);
     restart();
-    ck_assert_uint_eq(owner().turn.number, 7);
+    ck_assert_uint_eq(owner().epoch.number, 7);
 }
 END_TEST
 
@@ -73,10 +73,10 @@ START_TEST(test_let_go)
 {
     ck_assert_int_eq(claim(TURN, 5, turn("", 0)), ST_OK);
     let_go(9);
-    ck_assert_uint_eq(owner().turn.number, 9);
+    ck_assert_uint_eq(owner().epoch.number, 9);
     ck_assert_int_eq(claim(TURN, 9, turn("", 0)), ST_CONFLICT); /* late: that turn is over */
     restart();
-    ck_assert_str_eq(owner().master, OWNER_GONE);
+    ck_assert_str_eq(owner().master, OWNER_RELEASED);
     ck_assert_int_eq(claim(NEXT, 10, turn(TURN, 5)), ST_CONFLICT); /* an older copy of the index */
     ck_assert_int_eq(claim(NEXT, 10, turn(TURN, 9)), ST_OK);
 }
@@ -89,10 +89,10 @@ START_TEST(test_number_after_a_change)
     ck_assert_int_eq(claim(TURN, 5, turn("", 0)), ST_OK);
     put_one(7);
     owners_save(all);
-    owners_hear_all(all, &later);
+    owners_note_health_check(all, &later);
     owners_save(all);
     restart();
-    ck_assert_uint_eq(owner().turn.number, 8);
+    ck_assert_uint_eq(owner().epoch.number, 8);
 }
 END_TEST
 

@@ -68,7 +68,7 @@ static const struct scrub_position some = {.running = 1,
 START_TEST(test_position_survives)
 {
     struct scrub_position back = some;
-    struct store_at where = at("");
+    struct store_op where = at("");
     ck_assert_int_eq(put("x", "x"), ST_OK);
     ck_assert_int_eq(scrub_position_load(&back, &where), ST_OK);
     ck_assert(!back.running && !back.started && !back.after[0]);
@@ -151,28 +151,28 @@ static void note_found(void *arg, const char *id, const char *path)
 static struct found scan(void)
 {
     struct found found = {.count = 0};
-    struct store_at where = at("");
+    struct store_op where = at("");
     quarantine_scan(&where, note_found, &found);
     return found;
 }
 
 START_TEST(test_quarantine)
 {
-    struct store_at where = at("aa/bb/name");
-    struct store_value value;
+    struct store_op where = at("aa/bb/name");
+    struct store_object value;
     struct examine examine = {.reason = "a \"reason\""};
     char id[QUARANTINE_ID];
     ck_assert_int_eq(put("aa/bb/name", "value"), ST_OK);
     ck_assert_uint_eq(scan().count, 0);
-    ck_assert_int_eq(quarantine_take(&where, &examine, id), ST_OK);
+    ck_assert_int_eq(quarantine_add(&where, &examine, id), ST_OK);
     ck_assert_int_eq(store_open(&where, &value), ST_NOT_FOUND);
     struct found found = scan();
     ck_assert_uint_eq(found.count, 1);
     ck_assert_str_eq(found.path, "aa/bb/name");
     ck_assert_str_eq(found.id, id);
-    ck_assert_int_eq(quarantine_told(&where, id), ST_OK);
+    ck_assert_int_eq(quarantine_mark_reported(&where, id), ST_OK);
     ck_assert_uint_eq(scan().count, 0);
-    ck_assert_int_eq(quarantine_told(&where, id), ST_NOT_FOUND);
+    ck_assert_int_eq(quarantine_mark_reported(&where, id), ST_NOT_FOUND);
     struct subvolume_report report;
     subvolume_report(subvolumes_find(all, 1), &report);
     ck_assert_uint_eq(report.quarantined, 1);
@@ -182,14 +182,14 @@ END_TEST
 /* A value that was replaced after it was examined is another one. */
 START_TEST(test_quarantine_leaves_a_new_value_alone)
 {
-    struct store_at where = at("aa/bb/name");
-    struct store_value value;
+    struct store_op where = at("aa/bb/name");
+    struct store_object value;
     char id[QUARANTINE_ID];
     ck_assert_int_eq(put("aa/bb/name", "old"), ST_OK);
     ck_assert_int_eq(store_open(&where, &value), ST_OK);
     struct examine examine = {.device = value.device, .inode = value.inode, .reason = "old"};
     ck_assert_int_eq(put("aa/bb/name", "new"), ST_OK);
-    ck_assert_int_eq(quarantine_take(&where, &examine, id), ST_NOT_FOUND);
+    ck_assert_int_eq(quarantine_add(&where, &examine, id), ST_NOT_FOUND);
     (void)close(value.fd);
     ck_assert_int_eq(store_open(&where, &value), ST_OK);
     (void)close(value.fd);
@@ -216,10 +216,10 @@ START_TEST(test_quarantine_of_a_long_name)
     memset(file, 'x', sizeof file);
     file[250] = file[500] = '/';
     file[699] = 0;
-    struct store_at where = at(file);
+    struct store_op where = at(file);
     struct examine examine = {.reason = "long"};
     ck_assert_int_eq(put(file, "value"), ST_OK);
-    ck_assert_int_eq(quarantine_take(&where, &examine, id), ST_OK);
+    ck_assert_int_eq(quarantine_add(&where, &examine, id), ST_OK);
     struct found found = scan();
     ck_assert_uint_eq(found.count, 1);
     ck_assert_str_eq(found.id, id);

@@ -15,16 +15,16 @@ static char *disk_path(const char *file)
     return full;
 }
 
-static enum status open_value(const char *file, struct store_value *value)
+static enum status open_value(const char *file, struct store_object *value)
 {
-    struct store_at where = at(file);
+    struct store_op where = at(file);
     return store_open(&where, value);
 }
 
 /* The status of opening it, closed again. */
 static enum status look(const char *file)
 {
-    struct store_value value;
+    struct store_object value;
     enum status st = open_value(file, &value);
     if (!st)
         (void)close(value.fd);
@@ -33,8 +33,8 @@ static enum status look(const char *file)
 
 START_TEST(test_put_and_open)
 {
-    struct store_value value;
-    struct store_at where = at("aa/bb/x");
+    struct store_object value;
+    struct store_op where = at("aa/bb/x");
     char text[16];
     ck_assert_int_eq(put_at(&where, "hello", "text/plain"), ST_OK);
     ck_assert_int_eq(open_value("aa/bb/x", &value), ST_OK);
@@ -56,14 +56,14 @@ END_TEST
 
 START_TEST(test_digest_and_replacing)
 {
-    struct store_at where = at("x");
+    struct store_op where = at("x");
     struct writing *writing;
     struct writing_end end = {.expected = "00000000000000000000000000000000"};
     ck_assert_int_eq(put("x", "old"), ST_OK);
     ck_assert_int_eq(writing_begin(&writing, &where), ST_OK);
     ck_assert_int_eq(writing_add(writing, "new", 3), ST_OK);
     ck_assert_int_eq(writing_finish(writing, &end), ST_DIGEST);
-    struct store_value value;
+    struct store_object value;
     ck_assert_int_eq(open_value("x", &value), ST_OK);
     ck_assert_str_eq(value.attributes.md5, "149603e6c03516362a8da23f624db945"); /* of "old" */
     (void)close(value.fd);
@@ -79,7 +79,7 @@ END_TEST
 
 START_TEST(test_abort_leaves_nothing)
 {
-    struct store_at where = at("aa/bb/x");
+    struct store_op where = at("aa/bb/x");
     struct writing *writing;
     ck_assert_int_eq(writing_begin(&writing, &where), ST_OK);
     ck_assert_int_eq(writing_add(writing, "new", 3), ST_OK);
@@ -94,7 +94,7 @@ END_TEST
 
 START_TEST(test_empty_value)
 {
-    struct store_value value;
+    struct store_object value;
     ck_assert_int_eq(put("x", ""), ST_OK);
     ck_assert_int_eq(open_value("x", &value), ST_OK);
     ck_assert_uint_eq(value.size, 0);
@@ -110,7 +110,7 @@ START_TEST(test_directories_in_the_way)
     ck_assert_int_eq(look("aa/bb"), ST_CONFLICT);
     ck_assert_int_eq(look("aa/bb/x/y"), ST_NOT_FOUND);
     ck_assert_int_eq(look(""), ST_CONFLICT);
-    struct store_at where = at("aa/bb");
+    struct store_op where = at("aa/bb");
     ck_assert_int_eq(store_delete(&where), ST_CONFLICT);
     ck_assert_int_eq(look("aa/bb/x"), ST_OK);
 }
@@ -118,9 +118,9 @@ END_TEST
 
 START_TEST(test_delete)
 {
-    struct store_at where = at("aa/bb/x");
-    struct store_at nowhere = at("cc/dd/x");
-    struct store_at no_subvolume = at("x");
+    struct store_op where = at("aa/bb/x");
+    struct store_op nowhere = at("cc/dd/x");
+    struct store_op no_subvolume = at("x");
     no_subvolume.subvolume = 9;
     ck_assert_int_eq(put("aa/bb/x", "x"), ST_OK);
     ck_assert_int_eq(store_delete(&where), ST_OK);
@@ -133,8 +133,8 @@ END_TEST
 
 START_TEST(test_unlink)
 {
-    struct store_at where = at("x");
-    struct store_value value;
+    struct store_op where = at("x");
+    struct store_object value;
     ck_assert_int_eq(store_unlink(&where), ST_NOT_FOUND);
     ck_assert_int_eq(put("x", "x"), ST_OK);
     ck_assert_int_eq(store_unlink(&where), ST_OK);
@@ -149,12 +149,12 @@ END_TEST
 START_TEST(test_a_term_that_is_over)
 {
     struct fence fence = {0};
-    struct store_at late = at("x");
-    struct store_value value;
+    struct store_op late = at("x");
+    struct store_object value;
     ck_assert_int_eq(put("x", "old"), ST_OK);
     late.fence = &fence;
     late.term = 5;
-    ck_assert(fence_hear(&fence, 6, loop_now_ms()));
+    ck_assert(fence_note_term(&fence, 6, loop_now_ms()));
     ck_assert_int_eq(put_at(&late, "new", NULL), ST_NOT_LEADER);
     ck_assert_int_eq(store_unlink(&late), ST_NOT_LEADER);
     ck_assert_int_eq(store_delete(&late), ST_NOT_LEADER);
@@ -184,7 +184,7 @@ END_TEST
 /* Values that nginx stored, or somebody copied. */
 START_TEST(test_attributes_that_are_none)
 {
-    struct store_value value;
+    struct store_object value;
     write_file("sv00/plain", "by hand");
     ck_assert_int_eq(open_value("plain", &value), ST_OK);
     ck_assert_str_eq(value.attributes.md5, "");
@@ -226,8 +226,8 @@ END_TEST
 START_TEST(test_long_type_is_left_out)
 {
     char type[400];
-    struct store_value value;
-    struct store_at where = at("x");
+    struct store_object value;
+    struct store_op where = at("x");
     memset(type, 't', sizeof type - 1);
     type[sizeof type - 1] = 0;
     ck_assert_int_eq(put_at(&where, "x", type), ST_OK);

@@ -32,8 +32,8 @@ static enum subvolume_state state(unsigned index)
 
 static enum status look(const char *file)
 {
-    struct store_at where = at(file);
-    struct store_value value;
+    struct store_op where = at(file);
+    struct store_object value;
     enum status st = store_open(&where, &value);
     if (!st)
         (void)close(value.fd);
@@ -108,7 +108,7 @@ START_TEST(test_missing_mount)
     ck_assert_int_eq(put("y", "y"), ST_UNAVAILABLE);
     ck_assert_int_eq(state(1), SUBVOLUME_MISSING);
     ck_assert(!exists("sv00/y") && !exists("sv00/.larder"));
-    struct store_at where = at("x");
+    struct store_op where = at("x");
     ck_assert_int_eq(store_delete(&where), ST_UNAVAILABLE);
 
     ck_assert_int_eq(rmdir(full("sv00")), 0); /* no mount point either */
@@ -168,7 +168,7 @@ END_TEST
 
 START_TEST(test_swapped_disks)
 {
-    struct store_at other = at("x");
+    struct store_op other = at("x");
     other.subvolume = 2;
     ck_assert_int_eq(put("x", "x"), ST_OK);
     ck_assert_int_eq(put_at(&other, "y", NULL), ST_OK);
@@ -394,7 +394,7 @@ START_TEST(test_reserve)
     ck_assert_int_eq(state(1), SUBVOLUME_FULL);
     ck_assert_int_eq(put("y", "y"), ST_NO_SPACE);
     ck_assert_int_eq(look("x"), ST_OK);
-    struct store_at where = at("x");
+    struct store_op where = at("x");
     ck_assert_int_eq(store_delete(&where), ST_OK);
 }
 END_TEST

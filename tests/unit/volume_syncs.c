@@ -25,7 +25,7 @@ static struct {
     int refused_fd;           /* its fsync says EIO */
     bool lead_fails;          /* the fsync behind a syncfs says EIO */
     bool held;                /* all syncs wait */
-    enum disk_sharing sharing;
+    enum disk_syncfs_use sharing;
 } disk_state = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static struct disk disk;
@@ -107,7 +107,7 @@ static int fake_written(int fd)
     return err ? -1 : 0;
 }
 
-static enum disk_sharing fake_sharing(int fd)
+static enum disk_syncfs_use fake_sharing(int fd)
 {
     (void)fd;
     return disk_state.sharing;
@@ -137,13 +137,13 @@ static void setup(void)
     disk = disk_real;
     disk.sync = fake_sync;
     disk.sync_all = fake_sync_all;
-    disk.written = fake_written;
-    disk.sharing = fake_sharing;
+    disk.wait_writeback = fake_written;
+    disk.syncfs_use = fake_sharing;
     disk_state.alls = disk_state.syncs = 0;
     disk_state.all_error = disk_state.own_error = 0;
     disk_state.refused_fd = -1;
     disk_state.lead_fails = disk_state.held = false;
-    disk_state.sharing = DISK_SHARES_ALL;
+    disk_state.sharing = DISK_SYNCFS_ALWAYS;
     for (unsigned i = 0; i < WRITERS; i++) {
         disk_state.written[i] = disk_state.durable[i] = 0;
         use_file(i, make_file("/tmp"));
@@ -169,7 +169,7 @@ static int sync_one(int fd, bool *everything)
 {
     struct disk_sync file = {.fd = fd};
     disk_queue_sync(queue, &disk, &file, 1);
-    *everything = file.everything;
+    *everything = file.whole_fs;
     return file.err;
 }
 
@@ -245,7 +245,7 @@ END_TEST
 /* Where threads share already, many of them are no reason. */
 START_TEST(threads_are_left_to_what_shares_by_itself)
 {
-    disk_state.sharing = DISK_SHARES_THREAD;
+    disk_state.sharing = DISK_SYNCFS_PER_THREAD;
     struct writer sum = run_writers(WRITERS);
     ck_assert_uint_eq(sum.lost + sum.failures + sum.everything, 0);
     ck_assert_uint_eq(disk_state.alls, 0);
@@ -350,7 +350,7 @@ static void sync_many(unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
         disk_state.written[i]++;
-        files[i] = (struct disk_sync){.fd = disk_state.fds[i], .err = ENOTTY, .everything = i % 2};
+        files[i] = (struct disk_sync){.fd = disk_state.fds[i], .err = ENOTTY, .whole_fs = i % 2};
     }
     disk_state.alls = disk_state.syncs = 0;
     disk_queue_sync(queue, &disk, files, count);
@@ -361,7 +361,7 @@ static void check_files(unsigned first, unsigned count, int err, bool everything
 {
     for (unsigned i = first; i < first + count; i++) {
         ck_assert_int_eq(files[i].err, err);
-        ck_assert(files[i].everything == everything);
+        ck_assert(files[i].whole_fs == everything);
         ck_assert(err || disk_state.durable[i] == disk_state.written[i]);
     }
 }
@@ -369,7 +369,7 @@ static void check_files(unsigned first, unsigned count, int err, bool everything
 /* On a disk whose fsyncs share by themselves, too, since those of one thread do not. */
 START_TEST(files_of_one_thread_are_one_syncfs)
 {
-    disk_state.sharing = _i == 0 ? DISK_SHARES_ALL : DISK_SHARES_THREAD;
+    disk_state.sharing = _i == 0 ? DISK_SYNCFS_ALWAYS : DISK_SYNCFS_PER_THREAD;
     sync_many(WRITERS);
     check_files(0, WRITERS, 0, true);
     ck_assert_uint_eq(disk_state.alls, 1);
@@ -379,7 +379,7 @@ END_TEST
 
 START_TEST(few_files_are_fsyncs)
 {
-    disk_state.sharing = _i == 0 ? DISK_SHARES_ALL : DISK_SHARES_THREAD;
+    disk_state.sharing = _i == 0 ? DISK_SYNCFS_ALWAYS : DISK_SYNCFS_PER_THREAD;
     sync_many(3);
     check_files(0, 3, 0, false);
     ck_assert_uint_eq(disk_state.alls, 0);
@@ -390,7 +390,7 @@ END_TEST
 /* Whoever writes it may pause for minutes. */
 START_TEST(large_values_that_pause_are_forgotten)
 {
-    disk_queue_large(queue);
+    disk_queue_note_large_write(queue);
     sync_many(WRITERS);
     ck_assert_uint_eq(disk_state.alls, 0);
     for (int i = 0; i < 2000 && disk_state.alls == 0; i++) {
@@ -465,7 +465,7 @@ END_TEST
 
 START_TEST(failed_syncfs_fails_all_files)
 {
-    disk_state.sharing = _i == 0 ? DISK_SHARES_ALL : DISK_SHARES_THREAD;
+    disk_state.sharing = _i == 0 ? DISK_SYNCFS_ALWAYS : DISK_SYNCFS_PER_THREAD;
     disk_state.all_error = EIO;
     sync_many(WRITERS);
     check_files(0, WRITERS, EIO, false);
@@ -526,7 +526,7 @@ END_TEST
 /* The kernel's syncfs may say yes to what the file system's own server has never seen. */
 START_TEST(unknown_file_systems_have_fsyncs)
 {
-    disk_state.sharing = DISK_SHARES_NEVER;
+    disk_state.sharing = DISK_SYNCFS_NEVER;
     sync_many(WRITERS);
     check_files(0, WRITERS, 0, false);
     ck_assert_uint_eq(disk_state.alls, 0);

@@ -29,7 +29,7 @@ static struct key make_key(const char *text)
 /* The JSON of all tombstones of sv00 (the caller frees it); *pieces: how many it came in. */
 static struct json *walk(unsigned *pieces)
 {
-    struct store_at where = at("");
+    struct store_op where = at("");
     struct tombstone_walk *walk;
     struct buf text = BUF_INIT, piece = BUF_INIT;
     bool more = true;
@@ -71,7 +71,7 @@ static int64_t listed(const struct key *key)
 START_TEST(test_put_and_drop)
 {
     struct key key = make_key("/some key"), other = make_key("/other");
-    struct store_at where = at("x");
+    struct store_op where = at("x");
     ck_assert_int_eq(listed(&key), -1); /* where nothing was ever written */
     ck_assert_int_eq(tombstone_drop(&where, &key), ST_NOT_FOUND);
     ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);
@@ -89,11 +89,11 @@ START_TEST(test_a_term_that_is_over)
 {
     struct key key = make_key("/some key");
     struct fence fence = {0};
-    struct store_at where = at("x");
+    struct store_op where = at("x");
     ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);
     where.fence = &fence;
     where.term = 5;
-    ck_assert(fence_hear(&fence, 6, loop_now_ms()));
+    ck_assert(fence_note_term(&fence, 6, loop_now_ms()));
     ck_assert_int_eq(tombstone_put(&where, &key, 8), ST_NOT_LEADER);
     ck_assert_int_eq(tombstone_drop(&where, &key), ST_NOT_LEADER);
     ck_assert_int_eq(listed(&key), 7);
@@ -103,7 +103,7 @@ END_TEST
 START_TEST(test_only_a_larger_generation_replaces)
 {
     struct key key = make_key("/some key");
-    struct store_at where = at("x");
+    struct store_op where = at("x");
     ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);
     ck_assert_int_eq(tombstone_put(&where, &key, 6), ST_OK);
     ck_assert_int_eq(listed(&key), 7);
@@ -122,7 +122,7 @@ START_TEST(test_long_names)
     text[0] = '/';
     text[KEY_MAX] = 0;
     struct key key = make_key(text);
-    struct store_at where = at("x");
+    struct store_op where = at("x");
     ck_assert_int_eq(tombstone_put(&where, &key, 5), ST_OK);
     ck_assert_int_eq(listed(&key), 5);
     ck_assert_int_eq(tombstone_drop(&where, &key), ST_OK);
@@ -132,7 +132,7 @@ END_TEST
 START_TEST(test_damaged)
 {
     struct key key = make_key("/some key");
-    struct store_at where = at("x");
+    struct store_op where = at("x");
     struct buf file = BUF_INIT;
     ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);
     buf_adds(&file, "sv00/.larder/tombstones");
@@ -148,7 +148,7 @@ END_TEST
 START_TEST(test_many)
 {
     enum { MANY = 2000 };
-    struct store_at where = at("x");
+    struct store_op where = at("x");
     unsigned pieces;
     for (unsigned i = 0; i < MANY; i++) {
         char text[32];
@@ -186,7 +186,7 @@ static void *walk_on_bad_disk(void *arg)
 START_TEST(test_unreadable_is_not_empty)
 {
     struct key key = make_key("/some key");
-    struct store_at where = at("x");
+    struct store_op where = at("x");
     struct tombstone_walk *begun;
     pthread_t thread;
     ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);

@@ -94,7 +94,7 @@ START_TEST(test_attributes)
 {
     struct verified_file file = file_of(5), changed = file_of(5);
     struct store_attributes is = {.md5 = "0123456789abcdef0123456789abcdef", .type = "text/plain"};
-    struct store_attributes got = {.type = "before", .unlinked = true, .broken = true};
+    struct store_attributes got = {.type = "before", .unlinked = true, .malformed = true};
     verified_cache_describe(table, &file, &is);
     ck_assert(!verified_cache_has(table, &file, loop_now_ms()));
     verified_cache_add(table, &file, NULL, loop_now_ms());
@@ -103,7 +103,7 @@ START_TEST(test_attributes)
     ck_assert(verified_cache_attributes(table, &file, &got));
     ck_assert_str_eq(got.md5, is.md5);
     ck_assert_str_eq(got.type, is.type);
-    ck_assert(got.has_size && got.size == 1000 && !got.unlinked && !got.broken);
+    ck_assert(got.has_size && got.size == 1000 && !got.unlinked && !got.malformed);
     changed.changed_ns++;
     ck_assert(!verified_cache_attributes(table, &changed, &got));
     verified_cache_add(table, &changed, &is, loop_now_ms());
@@ -116,7 +116,7 @@ START_TEST(test_attributes_that_are_not_kept)
 {
     struct verified_file file = file_of(5);
     struct store_attributes got, longer = {.type = "application/of-a-type-that-is-rather-long"};
-    struct store_attributes broken = {.broken = true};
+    struct store_attributes broken = {.malformed = true};
     verified_cache_add(table, &file, &longer, loop_now_ms());
     ck_assert(verified_cache_has(table, &file, loop_now_ms()));
     ck_assert(!verified_cache_attributes(table, &file, &got));
@@ -212,7 +212,7 @@ START_TEST(test_room)
     ck_assert(!memory_budget_take(room, 41));
     ck_assert(memory_budget_take(room, 40));
     ck_assert(!memory_budget_take(room, 1));
-    memory_budget_give_back(room, 60);
+    memory_budget_release(room, 60);
     ck_assert(memory_budget_take(room, 60));
     memory_budget_free(room);
 }

@@ -48,7 +48,7 @@ static inline void no_volumes(void)
 /* A health check of volume i found this identity ("" none, NULL: no answer). */
 static inline bool checked(size_t i, const char *id)
 {
-    struct volume_report report = {.answered = id != NULL, .kind = VOLUME_LARDER};
+    struct volume_report report = {.responded = id != NULL, .kind = VOLUME_LARDER};
     struct volume_facts facts;
     (void)volumes_facts(volumes, volumes_name(volumes, i), &facts);
     report.address = facts.address;
@@ -64,7 +64,7 @@ static inline void checked_subvolume(size_t i, const char *name, enum volume_sta
     struct volume_facts facts;
     (void)volumes_facts(volumes, volumes_name(volumes, i), &facts);
     struct volume_report report = {.address = facts.address,
-                                   .answered = true,
+                                   .responded = true,
                                    .kind = VOLUME_LARDER,
                                    .free = 7,
                                    .subvolume_count = 1};
@@ -82,12 +82,12 @@ static inline void checked_subvolume(size_t i, const char *name, enum volume_sta
 static inline bool hesitates(const char *place)
 {
     struct key any = {.len = 2, .bytes = "/k"};
-    struct volume_copy copy;
+    struct replica_status copy;
     struct buf text = BUF_INIT;
-    (void)volumes_look(volumes, &any, 1, &place, 1, &text, &copy, &(uint64_t){0});
+    (void)volumes_lookup(volumes, &any, 1, &place, 1, &text, &copy, &(uint64_t){0});
     ck_assert_uint_eq(copy.len, text.len);
     buf_free(&text);
-    return copy.hesitates;
+    return copy.lagging;
 }
 
 #endif

@@ -21,7 +21,7 @@ struct buffer_pool {
     unsigned used;        /* number of buffers of `buffer_size` that are in use */
     unsigned count;
     unsigned idle; /* the lowest `count` since the last buffer_pool_shrink() */
-    void *cached[BUFFER_POOL_MOST];
+    void *cached[BUFFER_POOL_CACHE_MAX];
 };
 
 struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,
@@ -29,12 +29,12 @@ struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsign
 {
     struct buffer_pool *pool = malloc(sizeof *pool);
     if (pool)
-        *pool = (struct buffer_pool){.buffer_size = buffer_size,
-                                     .alignment = alignment,
-                                     .max_cached = max_cached < BUFFER_POOL_MOST ? max_cached
-                                                                                 : BUFFER_POOL_MOST,
-                                     .lock = PTHREAD_MUTEX_INITIALIZER,
-                                     .available = available};
+        *pool = (struct buffer_pool){
+            .buffer_size = buffer_size,
+            .alignment = alignment,
+            .max_cached = max_cached < BUFFER_POOL_CACHE_MAX ? max_cached : BUFFER_POOL_CACHE_MAX,
+            .lock = PTHREAD_MUTEX_INITIALIZER,
+            .available = available};
     return pool;
 }
 
@@ -82,7 +82,7 @@ void *buffer_pool_take(struct buffer_pool *pool, size_t size)
     return buffer;
 }
 
-void buffer_pool_give(struct buffer_pool *pool, void *buffer, size_t size)
+void buffer_pool_return(struct buffer_pool *pool, void *buffer, size_t size)
 {
     if (!buffer)
         return;
@@ -102,7 +102,7 @@ void buffer_pool_give(struct buffer_pool *pool, void *buffer, size_t size)
  */
 void buffer_pool_shrink(struct buffer_pool *pool)
 {
-    void *unused[BUFFER_POOL_MOST];
+    void *unused[BUFFER_POOL_CACHE_MAX];
     (void)pthread_mutex_lock(&pool->lock);
     unsigned count = pool->idle;
     pool->count -= count;

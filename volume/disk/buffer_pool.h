@@ -22,21 +22,22 @@ struct buffer_pool;
  * Only buffers of `buffer_size` bytes are aligned and cached. That size must be a multiple of
  * `alignment`, which must be a power of two.
  *
- * A returned buffer is freed if `max_cached` buffers (BUFFER_POOL_MOST at most) are already cached
- * or in use. The reason is that a reused buffer is fully resident, whereas a new one that a slow
- * client has barely filled takes little memory.
+ * A returned buffer is freed if `max_cached` buffers (BUFFER_POOL_CACHE_MAX at most) are already
+ * cached or in use. The reason is that a reused buffer is fully resident, whereas a new one that a
+ * slow client has barely filled takes little memory.
  */
-enum { BUFFER_POOL_MOST = 64 };
+enum { BUFFER_POOL_CACHE_MAX = 64 };
 struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,
                                     size_t limit) MUST_CHECK;
 /* Frees the pool. All buffers must have been returned. NULL is allowed. */
 void buffer_pool_free(struct buffer_pool *pool);
 
 /* Returns an uninitialized buffer of `size` bytes, which the caller releases with
- * buffer_pool_give(). Returns NULL, without waiting, if the limit is reached or memory runs out. */
+ * buffer_pool_return(). Returns NULL, without waiting, if the limit is reached or memory runs out.
+ */
 void *buffer_pool_take(struct buffer_pool *pool, size_t size) MUST_CHECK;
 /* Releases a buffer. `size` must be the size that was requested. NULL is allowed. */
-void buffer_pool_give(struct buffer_pool *pool, void *buffer, size_t size);
+void buffer_pool_return(struct buffer_pool *pool, void *buffer, size_t size);
 
 /* Frees the cached buffers that have not been needed since the previous call. Call it
  * periodically. */

@@ -116,17 +116,17 @@ static int real_start_writeback(int fd, uint64_t offset, uint64_t len)
  * file systems, syncfs may not make every file durable. FUSE, by default, does not even pass it to
  * the server.
  */
-static enum disk_sharing real_syncfs_use(int fd)
+static enum disk_syncfs_use real_syncfs_use(int fd)
 {
     struct utsname name;
     struct statfs fs;
     unsigned major, minor;
     if (uname(&name) || sscanf(name.release, "%u.%u", &major, &minor) != 2 || major < 5 ||
         (major == 5 && minor < 17) || fstatfs(fd, &fs))
-        return DISK_SHARES_NEVER;
+        return DISK_SYNCFS_NEVER;
     if (fs.f_type == EXT4_SUPER_MAGIC)
-        return DISK_SHARES_ALL;
-    return fs.f_type == XFS_SUPER_MAGIC ? DISK_SHARES_THREAD : DISK_SHARES_NEVER;
+        return DISK_SYNCFS_ALWAYS;
+    return fs.f_type == XFS_SUPER_MAGIC ? DISK_SYNCFS_PER_THREAD : DISK_SYNCFS_NEVER;
 }
 
 /* After XFS has shut down, an fsync of a directory succeeds although its changes are lost. Reading
@@ -162,14 +162,18 @@ static int real_set_attribute(int fd, const char *name, const void *value, size_
 /* The members that both tables share. */
 #define REAL_CALLS                                                                                 \
     .open = real_open, .open_cached = real_open_cached, .close = close, .write = write,            \
-    .read = real_read, .read_cached = real_read_cached, .bypass = real_set_direct,                 \
-    .forget = real_drop_cache, .cached = real_cached, .rename = renameat, .unlink = real_unlink,   \
-    .mkdir = mkdirat, .stat = fstat, .stat_at = real_stat_at, .set_attribute = real_set_attribute, \
-    .attribute = fgetxattr
+    .read = real_read, .read_cached = real_read_cached, .set_direct = real_set_direct,             \
+    .drop_cache = real_drop_cache, .cached = real_cached, .rename = renameat,                      \
+    .unlink = real_unlink, .mkdir = mkdirat, .stat = fstat, .stat_at = real_stat_at,               \
+    .set_attribute = real_set_attribute, .get_attribute = fgetxattr
 
 const struct disk disk_real = {
-    REAL_CALLS,         .spread = real_start_writeback, .sync = real_sync,
-    .sync_all = syncfs, .sharing = real_syncfs_use,     .written = real_wait_writeback,
+    REAL_CALLS,
+    .start_writeback = real_start_writeback,
+    .sync = real_sync,
+    .sync_all = syncfs,
+    .syncfs_use = real_syncfs_use,
+    .wait_writeback = real_wait_writeback,
 };
 
 static int unsynced_start_writeback(UNUSED int fd, UNUSED uint64_t offset, UNUSED uint64_t len)
@@ -185,7 +189,7 @@ static int unsynced_sync(UNUSED int fd)
 
 const struct disk disk_unsynced = {
     REAL_CALLS,
-    .spread = unsynced_start_writeback,
+    .start_writeback = unsynced_start_writeback,
     .sync = unsynced_sync,
 };
 

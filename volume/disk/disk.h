@@ -19,10 +19,10 @@
 
 struct stat;
 
-enum disk_sharing {
-    DISK_SHARES_NEVER,  /* syncfs is not known to make every file durable */
-    DISK_SHARES_THREAD, /* syncfs helps only if one thread has many files to sync */
-    DISK_SHARES_ALL     /* syncfs also helps if the files belong to several threads */
+enum disk_syncfs_use {
+    DISK_SYNCFS_NEVER,      /* syncfs is not known to make every file durable */
+    DISK_SYNCFS_PER_THREAD, /* syncfs helps only if one thread has many files to sync */
+    DISK_SYNCFS_ALWAYS      /* syncfs also helps if the files belong to several threads */
 };
 
 /* Each function returns the result of its system call and sets errno. Descriptors are opened with
@@ -40,14 +40,14 @@ struct disk {
      * EAGAIN. Some file systems fail with EOPNOTSUPP. */
     ssize_t (*read_cached)(int fd, void *to, size_t len, uint64_t offset);
     /* Turns direct I/O, which bypasses the page cache, on or off for this descriptor. */
-    int (*bypass)(int fd, bool on);
+    int (*set_direct)(int fd, bool on);
     /* Advises the kernel to drop this range from the page cache. Failures are ignored. */
-    void (*forget)(int fd, uint64_t offset, uint64_t len);
+    void (*drop_cache)(int fd, uint64_t offset, uint64_t len);
     /* Returns 1 if the whole range is in the page cache, 0 if it is not, and -1 if that is unknown.
      * It never waits for a disk. */
     int (*cached)(int fd, uint64_t offset, uint64_t len);
     /* Starts writing this range to the disk, without waiting. */
-    int (*spread)(int fd, uint64_t offset, uint64_t len);
+    int (*start_writeback)(int fd, uint64_t offset, uint64_t len);
     /* Calls fsync(2) on a file or directory. It also fails, with EIO, if the file system has shut
      * down. */
     int (*sync)(int fd);
@@ -56,10 +56,10 @@ struct disk {
     int (*sync_all)(int fd);
     /* Returns when one `sync_all` is a safe and faster replacement for a `sync` of each file, on
      * the file system of `fd`. */
-    enum disk_sharing (*sharing)(int fd);
+    enum disk_syncfs_use (*syncfs_use)(int fd);
     /* Returns 0 unless writing the file's data has failed since `fd` was opened. Call it after
      * `sync_all`, which misses errors that occurred before its own descriptor was opened. */
-    int (*written)(int fd);
+    int (*wait_writeback)(int fd);
     int (*rename)(int from_dir, const char *from, int to_dir, const char *to);
     int (*unlink)(int dir, const char *path);
     int (*mkdir)(int dir, const char *path, mode_t mode);
@@ -69,7 +69,7 @@ struct disk {
     /* Creates or replaces an extended attribute. `name` is the full name, such as
      * "user.larder.md5". */
     int (*set_attribute)(int fd, const char *name, const void *value, size_t len);
-    ssize_t (*attribute)(int fd, const char *name, void *to, size_t max);
+    ssize_t (*get_attribute)(int fd, const char *name, void *to, size_t max);
 };
 
 extern const struct disk disk_real;

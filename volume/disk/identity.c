@@ -104,12 +104,12 @@ enum identity_result identity_check(int fd, const struct subvolume_home *home, c
     if (st && st != ST_NOT_FOUND) {
         log_event(level, "subvolume", "subvolume=\"%s\" doing=\"read .larder/id\" error=\"%s\"",
                   name, denied ? "permission denied; check its owner and mode" : status_text(st));
-        return st == ST_IO && !denied ? IDENTITY_UNREADABLE : IDENTITY_WRONG;
+        return st == ST_IO && !denied ? IDENTITY_UNREADABLE : IDENTITY_MISMATCH;
     }
     if (!strcmp(id, expected))
-        return IDENTITY_RIGHT;
+        return IDENTITY_MATCH;
     if (expected[0] == '\0')
-        return adopt(home, name, id, level) ? IDENTITY_RIGHT : IDENTITY_WRONG;
+        return adopt(home, name, id, level) ? IDENTITY_MATCH : IDENTITY_MISMATCH;
     log_event(level, "subvolume",
               "subvolume=\"%s\" expected=%s found=\"%s\" error=\"the disk is not mounted, or is "
               "the wrong one\" "
@@ -117,11 +117,11 @@ enum identity_result identity_check(int fd, const struct subvolume_home *home, c
               "%s/.larder/"
               "subvolumes/%s\"",
               name, expected, id, home->dir, name);
-    return IDENTITY_WRONG;
+    return IDENTITY_MISMATCH;
 }
 
-enum status identity_claim(int fd, const struct subvolume_home *home, const char *name,
-                           char id[IDENTITY_SIZE + 1])
+enum status identity_assign(int fd, const struct subvolume_home *home, const char *name,
+                            char id[IDENTITY_SIZE + 1])
 {
     enum status st = durable_new_identity(id);
     if (!st)

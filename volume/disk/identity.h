@@ -14,8 +14,8 @@
 #include "common/base/status.h"
 
 enum identity_result {
-    IDENTITY_RIGHT,
-    IDENTITY_WRONG,      /* a different disk is mounted, or none */
+    IDENTITY_MATCH,
+    IDENTITY_MISMATCH,   /* a different disk is mounted, or none */
     IDENTITY_UNREADABLE, /* an I/O error occurred */
     IDENTITY_UNKNOWN     /* the check ran out of file descriptors or memory */
 };
@@ -42,8 +42,8 @@ bool identity_is_recorded(const struct subvolume_home *home, const char *name,
 /* Creates a new identity, stores it in `id`, and writes it durably to the disk and then to DIR's
  * records. DIR itself, whose `name` is "", has no record. A crash between the two writes leaves a
  * disk without a record, which the next check adopts. */
-enum status identity_claim(int fd, const struct subvolume_home *home, const char *name,
-                           char id[IDENTITY_SIZE + 1]) MUST_CHECK;
+enum status identity_assign(int fd, const struct subvolume_home *home, const char *name,
+                            char id[IDENTITY_SIZE + 1]) MUST_CHECK;
 
 /* Reads an identity from `file`, relative to `dir_fd`. The file must hold 32 hex digits, optionally
  * followed by white space. Returns ST_NOT_FOUND if it does not exist, ST_CORRUPT if it holds

@@ -48,7 +48,7 @@ void disk_owner_init(struct disk_owner *owner)
     (void)pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
     (void)pthread_rwlock_init(&owner->changes, &attr);
     (void)pthread_rwlockattr_destroy(&attr);
-    (void)pthread_mutex_init(&owner->about, NULL);
+    (void)pthread_mutex_init(&owner->lock, NULL);
 }
 
 static void free_owners(struct shard_owner *entry)
@@ -64,7 +64,7 @@ void disk_owner_destroy(struct disk_owner *owner)
 {
     free_owners(owner->first);
     (void)pthread_rwlock_destroy(&owner->changes);
-    (void)pthread_mutex_destroy(&owner->about);
+    (void)pthread_mutex_destroy(&owner->lock);
 }
 
 /* --- The list of owners. The caller holds the disk_owner's mutex. --- */
@@ -83,14 +83,14 @@ static struct shard_owner *find_epoch(const struct disk_owner *owners, const str
 {
     struct shard_owner *entry = owners->first;
     while (entry &&
-           (strcmp(entry->owner.turn.id, epoch->id) != 0 || owner_has_released(&entry->owner)))
+           (strcmp(entry->owner.epoch.id, epoch->id) != 0 || owner_has_released(&entry->owner)))
         entry = entry->next;
     return entry;
 }
 
 static bool is_active(const struct shard_owner *entry)
 {
-    return !owner_has_released(&entry->owner) && loop_now_ms() - entry->heard_ms < ACTIVE_MS;
+    return !owner_has_released(&entry->owner) && loop_now_ms() - entry->seen_ms < ACTIVE_MS;
 }
 
 /* Sets the shard's owner in the list at *link, or removes it if `owner` has no store. The new owner
@@ -113,9 +113,9 @@ static enum status set_owner(struct shard_owner **link, unsigned shard, const st
     *entry = (struct shard_owner){.next = next,
                                   .shard = shard,
                                   .owner = *owner,
-                                  .saved = owner->turn.number,
+                                  .saved = owner->epoch.number,
                                   .saved_ms = now,
-                                  .heard_ms = now};
+                                  .seen_ms = now};
     *link = entry;
     return ST_OK;
 }
@@ -130,7 +130,7 @@ static enum status read_file(int meta, const char *name, const char *subvolume,
     struct owner owner;
     enum status st = durable_read(meta, name, &text);
     if (!st && owner_parse(&owner, buf_text(&text)))
-        st = set_owner(first, owner_of_file(name), &owner);
+        st = set_owner(first, owner_shard_of_file(name), &owner);
     else if (!st)
         log_event(LOG_ERROR, "owner",
                   "subvolume=\"%s\" error=\".larder/%s is malformed and is ignored\"", subvolume,
@@ -150,7 +150,7 @@ static enum status read_files(int root, const char *subvolume, struct shard_owne
     enum status st = ST_OK;
     const struct dirent *file;
     while (!st && (errno = 0, file = readdir(meta)))
-        if (owner_of_file(file->d_name))
+        if (owner_shard_of_file(file->d_name))
             st = read_file(dirfd(meta), file->d_name, subvolume, first);
     if (!st && errno)
         st = status_of_errno(errno);
@@ -198,27 +198,27 @@ static enum status change_owner(struct disk_owner *owners, int root, unsigned sh
     enum status st = write_file(root, shard, owner);
     if (st && (st != ST_NO_SPACE || !even_full))
         return st;
-    (void)pthread_mutex_lock(&owners->about);
+    (void)pthread_mutex_lock(&owners->lock);
     st = set_owner(&owners->first, shard, owner);
-    (void)pthread_mutex_unlock(&owners->about);
+    (void)pthread_mutex_unlock(&owners->lock);
     return st;
 }
 
 void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root, bool is_new)
 {
     struct shard_owner *first = NULL;
-    (void)pthread_mutex_lock(&owners->about);
-    is_new = is_new || owners->unread;
-    (void)pthread_mutex_unlock(&owners->about);
+    (void)pthread_mutex_lock(&owners->lock);
+    is_new = is_new || owners->read_error;
+    (void)pthread_mutex_unlock(&owners->lock);
     if (!is_new)
         return;
     (void)pthread_rwlock_wrlock(&owners->changes);
     enum status st = read_files(root, subvolume, &first);
-    (void)pthread_mutex_lock(&owners->about);
+    (void)pthread_mutex_lock(&owners->lock);
     free_owners(owners->first);
     owners->first = first;
-    owners->unread = st;
-    (void)pthread_mutex_unlock(&owners->about);
+    owners->read_error = st;
+    (void)pthread_mutex_unlock(&owners->lock);
     (void)pthread_rwlock_unlock(&owners->changes);
 }
 
@@ -230,19 +230,19 @@ void disk_owner_save(struct disk_owner *owners, int root, bool now)
     uint64_t ms = loop_now_ms();
     (void)pthread_rwlock_rdlock(&owners->changes);
     for (struct shard_owner *entry = owners->first; entry; entry = entry->next) {
-        (void)pthread_mutex_lock(&owners->about);
+        (void)pthread_mutex_lock(&owners->lock);
         struct owner owner = entry->owner;
-        bool due = owner.turn.number > entry->saved &&
+        bool due = owner.epoch.number > entry->saved &&
                    (now || (ms - entry->saved_ms >= SAVE_MS && ms - entry->changed_ms < SETTLE_MS));
         entry->saved_ms = due ? ms : entry->saved_ms;
-        (void)pthread_mutex_unlock(&owners->about);
+        (void)pthread_mutex_unlock(&owners->lock);
         enum status st = due ? write_file(root, entry->shard, &owner) : ST_OK;
-        (void)pthread_mutex_lock(&owners->about);
+        (void)pthread_mutex_lock(&owners->lock);
         if (due && !st)
-            entry->saved = owner.turn.number;
+            entry->saved = owner.epoch.number;
         else if (due)
             entry->changed_ms = loop_now_ms(); /* so that the save is retried */
-        (void)pthread_mutex_unlock(&owners->about);
+        (void)pthread_mutex_unlock(&owners->lock);
     }
     (void)pthread_rwlock_unlock(&owners->changes);
 }
@@ -270,9 +270,9 @@ void owners_save(struct subvolumes *disks)
  * mutex. */
 static void note_seen(struct shard_owner *entry, const struct epoch *epoch)
 {
-    entry->heard_ms = loop_now_ms();
-    if (epoch->number > entry->owner.turn.number)
-        entry->owner.turn.number = epoch->number;
+    entry->seen_ms = loop_now_ms();
+    if (epoch->number > entry->owner.epoch.number)
+        entry->owner.epoch.number = epoch->number;
 }
 
 /* Returns the shard for which `epoch` owns the disk, and copies that owner to *owner. Returns 0 if
@@ -282,11 +282,11 @@ static unsigned owned_by(struct subvolume *sub, const struct epoch *epoch, struc
     if (!sub)
         return 0;
     struct disk_owner *owners = subvolume_owner(sub);
-    (void)pthread_mutex_lock(&owners->about);
+    (void)pthread_mutex_lock(&owners->lock);
     const struct shard_owner *entry = find_epoch(owners, epoch);
     unsigned shard = entry ? entry->shard : 0;
     *owner = entry ? entry->owner : nobody;
-    (void)pthread_mutex_unlock(&owners->about);
+    (void)pthread_mutex_unlock(&owners->lock);
     return shard;
 }
 
@@ -295,18 +295,18 @@ static unsigned owned_by(struct subvolume *sub, const struct epoch *epoch, struc
 static bool note_request(struct subvolume *sub, const struct epoch *epoch)
 {
     struct disk_owner *owners = subvolume_owner(sub);
-    (void)pthread_mutex_lock(&owners->about);
+    (void)pthread_mutex_lock(&owners->lock);
     struct shard_owner *entry = find_epoch(owners, epoch);
     if (entry)
         note_seen(entry, epoch);
     bool allowed = entry || !owners->first;
-    (void)pthread_mutex_unlock(&owners->about);
+    (void)pthread_mutex_unlock(&owners->lock);
     return allowed;
 }
 
 /* A request also passes if its epoch owns the volume and its shard has no owner on this disk yet.
  * owners_begin_change() then decides whether the shard may inherit the disk. */
-bool owners_hear(struct subvolumes *disks, unsigned subvolume, const struct epoch *epoch)
+bool owners_note_request(struct subvolumes *disks, unsigned subvolume, const struct epoch *epoch)
 {
     struct owner owner;
     bool active;
@@ -323,7 +323,7 @@ static void note_on_disk(void *arg, struct subvolume *sub)
     (void)note_request(sub, arg);
 }
 
-void owners_hear_all(struct subvolumes *disks, const struct epoch *epoch)
+void owners_note_health_check(struct subvolumes *disks, const struct epoch *epoch)
 {
     struct epoch copy = *epoch;
     if (epoch->id[0])
@@ -339,14 +339,14 @@ bool owners_report(struct subvolumes *disks, unsigned subvolume, unsigned shard,
     *active = false;
     if (!owners)
         return false;
-    (void)pthread_mutex_lock(&owners->about);
+    (void)pthread_mutex_lock(&owners->lock);
     const struct shard_owner *current = find_shard(owners, shard),
                              *entry = current ? current : owners->first;
     if (entry) {
         *owner = entry->owner;
         *active = is_active(entry);
     }
-    (void)pthread_mutex_unlock(&owners->about);
+    (void)pthread_mutex_unlock(&owners->lock);
     return current != NULL;
 }
 
@@ -357,10 +357,10 @@ void owners_each(struct subvolumes *disks, unsigned subvolume,
     if (!sub)
         return;
     struct disk_owner *owners = subvolume_owner(sub);
-    (void)pthread_mutex_lock(&owners->about);
+    (void)pthread_mutex_lock(&owners->lock);
     for (const struct shard_owner *entry = owners->first; entry; entry = entry->next)
         fn(arg, entry, is_active(entry));
-    (void)pthread_mutex_unlock(&owners->about);
+    (void)pthread_mutex_unlock(&owners->lock);
 }
 
 /* --- Finding objects on a disk without an owner --- */
@@ -420,7 +420,7 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
 {
     struct owner owner;
     char name[PATH_SUBVOLUME_NAME];
-    unsigned shard = owned_by(subvolumes_find(change->all, 0), change->by, &owner);
+    unsigned shard = owned_by(subvolumes_find(change->disks, 0), change->epoch, &owner);
     if (change->subvolume == 0 || !shard)
         return ST_NOT_LEADER;
     path_subvolume_name(change->subvolume, name);
@@ -458,27 +458,27 @@ static bool is_owned_object(int root, const char *file)
  * The caller holds `changes` for reading. */
 static enum status check_change(const struct owners_change *change, struct disk_owner *owners)
 {
-    (void)pthread_mutex_lock(&owners->about);
-    enum status unread = owners->unread;
-    struct shard_owner *ours = find_epoch(owners, change->by);
+    (void)pthread_mutex_lock(&owners->lock);
+    enum status unread = owners->read_error;
+    struct shard_owner *ours = find_epoch(owners, change->epoch);
     bool released = true;
     for (const struct shard_owner *entry = owners->first; entry && released; entry = entry->next)
         released = owner_has_released(&entry->owner);
     if (ours) {
-        note_seen(ours, change->by);
+        note_seen(ours, change->epoch);
         ours->changed_ms = loop_now_ms();
     }
-    (void)pthread_mutex_unlock(&owners->about);
+    (void)pthread_mutex_unlock(&owners->lock);
     if (unread)
         return unread;
-    if (change->by->id[0])
+    if (change->epoch->id[0])
         return ours ? ST_OK : ST_NOT_FOUND;
     return released || !is_owned_object(change->root, change->file) ? ST_OK : ST_FORBIDDEN;
 }
 
 enum status owners_begin_change(const struct owners_change *change)
 {
-    struct subvolume *sub = subvolumes_find(change->all, change->subvolume);
+    struct subvolume *sub = subvolumes_find(change->disks, change->subvolume);
     struct disk_owner *owners = subvolume_owner(sub);
     enum status st = ST_OK;
     for (int tries = 0; !st; tries++) {
@@ -493,7 +493,7 @@ enum status owners_begin_change(const struct owners_change *change)
     if (st == ST_FORBIDDEN) {
         struct owner owner;
         bool active;
-        (void)owners_report(change->all, change->subvolume, 1, &owner, &active);
+        (void)owners_report(change->disks, change->subvolume, 1, &owner, &active);
         log_event(LOG_WARN, "owner",
                   "request=%s path=\"%s\" event=refused store=%s master=%s advice=\"only that "
                   "master may change this object; stop it to release its disks\"",
@@ -532,7 +532,8 @@ static enum status check_claim(const struct disk_owner *owners, unsigned shard,
     const struct owner *now = current    ? &current->owner
                               : takeover ? &owners->first->owner
                                          : &nobody;
-    if (strcmp(now->turn.id, claim->saw.id) != 0 || now->turn.number != claim->saw.number) {
+    if (strcmp(now->epoch.id, claim->expected.id) != 0 ||
+        now->epoch.number != claim->expected.number) {
         (void)snprintf(why, OWNERS_WHY, "its owner has changed meanwhile; it belongs to store %s",
                        owners->first ? owners->first->owner.store : "-");
         return ST_CONFLICT;
@@ -560,9 +561,9 @@ static enum status remove_others(struct disk_owner *owners, int root, unsigned s
     enum status st = ST_OK;
     for (struct shard_owner *entry = owners->first, *next; entry && !st; entry = next) {
         next = entry->next;
-        (void)pthread_mutex_lock(&owners->about);
+        (void)pthread_mutex_lock(&owners->lock);
         bool remove_it = entry->shard != shard && (takeover || !is_active(entry));
-        (void)pthread_mutex_unlock(&owners->about);
+        (void)pthread_mutex_unlock(&owners->lock);
         if (remove_it)
             st = change_owner(owners, root, entry->shard, &nobody, true);
     }
@@ -578,18 +579,18 @@ static enum status claim_disk(struct disk_owner *owners, const struct owner_clai
     unsigned shard = claim->shard ? claim->shard : 1;
     struct owner next = claim->owner;
     enum status st = ST_OK;
-    (void)pthread_mutex_lock(&owners->about);
+    (void)pthread_mutex_lock(&owners->lock);
     struct shard_owner *current = find_shard(owners, shard);
     bool takeover = is_taken_over(owners, claim);
     bool joins = !current && owners->first && !takeover && next.store[0];
-    if (current && current == find_epoch(owners, &claim->by) && !takeover) {
-        note_seen(current, &claim->by);
-        next.turn.number = current->owner.turn.number;
+    if (current && current == find_epoch(owners, &claim->epoch) && !takeover) {
+        note_seen(current, &claim->epoch);
+        next.epoch.number = current->owner.epoch.number;
     } else {
         st = check_claim(owners, shard, claim, why);
     }
-    (void)pthread_mutex_unlock(&owners->about);
-    if (!st && claim->empty && !joins && has_objects(root, ".", 0, false)) {
+    (void)pthread_mutex_unlock(&owners->lock);
+    if (!st && claim->only_if_empty && !joins && has_objects(root, ".", 0, false)) {
         (void)snprintf(why, OWNERS_WHY, "it already holds objects");
         st = ST_CONFLICT;
     }
@@ -612,7 +613,7 @@ static bool lock_for_claim(pthread_rwlock_t *lock)
     const struct timespec until = {.tv_sec = time(NULL) + CLAIM_WAIT_MS / 1000};
     return pthread_rwlock_timedwrlock(lock, &until) == 0;
 #else
-    const struct timespec until = thread_time(CLAIM_WAIT_MS);
+    const struct timespec until = thread_deadline(CLAIM_WAIT_MS);
     return pthread_rwlock_clockwrlock(lock, CLOCK_MONOTONIC, &until) == 0;
 #endif
 }
@@ -630,7 +631,7 @@ static int enter_disk(struct subvolume *sub, enum status *st)
         *st = ST_BUSY;
         return -1;
     }
-    *st = subvolume_is_at(sub, root) ? owners->unread : ST_UNAVAILABLE;
+    *st = subvolume_is_at(sub, root) ? owners->read_error : ST_UNAVAILABLE;
     if (*st)
         leave_disk(sub, root);
     return *st ? -1 : root;
@@ -651,22 +652,22 @@ enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
     leave_disk(sub, root);
     if (!st)
         log_event(LOG_INFO, "owner", "subvolume=\"%s\" store=%s turn=%s master=%s",
-                  subvolume_name(sub), claim->owner.store, claim->owner.turn.id,
+                  subvolume_name(sub), claim->owner.store, claim->owner.epoch.id,
                   claim->owner.master);
     return st;
 }
 
-enum status owners_end(struct subvolumes *disks, const struct owner_claim *claim,
-                       char why[OWNERS_WHY])
+enum status owners_release(struct subvolumes *disks, const struct owner_claim *claim,
+                           char why[OWNERS_WHY])
 {
     enum status result = ST_OK;
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
         struct owner_claim release = *claim;
-        release.shard = owned_by(subvolumes_find(disks, i), &claim->by, &release.owner);
+        release.shard = owned_by(subvolumes_find(disks, i), &claim->epoch, &release.owner);
         if (!release.shard)
             continue;
         if (claim->owner.store[0])
-            (void)snprintf(release.owner.master, sizeof release.owner.master, OWNER_GONE);
+            (void)snprintf(release.owner.master, sizeof release.owner.master, OWNER_RELEASED);
         else
             release.owner = nobody;
         enum status st = owners_claim(disks, i, &release, why);
@@ -679,12 +680,12 @@ enum status owners_end(struct subvolumes *disks, const struct owner_claim *claim
 
 /* Finds a departed shard whose owner must change, and stores its replacement in *next. Returns the
  * shard, or 0 if there is none. */
-static unsigned find_departed(struct disk_owner *owners, owners_left *has_left, void *arg,
+static unsigned find_departed(struct disk_owner *owners, owners_has_left *has_left, void *arg,
                               struct owner *next)
 {
     unsigned shard = 0;
     bool used = false;
-    (void)pthread_mutex_lock(&owners->about);
+    (void)pthread_mutex_lock(&owners->lock);
     for (const struct shard_owner *entry = owners->first; entry && !used; entry = entry->next)
         used = is_active(entry) && !has_left(arg, entry->owner.store, entry->shard);
     for (const struct shard_owner *entry = owners->first; entry && !shard; entry = entry->next)
@@ -692,14 +693,14 @@ static unsigned find_departed(struct disk_owner *owners, owners_left *has_left, 
             has_left(arg, entry->owner.store, entry->shard)) {
             shard = entry->shard;
             *next = used ? nobody : entry->owner;
-            (void)snprintf(next->master, sizeof next->master, OWNER_GONE);
+            (void)snprintf(next->master, sizeof next->master, OWNER_RELEASED);
         }
-    (void)pthread_mutex_unlock(&owners->about);
+    (void)pthread_mutex_unlock(&owners->lock);
     return shard;
 }
 
 /* Failures are ignored, because the next call tries again. */
-void owners_dismiss(struct subvolumes *disks, owners_left *has_left, void *arg)
+void owners_remove_departed(struct subvolumes *disks, owners_has_left *has_left, void *arg)
 {
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
         struct subvolume *sub = subvolumes_find(disks, i);

@@ -26,20 +26,20 @@
 struct subvolume;
 struct subvolumes;
 
-/* owners_hear() notes that a request from `epoch` has arrived for one disk. It returns false if
- * another epoch owns the disk, and the request must then be refused. A request without an epoch
- * always passes. owners_hear_all() notes a health check, which counts for all disks. Neither
- * function blocks. */
-bool owners_hear(struct subvolumes *disks, unsigned subvolume,
-                 const struct epoch *epoch) MUST_CHECK;
-void owners_hear_all(struct subvolumes *disks, const struct epoch *epoch);
+/* owners_note_request() notes that a request from `epoch` has arrived for one disk. It returns
+ * false if another epoch owns the disk, and the request must then be refused. A request without an
+ * epoch always passes. owners_note_health_check() notes a health check, which counts for all disks.
+ * Neither function blocks. */
+bool owners_note_request(struct subvolumes *disks, unsigned subvolume,
+                         const struct epoch *epoch) MUST_CHECK;
+void owners_note_health_check(struct subvolumes *disks, const struct epoch *epoch);
 
 /* A change to one file, and the epoch that requests it. The caller owns the strings. */
 struct owners_change {
-    struct subvolumes *all;
+    struct subvolumes *disks;
     unsigned subvolume;
     int root; /* the open directory of the subvolume */
-    const struct epoch *by;
+    const struct epoch *epoch;
     const char *file, *request;
 };
 /*
@@ -58,11 +58,11 @@ void owners_stop_changes(struct subvolume *sub);
 
 /* A master's request to change the owner of a disk. */
 struct owner_claim {
-    struct owner owner; /* the new owner; if its `store` is "", the owner is removed */
-    struct epoch by;    /* the sender; the current owner's claims need no further check */
-    struct epoch saw;   /* the current owner as the master last saw it; empty if none */
-    bool empty;         /* refuse the claim if the disk holds objects */
-    unsigned shard;     /* 0 for a store without shards, which is treated as shard 1 */
+    struct owner owner;    /* the new owner; if its `store` is "", the owner is removed */
+    struct epoch epoch;    /* the sender; the current owner's claims need no further check */
+    struct epoch expected; /* the current owner as the master last saw it; empty if none */
+    bool only_if_empty;    /* refuse the claim if the disk holds objects */
+    unsigned shard;        /* 0 for a store without shards, which is treated as shard 1 */
 };
 enum { OWNERS_WHY = 2 * VOLUME_NAME_MAX + 256 };
 /* Applies a claim to one disk. After ST_OK, the new owner is durable and all changes of the
@@ -79,14 +79,14 @@ enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
  * A failure on one disk does not stop the others from being released. The results are those of
  * owners_claim().
  */
-enum status owners_end(struct subvolumes *disks, const struct owner_claim *claim,
-                       char why[OWNERS_WHY]) MUST_CHECK;
+enum status owners_release(struct subvolumes *disks, const struct owner_claim *claim,
+                           char why[OWNERS_WHY]) MUST_CHECK;
 
-/* owners_dismiss() ends the epochs of shards that have left the store. It removes such an owner
- * only from disks that another shard is using, because a disk must still record which store its
- * objects belong to. It blocks if it has anything to change. `has_left` must not block. */
-typedef bool owners_left(void *arg, const char *store, unsigned shard);
-void owners_dismiss(struct subvolumes *disks, owners_left *has_left, void *arg);
+/* owners_remove_departed() ends the epochs of shards that have left the store. It removes such an
+ * owner only from disks that another shard is using, because a disk must still record which store
+ * its objects belong to. It blocks if it has anything to change. `has_left` must not block. */
+typedef bool owners_has_left(void *arg, const char *store, unsigned shard);
+void owners_remove_departed(struct subvolumes *disks, owners_has_left *has_left, void *arg);
 
 /* Copies the disk's owner for this shard to *owner, and sets *active if that owner was seen within
  * the last second. Returns false if the shard has no owner there. *owner is then the owner of
@@ -100,7 +100,7 @@ struct shard_owner {
     struct owner owner;
     uint64_t saved; /* the epoch's number as stored in the file */
     /* loop_now_ms() of the last save, change and request */
-    uint64_t saved_ms, changed_ms, heard_ms;
+    uint64_t saved_ms, changed_ms, seen_ms;
 };
 /* Calls `fn`, which must not block, for each owner of the disk. */
 void owners_each(struct subvolumes *disks, unsigned subvolume,
@@ -114,8 +114,8 @@ void owners_save(struct subvolumes *disks);
 /* The ownership state of one subvolume. */
 struct disk_owner {
     pthread_rwlock_t changes;  /* held for reading by changes, and for writing by claims */
-    pthread_mutex_t about;     /* guards the members below; never held during disk I/O */
-    enum status unread;        /* why the owner files could not be read, or ST_OK */
+    pthread_mutex_t lock;      /* guards the members below; never held during disk I/O */
+    enum status read_error;    /* why the owner files could not be read, or ST_OK */
     struct shard_owner *first; /* adding or removing an entry requires both locks */
 };
 void disk_owner_init(struct disk_owner *owner);

@@ -56,7 +56,7 @@ static void join_creators(struct parents *p)
     p->number = ++last_number;
     p->next = creators;
     creators = p;
-    p->making = true;
+    p->creating = true;
     (void)pthread_mutex_unlock(&lock);
 }
 
@@ -69,7 +69,7 @@ static void leave_creators(struct parents *p)
     while (*link != p)
         link = &(*link)->next;
     *link = p->next;
-    p->making = false;
+    p->creating = false;
     (void)pthread_cond_broadcast(&creator_done);
     (void)pthread_mutex_unlock(&lock);
 }
@@ -94,7 +94,7 @@ static void wait_for_others(const struct parents *p)
     (void)pthread_mutex_lock(&lock);
     uint64_t last = last_number;
     while (others_are_creating(p, last)) {
-        const struct timespec until = thread_time(RECHECK_MS);
+        const struct timespec until = thread_deadline(RECHECK_MS);
         (void)pthread_cond_clockwait(&creator_done, &lock, CLOCK_MONOTONIC, &until);
     }
     (void)pthread_mutex_unlock(&lock);
@@ -131,14 +131,14 @@ static enum status create_all(struct parents *p)
     const struct disk *disk = subvolume_disk(p->sub);
     char prefix[PATH_LIMIT + 64];
     size_t end;
-    p->there = p->len;
+    p->existing_len = p->len;
     for (size_t from = 0; from < p->len; from = end + 1) {
         end = from + strcspn(p->path + from, "/");
         memcpy(prefix, p->path, end);
         prefix[end] = '\0';
         if (disk->mkdir(p->root, prefix, 0755) == 0) {
-            if (p->there == p->len)
-                p->there = from > 0 ? from - 1 : 0;
+            if (p->existing_len == p->len)
+                p->existing_len = from > 0 ? from - 1 : 0;
         } else if (errno != EEXIST) {
             return open_failed(p, "mkdir", errno);
         }
@@ -157,10 +157,10 @@ static enum status sync_created(struct parents *p)
 {
     const struct disk *disk = subvolume_disk(p->sub);
     size_t len = p->len;
-    while (len > p->there) {
+    while (len > p->existing_len) {
         do
             len--;
-        while (len > p->there && p->path[len] != '/');
+        while (len > p->existing_len && p->path[len] != '/');
         int fd = open_prefix(p, len);
         if (fd < 0 && errno == ENOENT)
             continue; /* removed by another process; the rename has already failed */
@@ -182,9 +182,9 @@ static void finish_creating(struct parents *p)
     if (p->fd >= 0)
         (void)disk->close(p->fd); /* nothing was written through it */
     p->fd = -1;
-    if (!p->making)
+    if (!p->creating)
         return;
-    if (!p->result && !planted("skip-dir-fsync") && !p->everything && disk->sync_all)
+    if (!p->result && !planted("skip-dir-fsync") && !p->whole_fs && disk->sync_all)
         p->result = sync_created(p);
     leave_creators(p);
 }
@@ -195,7 +195,7 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
     const char *slash = strrchr(path, '/');
     *p = (struct parents){.sub = sub, .request = request, .root = root, .path = path};
     p->len = slash ? (size_t)(slash - path) : 0;
-    p->there = p->len;
+    p->existing_len = p->len;
     if (p->len >= PATH_LIMIT + 64)
         return ST_URI_TOO_LONG;
     p->fd = open_prefix(p, p->len);
@@ -223,8 +223,8 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
  * system was synced. */
 static void sync_changed(struct parents *const *list, unsigned count)
 {
-    struct disk_sync files[PARENTS_MANY];
-    struct parents *owners[PARENTS_MANY];
+    struct disk_sync files[PARENTS_BATCH];
+    struct parents *owners[PARENTS_BATCH];
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++)
         if (list[i]->changed && !planted("skip-dir-fsync")) {
@@ -235,7 +235,7 @@ static void sync_changed(struct parents *const *list, unsigned count)
         disk_queue_sync(subvolume_queue(owners[0]->sub), subvolume_disk(owners[0]->sub), files, n);
     for (unsigned i = 0; i < n; i++) {
         struct parents *p = owners[i];
-        p->everything = files[i].everything;
+        p->whole_fs = files[i].whole_fs;
         if (files[i].err)
             p->result =
                 subvolume_sync_error(p->sub, p->request, "fsync directory", p->path, files[i].err);
@@ -251,7 +251,7 @@ void parents_close_many(struct parents *const *list, unsigned count)
     for (unsigned i = 0; i < count; i++)
         finish_creating(list[i]);
     for (unsigned i = 0; i < count; i++) {
-        if (!list[i]->everything)
+        if (!list[i]->whole_fs)
             wait_for_others(list[i]);
         if (!list[i]->result && subvolume_failed(list[i]->sub))
             list[i]->result = ST_IO;

@@ -24,16 +24,16 @@ struct subvolume;
 struct parents {
     struct subvolume *sub;
     const char *request;
-    int root;         /* the subvolume's directory; owned by the caller */
-    int fd;           /* the file's directory, for openat() and similar calls */
-    const char *path; /* the file's path below `root`; owned by the caller */
-    size_t len;       /* length of the directory part of `path` */
-    size_t there;     /* length of the prefix of `path` that already existed */
-    bool making;      /* it is in the list of creators */
-    uint64_t number;  /* increases with each operation that joins the list */
+    int root;            /* the subvolume's directory; owned by the caller */
+    int fd;              /* the file's directory, for openat() and similar calls */
+    const char *path;    /* the file's path below `root`; owned by the caller */
+    size_t len;          /* length of the directory part of `path` */
+    size_t existing_len; /* length of the prefix of `path` that already existed */
+    bool creating;       /* it is in the list of creators */
+    uint64_t number;     /* increases with each operation that joins the list */
     struct parents *next;
     bool changed;       /* the directory's entries have changed and must be synced */
-    bool everything;    /* the whole file system has been synced */
+    bool whole_fs;      /* the whole file system has been synced */
     enum status result; /* set by parents_close_many() */
 };
 
@@ -53,10 +53,10 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
  * acknowledged. */
 enum status parents_close(struct parents *p, bool changed) MUST_CHECK;
 
-/* parents_close_many() does the same for up to PARENTS_MANY handles on one disk, and combines their
- * syncs if possible. The caller sets `changed` in each handle, and finds the outcome in
+/* parents_close_many() does the same for up to PARENTS_BATCH handles on one disk, and combines
+ * their syncs if possible. The caller sets `changed` in each handle, and finds the outcome in
  * `result`. */
-enum { PARENTS_MANY = 64 };
+enum { PARENTS_BATCH = 64 };
 void parents_close_many(struct parents *const *list, unsigned count);
 
 /* Returns the last component of a path. */

@@ -209,7 +209,7 @@ static enum subvolume_state state_now(struct subvolume *sub)
 {
     uint64_t since = sub->checking_since;
     if (since == 0 && sub->device != 0)
-        since = disk_queue_looked_at(subvolume_queue(sub));
+        since = disk_queue_check_start(subvolume_queue(sub));
     return since != 0 && loop_now_ms() - since > CHECK_STUCK_MS ? SUBVOLUME_MISSING : sub->state;
 }
 
@@ -265,7 +265,7 @@ dev_t subvolume_device(struct subvolume *sub)
 static uint64_t reserve_of(const struct subvolume *sub)
 {
     const uint64_t max = 1ULL << 30;
-    if (sub->home->reserve != SUBVOLUME_RESERVE_USUAL)
+    if (sub->home->reserve != SUBVOLUME_RESERVE_DEFAULT)
         return sub->home->reserve;
     return sub->total / 20 < max ? sub->total / 20 : max;
 }
@@ -443,7 +443,7 @@ static void note_open_failure(const struct subvolume *sub, struct check *check, 
                   "subvolume=\"%s\" expected=%s error=\"its directory is gone\" advice=\"mount the "
                   "disk; to do without it, stop the volume and delete %s/.larder/subvolumes/%s\"",
                   sub->name, sub->id, sub->home->dir, sub->name);
-    check->result = is_disk_error(err) ? IDENTITY_UNREADABLE : IDENTITY_WRONG;
+    check->result = is_disk_error(err) ? IDENTITY_UNREADABLE : IDENTITY_MISMATCH;
 }
 
 /* Reads the file system's statistics, and then checks the disk's identity. */
@@ -573,7 +573,7 @@ static void postpone(struct subvolume *sub, enum log_level level)
  */
 static void check_disk(struct subvolume *sub)
 {
-    struct check check = {.result = IDENTITY_WRONG,
+    struct check check = {.result = IDENTITY_MISMATCH,
                           .level = sub->problem_logged ? LOG_DEBUG : LOG_ERROR};
     bool there = home_is_unchanged(sub->home);
     int fd =
@@ -583,7 +583,7 @@ static void check_disk(struct subvolume *sub)
         examine(sub, &check, fd);
     else if (there)
         note_open_failure(sub, &check, errno);
-    if (check.result == IDENTITY_RIGHT) {
+    if (check.result == IDENTITY_MATCH) {
         check.first = check.directory.st_dev != sub->device || check.directory.st_ino != sub->inode;
         if (check.first) {
             clear_temp(fd, sub->home->temp_prefix);
@@ -696,7 +696,7 @@ static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64
     uint64_t took = since ? 0 : loop_now_ms() - sub->checking_since;
     sub->checking_since = since;
     (void)pthread_mutex_unlock(&sub->lock);
-    disk_queue_look(queue, since);
+    disk_queue_set_check_start(queue, since);
     if (took > CHECK_STUCK_MS)
         log_event(LOG_WARN, "subvolume",
                   "subvolume=\"%s\" event=hung seconds=%llu advice=\"the disk responds again; "
@@ -709,7 +709,7 @@ static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64
 bool subvolume_check(struct subvolume *sub, bool wait)
 {
     struct disk_queue *queue = subvolume_queue(sub);
-    uint64_t since = subvolume_device(sub) ? disk_queue_looked_at(queue) : 0;
+    uint64_t since = subvolume_device(sub) ? disk_queue_check_start(queue) : 0;
     if (!wait && since != 0 && loop_now_ms() - since > CHECK_SLOW_MS)
         return false;
     if (wait)
@@ -720,7 +720,7 @@ bool subvolume_check(struct subvolume *sub, bool wait)
     check_disk(sub);
     set_checking(sub, queue, 0);
     queue = subvolume_queue(sub);
-    if (!wait && subvolume_device(sub) && disk_queue_is_to_be_tried(queue, TEST_READ_MS)) {
+    if (!wait && subvolume_device(sub) && disk_queue_test_read_due(queue, TEST_READ_MS)) {
         warn_if_no_xattrs(sub);
         set_checking(sub, queue, loop_now_ms());
         test_read(sub);
@@ -747,7 +747,7 @@ static enum status ensure_identity(struct subvolume *sub, int fd, const char *re
     if (!has_id) {
         struct disk_queue *queue = subvolume_queue(sub);
         uint64_t began = disk_queue_wait_begin(queue);
-        st = identity_claim(fd, sub->home, sub->name, id);
+        st = identity_assign(fd, sub->home, sub->name, id);
         disk_queue_wait_end(queue, began);
     }
     if (!has_id && !st) {
@@ -868,7 +868,7 @@ int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *r
     return -1;
 }
 
-int subvolume_open_now(struct subvolume *sub, const char *file, int flags)
+int subvolume_open_cached(struct subvolume *sub, const char *file, int flags)
 {
     char path[PATH_MAX];
     if (subvolume_admit(sub, SUBVOLUME_READ, 0))

@@ -59,7 +59,7 @@ struct subvolume_report {
 };
 
 /* Selects the default reserve, which is the smaller of 1 GiB and 5% of the disk. */
-#define SUBVOLUME_RESERVE_USUAL UINT64_MAX
+#define SUBVOLUME_RESERVE_DEFAULT UINT64_MAX
 
 /* The settings that all subvolumes of a volume share. subvolumes.c owns this struct, and does not
  * change it after the first subvolume is created. */
@@ -69,7 +69,7 @@ struct subvolume_home {
     int records_fd;             /* DIR/.larder/subvolumes */
     const struct disk *disk;    /* not owned */
     struct disk_queues *queues; /* not owned */
-    uint64_t reserve;           /* bytes to keep free, or SUBVOLUME_RESERVE_USUAL */
+    uint64_t reserve;           /* bytes to keep free, or SUBVOLUME_RESERVE_DEFAULT */
     bool sync;                  /* false with --sync=none */
     char temp_prefix[20];       /* starts the names of this process's temporary files */
 };
@@ -125,7 +125,7 @@ bool subvolume_is_at(struct subvolume *sub, int root) MUST_CHECK;
 /* Opens a file of the subvolume for reading, without waiting for the disk. Returns -1 if that is
  * not possible for any reason. The directory is not verified, so the caller must recognize the file
  * by its device and inode. */
-int subvolume_open_now(struct subvolume *sub, const char *file, int flags) MUST_CHECK;
+int subvolume_open_cached(struct subvolume *sub, const char *file, int flags) MUST_CHECK;
 
 /*
  * Records and logs that an operation failed with errno `err`, and returns the status for the

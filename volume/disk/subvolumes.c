@@ -137,7 +137,7 @@ static enum status load_identity(struct subvolumes *disks, char **error)
                       ".larder to start as a new volume with the existing objects",
                       disks->dir, st == ST_CORRUPT ? "corrupt" : "missing");
     if (st == ST_NOT_FOUND)
-        st = identity_claim(disks->home.dir_fd, &disks->home, "", disks->id);
+        st = identity_assign(disks->home.dir_fd, &disks->home, "", disks->id);
     if (st)
         return refuse(error, st, "cannot read or create %s/.larder/id: %s", disks->dir,
                       status_text(st));
@@ -269,7 +269,7 @@ const char *subvolumes_id(const struct subvolumes *disks)
     return disks->id;
 }
 
-int subvolumes_own_fd(const struct subvolumes *disks)
+int subvolumes_meta_fd(const struct subvolumes *disks)
 {
     return disks->meta_fd;
 }

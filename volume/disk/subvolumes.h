@@ -42,7 +42,7 @@ void subvolumes_free(struct subvolumes *disks);
 const char *subvolumes_id(const struct subvolumes *disks);
 
 /* Returns the descriptor of DIR/.larder. The caller must not close it. */
-int subvolumes_own_fd(const struct subvolumes *disks);
+int subvolumes_meta_fd(const struct subvolumes *disks);
 
 /* Returns the subvolume with this index (see struct path), or NULL if it is unknown. The result is
  * valid until subvolumes_free(). Never blocks. */

@@ -209,7 +209,7 @@ static bool is_due(const struct access_list *masters)
            (!masters->resolved_ms || loop_now_ms() - masters->resolved_ms >= RESOLVE_EVERY_MS);
 }
 
-bool access_list_may_look(struct access_list *masters)
+bool access_list_may_resolve(struct access_list *masters)
 {
     (void)pthread_mutex_lock(&masters->lock);
     bool due = is_due(masters);
@@ -235,7 +235,7 @@ static void resolve_all(struct access_list *masters)
     (void)pthread_mutex_unlock(&masters->lock);
 }
 
-bool access_list_know(struct access_list *masters, const char *peer)
+bool access_list_contains(struct access_list *masters, const char *peer)
 {
     char address[ADDRESS_SIZE];
     if (!peer_address(peer, address))
@@ -246,12 +246,12 @@ bool access_list_know(struct access_list *masters, const char *peer)
     return known;
 }
 
-bool access_list_look_up(struct access_list *masters, const char *peer)
+bool access_list_resolve_peer(struct access_list *masters, const char *peer)
 {
-    if (access_list_know(masters, peer))
+    if (access_list_contains(masters, peer))
         return true;
     resolve_all(masters);
-    return access_list_know(masters, peer);
+    return access_list_contains(masters, peer);
 }
 
 /* --- Which masters are alive --- */
@@ -295,7 +295,7 @@ uint64_t access_list_checked_ms(struct access_list *masters)
     return masters->checked_ms;
 }
 
-void access_list_heard(struct access_list *masters, const char *peer, const char *advertised)
+void access_list_note_check(struct access_list *masters, const char *peer, const char *advertised)
 {
     char address[ADDRESS_SIZE];
     bool listed = false;
@@ -328,7 +328,7 @@ void access_list_heard(struct access_list *masters, const char *peer, const char
     (void)pthread_mutex_unlock(&masters->lock);
 }
 
-bool access_list_living(struct access_list *masters, char address[ACCESS_LIST_ADDRESS])
+bool access_list_live_master(struct access_list *masters, char address[ACCESS_LIST_ADDRESS])
 {
     const struct option_list *list = masters->list;
     uint64_t now = loop_now_ms();
@@ -378,10 +378,10 @@ static void save_first_master(struct access_list *masters, const char *address)
     atomic_store(&masters->saved, true);
 }
 
-void access_list_named(struct access_list *masters, const char *peer)
+void access_list_trust_first(struct access_list *masters, const char *peer)
 {
     char address[ADDRESS_SIZE];
-    if (!peer_address(peer, address) || access_list_look_up(masters, peer) ||
+    if (!peer_address(peer, address) || access_list_resolve_peer(masters, peer) ||
         access_list_count(masters))
         return;
     (void)pthread_mutex_lock(&masters->save_lock);

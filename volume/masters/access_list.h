@@ -36,7 +36,7 @@ void access_list_free(struct access_list *masters);
 
 /* Notes that `peer` has assigned the volume its name. If no master is known yet, the peer becomes
  * the first one, and is saved in .larder/master. Blocks. */
-void access_list_named(struct access_list *masters, const char *peer);
+void access_list_trust_first(struct access_list *masters, const char *peer);
 
 /* Replaces the masters of the shards, and saves them in .larder/masters. `text` has "host:port,"
  * for each master. Calls must not overlap. Blocks. */
@@ -47,24 +47,25 @@ size_t access_list_count(struct access_list *masters);
 void access_list_master(struct access_list *masters, size_t i, char address[ACCESS_LIST_ADDRESS]);
 
 /* Returns true if `peer` is a master, according to the addresses that are already known. */
-bool access_list_know(struct access_list *masters, const char *peer) MUST_CHECK;
-/* Returns true if access_list_look_up() would resolve the names now, so that an unknown peer could
- * still turn out to be a master. */
-bool access_list_may_look(struct access_list *masters) MUST_CHECK;
-/* Like access_list_know(), but resolves the names again for an unknown peer, because addresses can
- * change. That is skipped if it was done in the last few seconds or another thread is doing it.
+bool access_list_contains(struct access_list *masters, const char *peer) MUST_CHECK;
+/* Returns true if access_list_resolve_peer() would resolve the names now, so that an unknown peer
+ * could still turn out to be a master. */
+bool access_list_may_resolve(struct access_list *masters) MUST_CHECK;
+/* Like access_list_contains(), but resolves the names again for an unknown peer, because addresses
+ * can change. That is skipped if it was done in the last few seconds or another thread is doing it.
  * Blocks for as long as the resolver takes. */
-bool access_list_look_up(struct access_list *masters, const char *peer) MUST_CHECK;
+bool access_list_resolve_peer(struct access_list *masters, const char *peer) MUST_CHECK;
 
 /* Notes a health check. `advertised` is where the master listens, as "host:port", or as ":port" if
  * it has no host name to give. An unknown peer cannot add an address this way. */
-void access_list_heard(struct access_list *masters, const char *peer, const char *advertised);
-/* Returns loop_now_ms() of the last call of access_list_heard(), or 0 if there was none. */
+void access_list_note_check(struct access_list *masters, const char *peer, const char *advertised);
+/* Returns loop_now_ms() of the last call of access_list_note_check(), or 0 if there was none. */
 uint64_t access_list_checked_ms(struct access_list *masters);
 /* Stores the "host:port" of a live master in `address`, for redirects and requests. If no master
  * was seen recently, it stores the first entry of --master, or without --master the master that was
  * seen last. Returns false if no master is known. */
-bool access_list_living(struct access_list *masters, char address[ACCESS_LIST_ADDRESS]) MUST_CHECK;
+bool access_list_live_master(struct access_list *masters,
+                             char address[ACCESS_LIST_ADDRESS]) MUST_CHECK;
 
 /* Writes a message that explains why `peer` was refused and how to fix that. The message is also
  * logged, once per address and for a limited number of addresses. */

@@ -91,7 +91,7 @@ static bool is_skipped(struct lookups *lookups, uint64_t hash, int *status)
     return entry.hash == hash && loop_now_ms() < entry.until_ms;
 }
 
-static uint64_t hash_file(const struct store_value *object)
+static uint64_t hash_file(const struct store_object *object)
 {
     const struct verified_file file = store_identify(object);
     return hash_bytes(0, (const char *)&file, sizeof file);
@@ -99,13 +99,13 @@ static uint64_t hash_file(const struct store_value *object)
 
 bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup)
 {
-    const struct store_attributes *attributes = &lookup->value->attributes;
+    const struct store_attributes *attributes = &lookup->object->attributes;
     struct subvolume_report disk;
     int status;
-    if (attributes->md5[0] || attributes->broken ||
-        is_skipped(lookups, hash_file(lookup->value), &status))
+    if (attributes->md5[0] || attributes->malformed ||
+        is_skipped(lookups, hash_file(lookup->object), &status))
         return false;
-    subvolume_report(subvolumes_find(lookup->at->all, lookup->at->subvolume), &disk);
+    subvolume_report(subvolumes_find(lookup->op->disks, lookup->op->subvolume), &disk);
     return !disk.no_attributes;
 }
 
@@ -140,7 +140,7 @@ static int send_to(struct lookups *lookups, struct http_fetcher *fetcher, const 
     static const char *const headers[] = {"Content-Type: application/json", NULL};
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = url,
-                                        .fields = headers,
+                                        .headers = headers,
                                         .has_body = true,
                                         .body_length = (int64_t)body->len,
                                         .body = body->data,
@@ -170,7 +170,7 @@ static int send_request(struct lookups *lookups, struct http_fetcher *fetcher,
                         const struct buf *body)
 {
     char master[ACCESS_LIST_ADDRESS], url[URL_SIZE];
-    if (!access_list_living(lookups->masters, master))
+    if (!access_list_live_master(lookups->masters, master))
         return NOT_SUPPORTED;
     (void)snprintf(url, sizeof url, "%s%s/admin/replica-info", url_scheme(), master);
     for (unsigned i = 0;; i++) {
@@ -184,7 +184,7 @@ static int send_request(struct lookups *lookups, struct http_fetcher *fetcher,
 
 /* Sets the object's content type and stored headers from `text`, unless the file still has its own.
  * Returns false if memory runs out. */
-static bool restore_headers(struct store_value *object, const char *text)
+static bool restore_headers(struct store_object *object, const char *text)
 {
     struct buf copy = BUF_INIT, kept = BUF_INIT;
     buf_adds(&copy, text);
@@ -195,9 +195,9 @@ static bool restore_headers(struct store_value *object, const char *text)
         else if (!object->attributes.type[0] && store_is_header_value(line))
             (void)snprintf(object->attributes.type, sizeof object->attributes.type, "%s", line);
     }
-    if (!object->fields[0])
-        (void)snprintf(object->fields, sizeof object->fields, "%s", buf_text(&kept));
-    object->attributes.has_fields = object->fields[0];
+    if (!object->headers[0])
+        (void)snprintf(object->headers, sizeof object->headers, "%s", buf_text(&kept));
+    object->attributes.has_headers = object->headers[0];
     bool complete = buf_ok(&copy) && buf_ok(&kept);
     buf_free(&copy);
     buf_free(&kept);
@@ -213,19 +213,19 @@ static void parse_response(struct lookup *lookup, const char *text, uint64_t gen
     memcpy(line, text, MD5_HEX);
     if (md5_parse(line, md5))
         return;
-    if (meta_look(&meta, text + MD5_HEX + 1, generation, md5)) {
-        if (!restore_headers(lookup->value, meta.fields))
+    if (meta_decode(&meta, text + MD5_HEX + 1, generation, md5)) {
+        if (!restore_headers(lookup->object, meta.headers))
             return;
         lookup->has_size = true;
-        lookup->other_size = meta.size != lookup->value->size;
+        lookup->other_size = meta.size != lookup->object->size;
     }
-    memcpy(lookup->value->attributes.md5, md5, sizeof md5);
+    memcpy(lookup->object->attributes.md5, md5, sizeof md5);
     lookup->found = true;
 }
 
 void lookup_run(struct lookups *lookups, struct lookup *lookup)
 {
-    const struct store_at *op = lookup->at;
+    const struct store_op *op = lookup->op;
     char disk[PATH_SUBVOLUME_NAME];
     struct buf body = BUF_INIT;
     struct key key;
@@ -235,7 +235,7 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
     if (name_parse(op->file, strlen(op->file), &key, &generation, &naming))
         return;
     path_subvolume_name(op->subvolume, disk);
-    buf_addf(&body, "{\"id\":\"%s\",\"place\":\"%s%s\",\"path\":", subvolumes_id(op->all),
+    buf_addf(&body, "{\"id\":\"%s\",\"place\":\"%s%s\",\"path\":", subvolumes_id(op->disks),
              disk[0] ? "/" : "", disk);
     json_add_string(&body, op->file, strlen(op->file));
     buf_adds(&body, "}\n");
@@ -244,7 +244,7 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
     if (status == 200)
         parse_response(lookup, http_fetch_body(fetcher, &len), generation);
     else if (status == 204)
-        skip(lookups, hash_file(lookup->value), SKIP_FILE_MS, status);
+        skip(lookups, hash_file(lookup->object), SKIP_FILE_MS, status);
     lookup->failed = !lookup->found && status != 204 && status / 100 != 4;
     return_fetcher(lookups, fetcher);
     buf_free(&body);
@@ -254,7 +254,7 @@ static void run_queued(void *arg)
 {
     struct lookup *lookup = arg;
     if (loop_now_ms() - lookup->queued_ms < QUEUED_MAX_MS)
-        lookup_run(lookup->all, lookup);
+        lookup_run(lookup->lookups, lookup);
     else
         lookup->failed = true;
 }
@@ -269,7 +269,7 @@ static void finished(void *arg)
 void lookup_start(struct lookups *lookups, struct lookup *lookup, struct loop *loop,
                   void (*done)(void *arg), void *arg)
 {
-    lookup->all = lookups;
+    lookup->lookups = lookups;
     lookup->queued_ms = loop_now_ms();
     lookup->done = done;
     lookup->arg = arg;

@@ -17,15 +17,15 @@ struct lookups;
 
 struct lookup {
     /* Set by the caller: */
-    const struct store_at *at;
-    struct store_value *value; /* receives the MD5 and the stored headers that it lacks */
+    const struct store_op *op;
+    struct store_object *object; /* receives the MD5 and the stored headers that it lacks */
     /* The result: */
     bool found;
     bool failed;     /* No master gave a definite response, so a retry may succeed. */
     bool has_size;   /* The index has a size. */
     bool other_size; /* The index has a different size, possibly taken from a bad replica. */
     /* Private: */
-    struct lookups *all;
+    struct lookups *lookups;
     uint64_t queued_ms;
     struct pool_job job;
     void (*done)(void *arg);

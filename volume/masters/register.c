@@ -114,7 +114,7 @@ static void registration_due(void *arg)
     struct http_call_spec spec = {
         .method = "POST",
         .url = reg->redirect ? reg->redirect : url,
-        .fields = headers,
+        .headers = headers,
         .has_body = true,
         .body_length = (int64_t)strlen(reg->registrar->base),
         .body = reg->registrar->base,

@@ -37,7 +37,7 @@ struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *
     shards->masters = masters;
     (void)pthread_mutex_init(&shards->writing, NULL);
     (void)pthread_mutex_init(&shards->lock, NULL);
-    enum status st = durable_read(subvolumes_own_fd(disks), OWNER_LIST_FILE, &shards->text);
+    enum status st = durable_read(subvolumes_meta_fd(disks), OWNER_LIST_FILE, &shards->text);
     if (!st && !owner_parse_list(&shards->list, buf_text(&shards->text)))
         st = ST_CORRUPT;
     if (st && st != ST_NOT_FOUND)
@@ -81,7 +81,7 @@ static bool has_left(void *arg, const char *store, unsigned shard)
 
 void shard_list_enforce(struct shard_list *shards)
 {
-    owners_dismiss(shards->disks, has_left, shards);
+    owners_remove_departed(shards->disks, has_left, shards);
 }
 
 /* Masters normally check this themselves, but releases that predate shards do not. */
@@ -109,13 +109,13 @@ bool shard_list_admits(struct shard_list *shards, const struct owner_claim *clai
 static enum status replace(struct shard_list *shards, const struct owner_list *list, bool trusted)
 {
     struct buf text = BUF_INIT, masters = BUF_INIT;
-    int meta = subvolumes_own_fd(shards->disks);
+    int meta = subvolumes_meta_fd(shards->disks);
     enum status st = ST_OK;
     owner_write_list(list, &text);
     buf_addc(&text, '\n');
     for (size_t i = 0; list->number && i < list->count; i++)
-        if (list->shards[i].len)
-            buf_addf(&masters, "%.*s,", (int)list->shards[i].len, list->shards[i].masters);
+        if (list->shards[i].masters_len)
+            buf_addf(&masters, "%.*s,", (int)list->shards[i].masters_len, list->shards[i].masters);
     if (!buf_ok(&text) || !buf_ok(&masters))
         st = ST_NO_MEMORY;
     else if (!list->count)
@@ -150,7 +150,7 @@ struct sender {
 static void compare_owner(void *arg, const struct shard_owner *entry, bool active)
 {
     struct sender *sender = arg;
-    bool same = sender->epoch && strcmp(entry->owner.turn.id, sender->epoch->id) == 0;
+    bool same = sender->epoch && strcmp(entry->owner.epoch.id, sender->epoch->id) == 0;
     sender->of_store = strcmp(entry->owner.store, sender->store) == 0;
     sender->owns = sender->owns || (same && !owner_has_released(&entry->owner));
     sender->other_active = sender->other_active || (!same && active);
@@ -169,7 +169,7 @@ static const char *refusal(struct shard_list *shards, const struct owner_list *l
     if (!list->number && sender.other_active)
         return "another master of the store is using this volume";
     if (strcmp(now->store, list->store) == 0 &&
-        (list->last < now->last || (list->number && list->number < now->number)))
+        (list->last_name < now->last_name || (list->number && list->number < now->number)))
         return "this volume has a newer shard list";
     return NULL;
 }
@@ -182,7 +182,7 @@ enum status shard_list_set(struct shard_list *shards, const char *text, const st
         (void)snprintf(why, OWNERS_WHY, "expected STORE NUMBER LAST NAME=host:port,... ...");
         return ST_BAD_REQUEST;
     }
-    bool known = secret_is_set() || access_list_look_up(shards->masters, peer);
+    bool known = secret_is_set() || access_list_resolve_peer(shards->masters, peer);
     shard_list_enforce(shards); /* apply the old list first; the new one may reuse shard numbers */
     (void)pthread_mutex_lock(&shards->writing);
     const char *refused = refusal(shards, &list, epoch);

@@ -86,7 +86,7 @@ void backfills_free(struct backfills *all)
     free(all);
 }
 
-struct backfill *backfill_join(struct backfills *all, const struct store_value *object)
+struct backfill *backfill_join(struct backfills *all, const struct store_object *object)
 {
     const struct verified_file file = store_identify(object);
     (void)pthread_mutex_lock(&all->lock);
@@ -139,8 +139,8 @@ void backfill_leave(struct backfill *backfill)
     (void)pthread_mutex_unlock(&all->lock);
 }
 
-static enum check_result finish(struct backfill *backfill, const struct store_at *op,
-                                const struct store_value *object)
+static enum check_result finish(struct backfill *backfill, const struct store_op *op,
+                                const struct store_object *object)
 {
     struct checksum_draft draft = {0};
     enum check_result result = check_md5(op, object, backfill->md5);
@@ -158,8 +158,8 @@ static enum check_result finish(struct backfill *backfill, const struct store_at
     return CHECK_GOOD;
 }
 
-static enum check_result read_more(struct backfill *backfill, const struct store_at *op,
-                                   const struct store_value *object)
+static enum check_result read_more(struct backfill *backfill, const struct store_op *op,
+                                   const struct store_object *object)
 {
     char *buffer = malloc(READ_BYTES);
     enum check_result result = buffer ? CHECK_GOOD : CHECK_FAILED;
@@ -180,8 +180,8 @@ static enum check_result read_more(struct backfill *backfill, const struct store
     return backfill->offset < object->size ? CHECK_AGAIN : finish(backfill, op, object);
 }
 
-enum check_result backfill_step(struct backfill *backfill, const struct store_at *op,
-                                const struct store_value *object)
+enum check_result backfill_step(struct backfill *backfill, const struct store_op *op,
+                                const struct store_object *object)
 {
     pthread_mutex_t *lock = &backfill->all->lock;
     (void)pthread_mutex_lock(lock);

@@ -23,14 +23,14 @@ struct backfills *backfills_new(void) MUST_CHECK;
 void backfills_free(struct backfills *all);
 
 /* Finds or starts the backfill of an open object. Returns NULL if there is no memory. */
-struct backfill *backfill_join(struct backfills *all, const struct store_value *object) MUST_CHECK;
+struct backfill *backfill_join(struct backfills *all, const struct store_object *object) MUST_CHECK;
 /* Releases the reference that backfill_join() returned. Accepts NULL. */
 void backfill_leave(struct backfill *backfill);
 
 /* Reads a few more megabytes of the object. Returns CHECK_AGAIN if more steps are needed,
  * CHECK_WAIT if another thread is running a step, and otherwise the final result. */
-enum check_result backfill_step(struct backfill *backfill, const struct store_at *op,
-                                const struct store_value *object) MUST_CHECK;
+enum check_result backfill_step(struct backfill *backfill, const struct store_op *op,
+                                const struct store_object *object) MUST_CHECK;
 
 /* Returns the encoded checksums. Call this only after backfill_step() has returned CHECK_GOOD. */
 const struct buf *backfill_checksums(const struct backfill *backfill);

@@ -19,16 +19,16 @@
 
 struct block_reader {
     struct backfills *backfills;
-    const struct store_at *op;
-    const struct store_value *object;
+    const struct store_op *op;
+    const struct store_object *object;
     int file;                  /* The checksum file, or -1. */
     struct backfill *backfill; /* The source of the checksums if the file is unusable. */
     uint64_t page_number;      /* The number of the loaded page, or NO_PAGE. */
     char page[CHECKSUM_PAGE];
 };
 
-struct block_reader *block_reader_new(struct backfills *backfills, const struct store_at *op,
-                                      const struct store_value *object)
+struct block_reader *block_reader_new(struct backfills *backfills, const struct store_op *op,
+                                      const struct store_object *object)
 {
     struct block_reader *reader = malloc(sizeof *reader);
     if (reader)

@@ -17,8 +17,8 @@ struct block_reader;
 
 /* Creates a reader for an open object, which may block. The arguments must outlive the reader.
  * Returns NULL if there is no memory. */
-struct block_reader *block_reader_new(struct backfills *backfills, const struct store_at *op,
-                                      const struct store_value *object) MUST_CHECK;
+struct block_reader *block_reader_new(struct backfills *backfills, const struct store_op *op,
+                                      const struct store_object *object) MUST_CHECK;
 /* Frees the reader. It may be called on an event loop, and accepts NULL. */
 void block_reader_free(struct block_reader *reader);
 

@@ -14,14 +14,14 @@
 /* A failed check is only logged here. Marking the disk as failed would make it read-only, and the
  * object could then not be moved to the quarantine. The scrub moves the object first and marks the
  * disk afterwards. */
-void check_log(const struct store_at *op, uint64_t offset, const char *error, const char *detail)
+void check_log(const struct store_op *op, uint64_t offset, const char *error, const char *detail)
 {
     log_event(LOG_ERROR, "get",
               "request=%s subvolume=%u path=\"%s\" offset=%" PRIu64 " error=\"%s%s\"", op->request,
               op->subvolume, op->file, offset, error, detail);
 }
 
-enum check_result check_md5(const struct store_at *op, const struct store_value *object,
+enum check_result check_md5(const struct store_op *op, const struct store_object *object,
                             struct md5 *md5)
 {
     unsigned char digest[MD5_SIZE];
@@ -35,10 +35,10 @@ enum check_result check_md5(const struct store_at *op, const struct store_value 
     return CHECK_CORRUPT;
 }
 
-enum check_result check_read(const struct store_at *op, const struct store_value *object,
+enum check_result check_read(const struct store_op *op, const struct store_object *object,
                              uint64_t offset, char *to, size_t len)
 {
-    const struct disk *disk = subvolume_disk(subvolumes_find(op->all, op->subvolume));
+    const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
     for (size_t got = 0; got < len;) {
         ssize_t n = disk->read(object->fd, to + got, len - got, offset + got);
         if (n < 0 && errno == EINTR)
@@ -58,7 +58,8 @@ enum check_result check_read(const struct store_at *op, const struct store_value
     return CHECK_GOOD;
 }
 
-enum check_result check_small(const struct store_at *op, const struct store_value *object, char *to)
+enum check_result check_small(const struct store_op *op, const struct store_object *object,
+                              char *to)
 {
     struct md5 *md5 = md5_new();
     enum check_result result =

@@ -19,18 +19,18 @@ enum check_result {
 };
 
 /* Reads all of a small object into `to`, and compares it with its MD5. */
-enum check_result check_small(const struct store_at *op, const struct store_value *object,
+enum check_result check_small(const struct store_op *op, const struct store_object *object,
                               char *to) MUST_CHECK;
 
 /* Reads exactly `len` bytes at `offset`, without verifying them. */
-enum check_result check_read(const struct store_at *op, const struct store_value *object,
+enum check_result check_read(const struct store_op *op, const struct store_object *object,
                              uint64_t offset, char *to, size_t len) MUST_CHECK;
 
 /* Finishes `md5`, which must cover the whole object, and compares it with the stored MD5. */
-enum check_result check_md5(const struct store_at *op, const struct store_value *object,
+enum check_result check_md5(const struct store_op *op, const struct store_object *object,
                             struct md5 *md5) MUST_CHECK;
 
 /* Logs why the bytes at `offset` are not sent. The message is `error` followed by `detail`. */
-void check_log(const struct store_at *op, uint64_t offset, const char *error, const char *detail);
+void check_log(const struct store_op *op, uint64_t offset, const char *error, const char *detail);
 
 #endif

@@ -29,7 +29,7 @@ enum {
     SPILL_BYTES = 64 * 1024
 };
 
-static void file_path(const struct store_at *op, char path[FILE_PATH])
+static void file_path(const struct store_op *op, char path[FILE_PATH])
 {
     char name[CHECKSUM_NAME];
     checksums_name(op->file, name);
@@ -86,7 +86,7 @@ static bool rename_into_place(int root, const char *temp, char *path)
 /* Renames the draft to its final name, and removes it again if the object no longer exists. A
  * concurrent DELETE removes the object first and its checksum file second. Checking for the object
  * after the rename therefore guarantees that one of the two sides removes the checksum file. */
-static bool publish(struct checksum_draft *draft, const struct store_at *op, int root)
+static bool publish(struct checksum_draft *draft, const struct store_op *op, int root)
 {
     char path[FILE_PATH];
     struct stat object;
@@ -101,10 +101,10 @@ static bool publish(struct checksum_draft *draft, const struct store_at *op, int
 
 /* Appends `output` to the draft, and publishes the draft if `last` is set. Checksum files are tiny,
  * so the disk is entered with SUBVOLUME_DELETE, which also works on a full disk. */
-static void write_draft(struct checksum_draft *draft, const struct store_at *op,
+static void write_draft(struct checksum_draft *draft, const struct store_op *op,
                         const struct buf *output, bool last)
 {
-    struct subvolume *sub = subvolumes_find(op->all, op->subvolume);
+    struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     enum status st;
     int root = -1;
     if (!draft->failed && buf_ok(output))
@@ -122,7 +122,7 @@ static void write_draft(struct checksum_draft *draft, const struct store_at *op,
         (void)subvolume_disk(sub)->close(root);
 }
 
-void checksum_file_spill(struct checksum_draft *draft, const struct store_at *op,
+void checksum_file_spill(struct checksum_draft *draft, const struct store_op *op,
                          struct buf *output)
 {
     if (output->len < SPILL_BYTES)
@@ -131,7 +131,7 @@ void checksum_file_spill(struct checksum_draft *draft, const struct store_at *op
     buf_clear(output);
 }
 
-bool checksum_file_commit(struct checksum_draft *draft, const struct store_at *op,
+bool checksum_file_commit(struct checksum_draft *draft, const struct store_op *op,
                           const struct buf *output)
 {
     write_draft(draft, op, output, true);
@@ -140,7 +140,7 @@ bool checksum_file_commit(struct checksum_draft *draft, const struct store_at *o
 }
 
 /* If the temporary file cannot be removed here, the next start of the volume server removes it. */
-void checksum_file_discard(struct checksum_draft *draft, const struct store_at *op)
+void checksum_file_discard(struct checksum_draft *draft, const struct store_op *op)
 {
     struct subvolume *sub;
     enum status st;
@@ -154,7 +154,7 @@ void checksum_file_discard(struct checksum_draft *draft, const struct store_at *
 
 /* --- Reading --- */
 
-int checksum_file_open(const struct store_at *op, const char *md5, uint64_t size)
+int checksum_file_open(const struct store_op *op, const char *md5, uint64_t size)
 {
     char path[FILE_PATH], expected[CHECKSUM_TRAILER_MAX], found[CHECKSUM_TRAILER_MAX];
     struct subvolume *sub;
@@ -177,7 +177,7 @@ int checksum_file_open(const struct store_at *op, const char *md5, uint64_t size
 
 /* --- Removing --- */
 
-void checksum_file_remove(const struct store_at *op, int root)
+void checksum_file_remove(const struct store_op *op, int root)
 {
     char path[FILE_PATH];
     file_path(op, path);
@@ -197,7 +197,7 @@ static bool remove_older_in(DIR *dir, uint64_t before_ms, bool (*proceed)(void *
     return true;
 }
 
-void checksum_files_remove_older(const struct store_at *op, uint64_t before_ms,
+void checksum_files_remove_older(const struct store_op *op, uint64_t before_ms,
                                  bool (*proceed)(void *arg), void *arg)
 {
     struct subvolume *sub;

@@ -19,7 +19,7 @@
 #include "volume/disk/subvolume.h"
 
 struct buf;
-struct store_at;
+struct store_op;
 
 /* A checksum file that is being written. Initialize it with zeros. */
 struct checksum_draft {
@@ -29,26 +29,26 @@ struct checksum_draft {
 };
 
 /* Moves `output` to the draft if it has grown large, which bounds the memory for huge objects. */
-void checksum_file_spill(struct checksum_draft *draft, const struct store_at *op,
+void checksum_file_spill(struct checksum_draft *draft, const struct store_op *op,
                          struct buf *output);
 /* Appends the rest of the output and makes the draft the checksum file of the object that `op`
  * names. Returns false on failure. The draft needs no cleanup afterwards. */
-bool checksum_file_commit(struct checksum_draft *draft, const struct store_at *op,
+bool checksum_file_commit(struct checksum_draft *draft, const struct store_op *op,
                           const struct buf *output);
 /* Removes the temporary file, if there is one. */
-void checksum_file_discard(struct checksum_draft *draft, const struct store_at *op);
+void checksum_file_discard(struct checksum_draft *draft, const struct store_op *op);
 
 /* Opens the object's checksum file. Returns a descriptor, or -1 if there is no file that matches
  * this MD5 and size. */
-int checksum_file_open(const struct store_at *op, const char *md5, uint64_t size) MUST_CHECK;
+int checksum_file_open(const struct store_op *op, const char *md5, uint64_t size) MUST_CHECK;
 
 /* Removes the object's checksum file. Call this after removing the object. `root` is the disk's
  * open root directory. */
-void checksum_file_remove(const struct store_at *op, int root);
+void checksum_file_remove(const struct store_op *op, int root);
 
 /* Removes the disk's checksum files that were last written before `before_ms` (Unix time). Calls
  * `proceed` regularly, and stops if it returns false. */
-void checksum_files_remove_older(const struct store_at *op, uint64_t before_ms,
+void checksum_files_remove_older(const struct store_op *op, uint64_t before_ms,
                                  bool (*proceed)(void *arg), void *arg);
 
 #endif

@@ -12,10 +12,10 @@
 #include "volume/objects/writing.h"
 
 /* Appends the part to the joined object and adds its bytes to `md5`. */
-static enum status copy_part(struct join *join, const struct store_at *op,
-                             const struct store_value *part, struct md5 *md5)
+static enum status copy_part(struct join *join, const struct store_op *op,
+                             const struct store_object *part, struct md5 *md5)
 {
-    struct subvolume *sub = subvolumes_find(op->all, op->subvolume);
+    struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     for (uint64_t offset = 0; offset < part->size;) {
         ssize_t got = subvolume_disk(sub)->read(part->fd, join->chunk, join->chunk_bytes, offset);
         if (got < 0 && errno == EINTR)
@@ -23,9 +23,9 @@ static enum status copy_part(struct join *join, const struct store_at *op,
         if (got <= 0)
             return got ? subvolume_error(sub, op->request, "read", op->file, errno) : ST_DIGEST;
         md5_update(md5, join->chunk, (size_t)got);
-        enum status st = writing_copy(join->value, part->fd, offset, join->chunk, (size_t)got);
+        enum status st = writing_copy(join->writing, part->fd, offset, join->chunk, (size_t)got);
         offset += (uint64_t)got;
-        if (st || (st = join->goes_on(join->arg, (size_t)got)))
+        if (st || (st = join->progress(join->arg, (size_t)got)))
             return st;
     }
     return ST_OK;
@@ -33,8 +33,8 @@ static enum status copy_part(struct join *join, const struct store_at *op,
 
 /* Copies a part and compares it with its expected MD5. The joined object gets a new MD5, so no
  * later check could detect that a part was corrupt. */
-static enum status add_bytes(struct join *join, const struct store_at *op,
-                             const struct store_value *part, const char *expected)
+static enum status add_bytes(struct join *join, const struct store_op *op,
+                             const struct store_object *part, const char *expected)
 {
     unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
@@ -49,20 +49,20 @@ static enum status add_bytes(struct join *join, const struct store_at *op,
     return strncmp(hex, expected, MD5_HEX) ? ST_DIGEST : ST_OK;
 }
 
-static enum status add_size(struct join *join, UNUSED const struct store_at *op,
-                            const struct store_value *part, UNUSED const char *expected)
+static enum status add_size(struct join *join, UNUSED const struct store_op *op,
+                            const struct store_object *part, UNUSED const char *expected)
 {
     join->size += part->size;
     return ST_OK;
 }
 
-typedef enum status part_action(struct join *join, const struct store_at *op,
-                                const struct store_value *part, const char *expected);
+typedef enum status part_action(struct join *join, const struct store_op *op,
+                                const struct store_object *part, const char *expected);
 
 static enum status with_part(struct join *join, const char *line, size_t len, part_action *action)
 {
-    struct store_at op = *join->at;
-    struct store_value part;
+    struct store_op op = *join->op;
+    struct store_object part;
     struct path path;
     if (len <= MD5_HEX || line[MD5_HEX] != ' ' ||
         path_parse(&path, line + MD5_HEX + 1, len - MD5_HEX - 1))
@@ -71,9 +71,9 @@ static enum status with_part(struct join *join, const char *line, size_t len, pa
     enum status st = store_open(&op, &part);
     if (!st) {
         st = action(join, &op, &part, line);
-        (void)subvolume_disk(subvolumes_find(op.all, op.subvolume))->close(part.fd);
+        (void)subvolume_disk(subvolumes_find(op.disks, op.subvolume))->close(part.fd);
     }
-    if (st == ST_DIGEST || part.damaged)
+    if (st == ST_DIGEST || part.corrupt)
         join->suspect(join->arg, op.file);
     return st;
 }

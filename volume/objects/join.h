@@ -11,16 +11,16 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
-struct store_at;
+struct store_op;
 struct writing;
 
 struct join {
-    const struct store_at *at;
-    struct writing *value; /* The new object. */
-    char *chunk;           /* A buffer of `chunk_bytes` for reading the parts. */
+    const struct store_op *op;
+    struct writing *writing; /* The new object. */
+    char *chunk;             /* A buffer of `chunk_bytes` for reading the parts. */
     size_t chunk_bytes;
     /* Called after each chunk with the chunk's length. An error aborts the join. */
-    enum status (*goes_on)(void *arg, size_t added);
+    enum status (*progress)(void *arg, size_t added);
     /* Called with the path of a part that appears to be corrupt. */
     void (*suspect)(void *arg, const char *path);
     void *arg;

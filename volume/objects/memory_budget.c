@@ -34,7 +34,7 @@ bool memory_budget_take(struct memory_budget *budget, size_t bytes)
     return false;
 }
 
-void memory_budget_give_back(struct memory_budget *budget, size_t bytes)
+void memory_budget_release(struct memory_budget *budget, size_t bytes)
 {
     (void)atomic_fetch_add(&budget->left, bytes);
 }

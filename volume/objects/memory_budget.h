@@ -23,6 +23,6 @@ void memory_budget_free(struct memory_budget *budget);
 /* Reserves `bytes`. Returns false, without waiting or reserving anything, if too little is left. */
 bool memory_budget_take(struct memory_budget *budget, size_t bytes) MUST_CHECK;
 /* Releases bytes that memory_budget_take() reserved. */
-void memory_budget_give_back(struct memory_budget *budget, size_t bytes);
+void memory_budget_release(struct memory_budget *budget, size_t bytes);
 
 #endif

@@ -32,9 +32,9 @@
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/verified_cache.h"
 
-int store_enter(const struct store_at *op, int use, struct subvolume **sub, enum status *st)
+int store_enter(const struct store_op *op, int use, struct subvolume **sub, enum status *st)
 {
-    *sub = subvolumes_get(op->all, op->subvolume);
+    *sub = subvolumes_get(op->disks, op->subvolume);
     if (*sub)
         return subvolume_enter(*sub, (enum subvolume_use)use, op->request, st);
     *st = ST_NO_MEMORY;
@@ -42,15 +42,15 @@ int store_enter(const struct store_at *op, int use, struct subvolume **sub, enum
 }
 
 /* The fence is needed for masters that send a term but no epoch. */
-enum status store_begin_change(const struct store_at *op, int root)
+enum status store_begin_change(const struct store_op *op, int root)
 {
-    const struct owners_change change = {.all = op->all,
+    const struct owners_change change = {.disks = op->disks,
                                          .subvolume = op->subvolume,
                                          .root = root,
-                                         .by = &op->by,
+                                         .epoch = &op->epoch,
                                          .file = op->file,
                                          .request = op->request};
-    if (op->fence && !fence_holds(op->fence, op->term, loop_now_ms()))
+    if (op->fence && !fence_allows(op->fence, op->term, loop_now_ms()))
         return ST_NOT_LEADER;
     return owners_begin_change(&change);
 }
@@ -60,11 +60,11 @@ enum status store_begin_change(const struct store_at *op, int root)
 /* Reads one attribute as a string. The result is "" if the attribute is absent, too long to be
  * valid (ERANGE), unsupported by the file system, or not permitted. None of these is an error,
  * because a file that another program stored is still a valid object. */
-static enum status read_attribute(struct subvolume *sub, int fd, const struct store_at *op,
+static enum status read_attribute(struct subvolume *sub, int fd, const struct store_op *op,
                                   const char *name, char *to, size_t max)
 {
     to[0] = '\0';
-    ssize_t len = subvolume_disk(sub)->attribute(fd, name, to, max - 1);
+    ssize_t len = subvolume_disk(sub)->get_attribute(fd, name, to, max - 1);
     if (len >= 0) {
         to[len] = '\0';
         return ST_OK;
@@ -89,7 +89,7 @@ bool store_is_header_value(const char *text)
     return true;
 }
 
-enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_at *op,
+enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
                                   struct store_attributes *attributes)
 {
     char md5[64], size[64], created[64], unlinked[64];
@@ -103,10 +103,10 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
     if (strlen(md5) != MD5_HEX || md5_parse(md5, attributes->md5))
         attributes->md5[0] = '\0';
     attributes->has_size = read_decimal(size, &attributes->size);
-    attributes->broken = (md5[0] && !attributes->md5[0]) || (size[0] && !attributes->has_size);
+    attributes->malformed = (md5[0] && !attributes->md5[0]) || (size[0] && !attributes->has_size);
     if (!read_decimal(created, &attributes->created))
         attributes->created = 0;
-    attributes->loose = created[0] == '0';
+    attributes->no_epoch = created[0] == '0';
     attributes->unlinked = unlinked[0] == '1';
     return ST_OK;
 }
@@ -114,17 +114,17 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
 /* Reads the Content-Type and the other stored headers. This is separate from
  * store_read_attributes() because listings do not need them, and reading an attribute costs as much
  * as opening the file. The other headers are validated when they are sent (response.c). */
-static enum status read_stored_headers(struct subvolume *sub, int fd, const struct store_at *op,
-                                       struct store_value *object)
+static enum status read_stored_headers(struct subvolume *sub, int fd, const struct store_op *op,
+                                       struct store_object *object)
 {
     char *type = object->attributes.type;
     enum status st = read_attribute(sub, fd, op, "user.larder.type", type, META_TYPE_MAX + 1);
     if (!st && !store_is_header_value(type))
         type[0] = '\0';
     if (!st)
-        st = read_attribute(sub, fd, op, "user.larder.fields", object->fields,
-                            sizeof object->fields);
-    object->attributes.has_fields = !st && object->fields[0];
+        st = read_attribute(sub, fd, op, "user.larder.fields", object->headers,
+                            sizeof object->headers);
+    object->attributes.has_headers = !st && object->headers[0];
     return st;
 }
 
@@ -132,7 +132,7 @@ static enum status read_stored_headers(struct subvolume *sub, int fd, const stru
 
 /* Opens a regular file, without following a symbolic link or waiting on a FIFO. Returns the
  * descriptor, or -1 with the error in *st. */
-static int open_file(struct subvolume *sub, int root, const struct store_at *op, struct stat *info,
+static int open_file(struct subvolume *sub, int root, const struct store_op *op, struct stat *info,
                      enum status *st)
 {
     const struct disk *disk = subvolume_disk(sub);
@@ -161,7 +161,7 @@ static int open_file(struct subvolume *sub, int root, const struct store_at *op,
 /* Returns false, and logs an error, if the file's size differs from its size attribute. Such a file
  * is corrupt, typically because a crash truncated it. The caller treats it as missing, so that the
  * client is sent to another replica. */
-static bool has_right_size(const struct store_at *op, const struct store_value *object)
+static bool has_right_size(const struct store_op *op, const struct store_object *object)
 {
     const struct store_attributes *attributes = &object->attributes;
     if (!attributes->has_size || attributes->size == object->size)
@@ -175,7 +175,7 @@ static bool has_right_size(const struct store_at *op, const struct store_value *
 
 /* Records the file's identity and state. `info` must come from the descriptor, because the path may
  * already refer to another file. */
-static void copy_stat(struct store_value *object, const struct stat *info)
+static void copy_stat(struct store_object *object, const struct stat *info)
 {
     object->size = (uint64_t)info->st_size;
     object->modified = info->st_mtime;
@@ -184,7 +184,7 @@ static void copy_stat(struct store_value *object, const struct stat *info)
     object->changed = info->st_ctim;
 }
 
-struct verified_file store_identify(const struct store_value *object)
+struct verified_file store_identify(const struct store_object *object)
 {
     const struct stat file = {.st_dev = object->device,
                               .st_ino = object->inode,
@@ -204,11 +204,11 @@ struct verified_file store_identify_file(const struct stat *file)
     };
 }
 
-enum status store_open(const struct store_at *op, struct store_value *object)
+enum status store_open(const struct store_op *op, struct store_object *object)
 {
     struct subvolume *sub;
     enum status st;
-    object->damaged = false;
+    object->corrupt = false;
     int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return st;
@@ -221,8 +221,8 @@ enum status store_open(const struct store_at *op, struct store_value *object)
     st = store_read_attributes(sub, object->fd, op, &object->attributes);
     if (!st)
         st = read_stored_headers(sub, object->fd, op, object);
-    object->damaged = !st && !has_right_size(op, object);
-    if (object->damaged)
+    object->corrupt = !st && !has_right_size(op, object);
+    if (object->corrupt)
         st = ST_NOT_FOUND;
     if (st)
         (void)subvolume_disk(sub)->close(object->fd);
@@ -233,7 +233,7 @@ enum status store_open(const struct store_at *op, struct store_value *object)
  * its current state. A match also proves that the file is on the right disk: it was opened through
  * store_enter() when it was cached, and its device and inode are unchanged. */
 static bool is_in_cache(const struct disk *disk, struct verified_cache *cache,
-                        struct store_value *object)
+                        struct store_object *object)
 {
     struct stat info;
     if (disk->stat(object->fd, &info) || !S_ISREG(info.st_mode))
@@ -243,14 +243,14 @@ static bool is_in_cache(const struct disk *disk, struct verified_cache *cache,
     return verified_cache_attributes(cache, &file, &object->attributes);
 }
 
-bool store_open_now(const struct store_at *op, struct verified_cache *cache,
-                    struct store_value *object)
+bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
+                       struct store_object *object)
 {
-    struct subvolume *sub = subvolumes_find(op->all, op->subvolume);
+    struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
-    object->damaged = false;
-    object->fields[0] = '\0'; /* The cache has no attributes for objects with stored headers. */
-    object->fd = sub && op->file[0] ? subvolume_open_now(sub, op->file, flags) : -1;
+    object->corrupt = false;
+    object->headers[0] = '\0'; /* The cache has no attributes for objects with stored headers. */
+    object->fd = sub && op->file[0] ? subvolume_open_cached(sub, op->file, flags) : -1;
     if (object->fd < 0)
         return false;
     const struct disk *disk = subvolume_disk(sub);
@@ -270,7 +270,7 @@ static bool write_attribute(const struct disk *disk, int fd, const char *name, c
 /* The MD5 is written last, and nothing is synced. After a failure or a crash, the file still lacks
  * its MD5, so the master is asked again. The `created` attribute is not added, because it
  * determines who may change the file and whether the file can count as an orphan. */
-void store_restore_attributes(const struct store_at *op, const struct store_value *object)
+void store_restore_attributes(const struct store_op *op, const struct store_object *object)
 {
     const struct verified_file verified = store_identify(object);
     struct subvolume *sub;
@@ -290,7 +290,7 @@ void store_restore_attributes(const struct store_at *op, const struct store_valu
     if (!memcmp(&now, &verified, sizeof now) &&
         write_attribute(disk, fd, "user.larder.size", size) &&
         write_attribute(disk, fd, "user.larder.type", object->attributes.type) &&
-        write_attribute(disk, fd, "user.larder.fields", object->fields))
+        write_attribute(disk, fd, "user.larder.fields", object->headers))
         (void)write_attribute(disk, fd, "user.larder.md5", object->attributes.md5);
     (void)disk->close(fd);
 }
@@ -300,7 +300,7 @@ void store_restore_attributes(const struct store_at *op, const struct store_valu
 /* Removes the file from its open parent directory. If the path is a directory, Linux returns EISDIR
  * (other systems return EPERM). */
 static enum status remove_in(struct subvolume *sub, const struct parents *p,
-                             const struct store_at *op)
+                             const struct store_op *op)
 {
     if (subvolume_disk(sub)->unlink(p->fd, parents_name(op->file)) == 0)
         return ST_OK;
@@ -312,7 +312,7 @@ static enum status remove_in(struct subvolume *sub, const struct parents *p,
 
 /* The parent directory is synced before this function returns. Otherwise, an object that a client
  * has seen deleted could reappear after a power failure. */
-enum status store_delete(const struct store_at *op)
+enum status store_delete(const struct store_op *op)
 {
     struct subvolume *sub;
     struct parents p;
@@ -340,7 +340,7 @@ enum status store_delete(const struct store_at *op)
 }
 
 /* Sets the `unlinked` attribute and syncs the file. */
-static enum status mark_unlinked(struct subvolume *sub, int fd, const struct store_at *op)
+static enum status mark_unlinked(struct subvolume *sub, int fd, const struct store_op *op)
 {
     const struct disk *disk = subvolume_disk(sub);
     if (disk->set_attribute(fd, "user.larder.unlinked", "1", 1))
@@ -354,7 +354,7 @@ static enum status mark_unlinked(struct subvolume *sub, int fd, const struct sto
 
 /* This function also fails if an earlier fsync on the disk has failed, because later syncs can then
  * report success for data that was lost (see subvolume_failed()). */
-enum status store_unlink(const struct store_at *op)
+enum status store_unlink(const struct store_op *op)
 {
     struct subvolume *sub;
     struct stat info;

@@ -3,7 +3,7 @@
  * metadata is in extended attributes.
  *
  * Any function that does disk I/O may block, so it must run on a thread pool. The exception is
- * store_open_now(), which is meant for event loops.
+ * store_open_cached(), which is meant for event loops.
  */
 #ifndef LARDER_VOLUME_STORE_H
 #define LARDER_VOLUME_STORE_H
@@ -28,14 +28,14 @@ struct verified_cache;
 
 /* Describes an operation: which file it affects, and which request and master it comes from. The
  * caller owns the strings. */
-struct store_at {
-    struct subvolumes *all;
+struct store_op {
+    struct subvolumes *disks;
     unsigned subvolume;        /* The number of the disk; see struct path. */
     const char *file;          /* The path, relative to the disk's root. */
     const char *request;       /* The request ID, for the log. */
     const struct fence *fence; /* The fence to check before a change, or NULL to skip that check. */
     uint64_t term;             /* The master's term; see volume/fence.h. */
-    struct epoch by;           /* The master's epoch; see volume/disk/owner.h. */
+    struct epoch epoch;        /* The master's epoch; see volume/disk/owner.h. */
 };
 
 /* The extended attributes of an object; see larder-files(5), 'Attributes'. */
@@ -45,12 +45,12 @@ struct store_attributes {
     bool has_size;                /* True if `size` is known. */
     uint64_t size;                /* The size that the file should have. */
     uint64_t created;             /* Unix time in milliseconds, or 0 if unknown. */
-    bool loose;      /* True if the object was written without an epoch (volume/disk/owner.h). */
-    bool unlinked;   /* True if UNLINK has marked the object. */
-    bool has_fields; /* True if the object has stored headers. */
+    bool no_epoch;    /* True if the object was written without an epoch (volume/disk/owner.h). */
+    bool unlinked;    /* True if UNLINK has marked the object. */
+    bool has_headers; /* True if the object has stored headers. */
     /* True if the MD5 or size attribute exists but is invalid. That counts as corruption, whereas a
      * missing attribute does not. */
-    bool broken;
+    bool malformed;
 };
 
 /* Identifies a file in one particular state. */
@@ -60,28 +60,28 @@ struct verified_file {
     uint64_t size;
 };
 
-struct store_value {
+struct store_object {
     int fd; /* The open file, which the caller must close. */
     uint64_t size;
     time_t modified; /* The mtime, as Unix time in seconds. */
     dev_t device;    /* The device and inode identify the file even if its path is reused. */
     ino_t inode;
     struct timespec changed; /* The ctime, which changes whenever the data or attributes do. */
-    bool damaged;            /* True if the file has the wrong size. It is not open in that case. */
+    bool corrupt;            /* True if the file has the wrong size. It is not open in that case. */
     struct store_attributes attributes;
     /* The stored headers in the format of common/format/stored_headers.h, or "". */
-    char fields[STORED_HEADERS_MAX + 1];
+    char headers[STORED_HEADERS_MAX + 1];
 };
 
 /* These functions return the identity of a file, which is its key in the verified cache. */
-struct verified_file store_identify(const struct store_value *object);
+struct verified_file store_identify(const struct store_object *object);
 struct verified_file store_identify_file(const struct stat *file);
 
 /* Opens the root directory of the operation's disk with subvolume_enter(). `use` is an enum
  * subvolume_use. If the disk is not known yet, an entry for it is created in memory. Returns a
  * descriptor that the caller must close with the disk's close function, or -1 with the error in
  * *st. */
-int store_enter(const struct store_at *op, int use, struct subvolume **sub,
+int store_enter(const struct store_op *op, int use, struct subvolume **sub,
                 enum status *st) MUST_CHECK;
 
 /*
@@ -94,12 +94,12 @@ int store_enter(const struct store_at *op, int use, struct subvolume **sub,
  * change nothing. ST_NOT_LEADER means that the master has been replaced. ST_FORBIDDEN means that
  * only the disk's owner may change this object.
  */
-enum status store_begin_change(const struct store_at *op, int root) MUST_CHECK;
+enum status store_begin_change(const struct store_op *op, int root) MUST_CHECK;
 
 /* Reads the file's attributes, except for the Content-Type and the other stored headers. An
  * attribute that is unavailable or invalid is treated as absent. Returns an error only if a read
  * fails unexpectedly, for example with an I/O error. */
-enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_at *op,
+enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
                                   struct store_attributes *attributes) MUST_CHECK;
 
 /* Returns true if `text` is safe to send in an HTTP header. Attributes need this check because any
@@ -113,28 +113,28 @@ bool store_is_header_value(const char *text) MUST_CHECK;
  * A file of the wrong size also gives ST_NOT_FOUND. In that case object->corrupt is set, and
  * `object` describes the file although it is not open.
  */
-enum status store_open(const struct store_at *op, struct store_value *object) MUST_CHECK;
+enum status store_open(const struct store_op *op, struct store_object *object) MUST_CHECK;
 
 /* Opens an object without waiting for the disk, so it may be called on an event loop. This works
  * only if `cache` has the object and its attributes. Otherwise it returns false and leaves nothing
  * open. */
-bool store_open_now(const struct store_at *op, struct verified_cache *cache,
-                    struct store_value *object) MUST_CHECK;
+bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
+                       struct store_object *object) MUST_CHECK;
 
 /* Writes the MD5, size and stored headers in `object` to a file that lacked the MD5 attribute and
  * has been verified. It does nothing if the file has changed since it was opened, or cannot be
  * written. It does not use object->fd. */
-void store_restore_attributes(const struct store_at *op, const struct store_value *object);
+void store_restore_attributes(const struct store_op *op, const struct store_object *object);
 
 /* Removes an object durably. Returns ST_NOT_FOUND if the object did not exist, and its absence is
  * then durable too. Returns ST_CONFLICT for a directory. See store_begin_change() for further
  * errors. */
-enum status store_delete(const struct store_at *op) MUST_CHECK;
+enum status store_delete(const struct store_op *op) MUST_CHECK;
 
 /* Marks an object as unlinked, durably. The file stays, and the mark is used when an index is
  * rebuilt from the volume servers. Returns ST_NOT_FOUND if there is no such object, or
  * ST_NOT_IMPLEMENTED if the file system has no extended attributes. See store_begin_change() for
  * further errors. */
-enum status store_unlink(const struct store_at *op) MUST_CHECK;
+enum status store_unlink(const struct store_op *op) MUST_CHECK;
 
 #endif

@@ -53,7 +53,7 @@ static enum status read_generation(int root, const char *path, uint64_t *generat
 
 /* The state of a change to one tombstone. */
 struct tombstone {
-    const struct store_at *op;
+    const struct store_op *op;
     struct subvolume *sub;
     int root; /* The disk's root directory. */
     const char *path;
@@ -144,7 +144,7 @@ static enum status change(struct tombstone *tomb,
 /* Writes or removes a key's tombstone. The file is always named after generation 0, whichever
  * generation was deleted. Each key therefore has at most one tombstone, and the key can be
  * recovered from the file name if the index is lost. */
-static enum status update_tombstone(const struct store_at *op, const struct key *key, bool writes,
+static enum status update_tombstone(const struct store_op *op, const struct key *key, bool writes,
                                     uint64_t generation)
 {
     struct buf path = BUF_INIT;
@@ -171,12 +171,12 @@ static enum status update_tombstone(const struct store_at *op, const struct key 
     return st;
 }
 
-enum status tombstone_put(const struct store_at *op, const struct key *key, uint64_t generation)
+enum status tombstone_put(const struct store_op *op, const struct key *key, uint64_t generation)
 {
     return planted("forget-tombstone") ? ST_OK : update_tombstone(op, key, true, generation);
 }
 
-enum status tombstone_drop(const struct store_at *op, const struct key *key)
+enum status tombstone_drop(const struct store_op *op, const struct key *key)
 {
     return update_tombstone(op, key, false, 0);
 }
@@ -187,7 +187,7 @@ enum status tombstone_drop(const struct store_at *op, const struct key *key)
  * sorted. The walk does not use fts(3), because glibc's version mistakes a failed readdir() for the
  * end of the directory. */
 struct tombstone_walk {
-    const struct store_at *op; /* Owned by the caller. */
+    const struct store_op *op; /* Owned by the caller. */
     struct subvolume *sub;
     int root;        /* The disk's root directory, or -1 if the disk has never been written to. */
     struct buf path; /* The path of the current entry, relative to `root`. */
@@ -221,7 +221,7 @@ static enum status descend(struct tombstone_walk *walk)
     return ST_OK;
 }
 
-enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct store_at *op)
+enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct store_op *op)
 {
     enum status st;
     struct tombstone_walk *w = calloc(1, sizeof *w);

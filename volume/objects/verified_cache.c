@@ -90,7 +90,7 @@ static void unlock(struct verified_cache *cache, const struct verified_file *fil
 /* Stores the attributes that a response needs, if they fit in the entry. */
 static void set_attributes(struct entry *entry, const struct store_attributes *attributes)
 {
-    if (!attributes || attributes->broken || attributes->has_fields ||
+    if (!attributes || attributes->malformed || attributes->has_headers ||
         strlen(attributes->type) >= TYPE_SIZE)
         return;
     memcpy(entry->md5, attributes->md5, sizeof entry->md5);
@@ -130,7 +130,7 @@ bool verified_cache_attributes(struct verified_cache *cache, const struct verifi
         attributes->size = file->size;
         attributes->has_size = true;
         attributes->created = 0;
-        attributes->unlinked = attributes->has_fields = attributes->broken = false;
+        attributes->unlinked = attributes->has_headers = attributes->malformed = false;
     }
     unlock(cache, file);
     return has_attributes;

@@ -40,12 +40,12 @@
  * quick. */
 enum {
     WRITEBACK_BYTES = 2 * 1024 * 1024,
-    LARGE = 256 * 1024, /* Larger objects are reported to disk_queue_large(). */
+    LARGE = 256 * 1024, /* Larger objects are reported to disk_queue_note_large_write(). */
     RENAME_TRIES = 3
 };
 
 struct writing {
-    const struct store_at *op; /* Owned by the caller. */
+    const struct store_op *op; /* Owned by the caller. */
     struct subvolume *sub;
     const struct disk *disk;
     int root; /* The disk's root directory. */
@@ -73,7 +73,7 @@ static enum status failed(struct writing *w, const char *action, int err)
 
 /* --- Beginning --- */
 
-enum status writing_begin(struct writing **writing, const struct store_at *op)
+enum status writing_begin(struct writing **writing, const struct store_op *op)
 {
     enum status st = ST_NO_MEMORY;
     struct writing *w = malloc(sizeof *w);
@@ -99,13 +99,13 @@ enum status writing_begin(struct writing **writing, const struct store_at *op)
 
 void writing_bypass_cache(struct writing *w)
 {
-    w->direct = w->disk->bypass(w->fd, true) == 0;
+    w->direct = w->disk->set_direct(w->fd, true) == 0;
 }
 
 /* Switches back to writing through the page cache. */
 static void end_direct(struct writing *w)
 {
-    (void)w->disk->bypass(w->fd, false); /* If this fails, the next write fails too. */
+    (void)w->disk->set_direct(w->fd, false); /* If this fails, the next write fails too. */
     w->direct = false;
 }
 
@@ -152,12 +152,12 @@ static void count_on_same_disk(void *arg, struct subvolume *sub)
 static enum status after_write(struct writing *w)
 {
     if (w->written - w->counted >= WRITEBACK_BYTES) {
-        subvolumes_each(w->op->all, count_on_same_disk, w);
+        subvolumes_each(w->op->disks, count_on_same_disk, w);
         w->counted = w->written;
     }
     if (w->direct || w->written - w->spread < WRITEBACK_BYTES)
         return ST_OK;
-    if (w->disk->spread(w->fd, w->spread, w->written - w->spread) && errno != ENOSYS &&
+    if (w->disk->start_writeback(w->fd, w->spread, w->written - w->spread) && errno != ENOSYS &&
         errno != EINVAL && errno != ESPIPE && errno != EOPNOTSUPP && errno != EPERM)
         return failed(w, "sync_file_range", errno);
     w->spread = w->written;
@@ -167,7 +167,7 @@ static enum status after_write(struct writing *w)
 enum status writing_add(struct writing *w, const void *data, size_t len)
 {
     if (w->written + len > LARGE)
-        disk_queue_large(subvolume_queue(w->sub));
+        disk_queue_note_large_write(subvolume_queue(w->sub));
     hash(w, data, len);
     enum status st = write_all(w, data, len);
     return st ? st : after_write(w);
@@ -178,7 +178,7 @@ enum status writing_add(struct writing *w, const void *data, size_t len)
 enum status writing_copy(struct writing *w, int fd, uint64_t offset, const void *data, size_t len)
 {
     off_t from = (off_t)offset;
-    disk_queue_large(subvolume_queue(w->sub));
+    disk_queue_note_large_write(subvolume_queue(w->sub));
     hash(w, data, len);
     ssize_t n = copy_file_range(fd, &from, w->fd, NULL, len, 0);
     size_t copied = n > 0 ? (size_t)n : 0;
@@ -236,7 +236,7 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     (void)snprintf(number, sizeof number, "%" PRIu64, w->written);
     enum status st = set_attribute(w, "user.larder.size", number, &supported);
     if (!st) { /* A leading 0 marks an object written without an epoch (volume/disk/owner.h). */
-        (void)snprintf(number, sizeof number, "%s%" PRIu64, w->op->by.id[0] ? "" : "0",
+        (void)snprintf(number, sizeof number, "%s%" PRIu64, w->op->epoch.id[0] ? "" : "0",
                        loop_wall_ms());
         st = set_attribute(w, "user.larder.created", number, &supported);
     }
@@ -248,7 +248,7 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     if (!st && end->type && strcmp(end->type, META_TYPE_DEFAULT) != 0 &&
         strlen(end->type) <= META_TYPE_MAX)
         st = set_attribute(w, "user.larder.type", end->type, &supported);
-    return st || !end->fields ? st : set_headers(w, end->fields);
+    return st || !end->headers ? st : set_headers(w, end->headers);
 }
 
 static enum status check_digest(struct writing *w, struct writing_end *end)
@@ -272,20 +272,20 @@ static enum status close_file(struct writing *w)
 }
 
 /* Syncs the data and attributes of each file that has not failed, and closes the file. */
-static void sync_files(struct writing_last *list, unsigned count)
+static void sync_files(struct writing_item *list, unsigned count)
 {
     struct disk_sync files[WRITING_MANY];
-    struct writing_last *items[WRITING_MANY];
+    struct writing_item *items[WRITING_MANY];
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++)
         if (!list[i].result) {
-            files[n] = (struct disk_sync){.fd = list[i].value->fd};
+            files[n] = (struct disk_sync){.fd = list[i].writing->fd};
             items[n++] = &list[i];
         }
     if (n > 0 && !planted("skip-fsync"))
-        disk_queue_sync(subvolume_queue(items[0]->value->sub), items[0]->value->disk, files, n);
+        disk_queue_sync(subvolume_queue(items[0]->writing->sub), items[0]->writing->disk, files, n);
     for (unsigned i = 0; i < n; i++) {
-        struct writing *w = items[i]->value;
+        struct writing *w = items[i]->writing;
         items[i]->result = files[i].err ? subvolume_sync_error(w->sub, w->op->request, "fsync",
                                                                w->op->file, files[i].err)
                                         : close_file(w);
@@ -349,19 +349,19 @@ static enum status publish(struct writing *w, struct writing_end *end)
 }
 
 /* Syncs and closes the directories that publish() opened. */
-static void close_parents(struct writing_last *list, unsigned count)
+static void close_parents(struct writing_item *list, unsigned count)
 {
     struct parents *placed[WRITING_MANY];
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++)
-        if (list[i].value->has_parents) {
-            placed[n] = &list[i].value->parents;
+        if (list[i].writing->has_parents) {
+            placed[n] = &list[i].writing->parents;
             placed[n++]->changed = list[i].result == ST_OK;
         }
     if (n > 0)
         parents_close_many(placed, n);
     for (unsigned i = 0; i < count; i++) {
-        struct writing *w = list[i].value;
+        struct writing *w = list[i].writing;
         if (w->has_parents && w->parents.result)
             list[i].result = w->parents.result;
         w->has_parents = false;
@@ -369,17 +369,17 @@ static void close_parents(struct writing_last *list, unsigned count)
 }
 
 /* Publishes all files that were synced. A file is retried if its directory disappeared. */
-static void publish_all(struct writing_last *list, unsigned count)
+static void publish_all(struct writing_item *list, unsigned count)
 {
     for (int tries = 0; tries < RENAME_TRIES; tries++) {
         for (unsigned i = 0; i < count; i++)
-            if (list[i].value->ready && (tries == 0 || list[i].result == ST_NOT_FOUND))
-                list[i].result = publish(list[i].value, list[i].end);
+            if (list[i].writing->ready && (tries == 0 || list[i].result == ST_NOT_FOUND))
+                list[i].result = publish(list[i].writing, list[i].end);
         close_parents(list, count);
     }
     for (unsigned i = 0; i < count; i++)
-        if (list[i].value->ready && list[i].result == ST_NOT_FOUND) {
-            (void)failed(list[i].value, "rename", ENOENT);
+        if (list[i].writing->ready && list[i].result == ST_NOT_FOUND) {
+            (void)failed(list[i].writing, "rename", ENOENT);
             list[i].result = ST_CONFLICT;
         }
 }
@@ -410,31 +410,31 @@ void writing_abort(struct writing *w)
     free(w);
 }
 
-void writing_finish_many(struct writing_last *list, unsigned count)
+void writing_finish_many(struct writing_item *list, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
-        struct writing_last *item = &list[i];
+        struct writing_item *item = &list[i];
         item->end->stored.inode = 0;
-        item->result = check_digest(item->value, item->end);
+        item->result = check_digest(item->writing, item->end);
         if (!item->result)
-            item->result = set_attributes(item->value, item->end);
+            item->result = set_attributes(item->writing, item->end);
     }
     sync_files(list, count);
     publish_all(list, count);
     for (unsigned i = 0; i < count; i++) {
-        struct writing *w = list[i].value;
+        struct writing *w = list[i].writing;
         if (!list[i].result) {
             subvolume_note_written(w->sub, w->written - w->counted);
             save_checksums(w, list[i].end);
         }
         writing_abort(w);
-        list[i].value = NULL;
+        list[i].writing = NULL;
     }
 }
 
 enum status writing_finish(struct writing *w, struct writing_end *end)
 {
-    struct writing_last item = {.value = w, .end = end};
+    struct writing_item item = {.writing = w, .end = end};
     writing_finish_many(&item, 1);
     return item.result;
 }

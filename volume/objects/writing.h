@@ -23,7 +23,7 @@ struct writing;
 
 /* Starts a write by creating the temporary file on the operation's disk. `op` must outlive the
  * write. Errors include ST_UNAVAILABLE, ST_READ_ONLY, ST_NO_SPACE and ST_IO. */
-enum status writing_begin(struct writing **writing, const struct store_at *op) MUST_CHECK;
+enum status writing_begin(struct writing **writing, const struct store_op *op) MUST_CHECK;
 
 /* writing_bypass_cache() makes later writes bypass the page cache, if the file system supports
  * that. It stays in effect for as long as the address and length of the data are multiples of
@@ -41,7 +41,7 @@ enum status writing_copy(struct writing *writing, int fd, uint64_t offset, const
 
 struct writing_end {
     const char *type;     /* Input: the Content-Type, or NULL. */
-    const char *fields;   /* Input: the stored headers (common/format/stored_headers.h), or NULL. */
+    const char *headers;  /* Input: the stored headers (common/format/stored_headers.h), or NULL. */
     const char *expected; /* Input: the expected MD5 in hexadecimal, or NULL. */
     char md5[MD5_HEX + 1]; /* Output: the MD5 of the data. */
     bool replaced;         /* Output: true if an existing object was replaced. */
@@ -64,8 +64,8 @@ struct writing_end {
 enum status writing_finish(struct writing *writing, struct writing_end *end) MUST_CHECK;
 
 /* One of the objects that writing_finish_many() finishes. */
-struct writing_last {
-    struct writing *value;   /* The write, which is freed whatever the result. */
+struct writing_item {
+    struct writing *writing; /* The write, which is freed whatever the result. */
     struct writing_end *end; /* The inputs and outputs, as for writing_finish(). */
     enum status result;      /* Output: the status that writing_finish() would return. */
 };
@@ -73,7 +73,7 @@ struct writing_last {
 /* writing_finish_many() is like writing_finish() for up to WRITING_MANY objects, each of which gets
  * its own result. If they are on one file system, two syncs can cover all of them. */
 enum { WRITING_MANY = 64 };
-void writing_finish_many(struct writing_last *list, unsigned count);
+void writing_finish_many(struct writing_item *list, unsigned count);
 
 /* Removes the temporary file and frees `writing`. Accepts NULL. */
 void writing_abort(struct writing *writing);

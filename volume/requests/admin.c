@@ -45,9 +45,9 @@ static void add_scrub(struct buf *text, struct scrub *scrub)
              "{\"running\":%s,\"forced\":%s,\"values\":%" PRIu64 ",\"bytes\":%" PRIu64
              ",\"damaged\":%" PRIu64 ",\"total_bytes_estimate\":%" PRIu64 ",\"started\":%" PRIu64
              ",\"finished\":%" PRIu64 ",\"untold\":%" PRIu64 ",\"skipped\":%" PRIu64 "}",
-             report.running ? "true" : "false", report.forced ? "true" : "false", report.values,
-             report.bytes, report.damaged, report.total, report.started, report.finished,
-             report.waiting, report.skipped);
+             report.running ? "true" : "false", report.forced ? "true" : "false", report.objects,
+             report.bytes, report.corrupt, report.total, report.started, report.finished,
+             report.unreported, report.skipped);
 }
 
 /* Reads the `rate` parameter, in bytes per second. If it is absent, there is no limit. Returns
@@ -146,10 +146,10 @@ static void collect_epoch(void *arg, const struct shard_owner *entry, bool heard
     size_t i = 0;
     for (; i < epochs->count && epochs->list[i].shard <= entry->shard; i++) {
         struct seen_epoch *seen = &epochs->list[i];
-        if (seen->shard != entry->shard || strcmp(seen->owner.turn.id, entry->owner.turn.id) != 0)
+        if (seen->shard != entry->shard || strcmp(seen->owner.epoch.id, entry->owner.epoch.id) != 0)
             continue;
         seen->heard = seen->heard || heard;
-        if (entry->owner.turn.number > seen->owner.turn.number)
+        if (entry->owner.epoch.number > seen->owner.epoch.number)
             seen->owner = entry->owner;
         return;
     }
@@ -169,7 +169,7 @@ static void add_shards(struct service *service, const struct http_request *req, 
     struct epoch_set epochs = {.count = 0};
     struct buf list = BUF_INIT;
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++)
-        owners_each(service->all, i, collect_epoch, &epochs);
+        owners_each(service->disks, i, collect_epoch, &epochs);
     buf_addf(text, ",\"shard\":%u,\"shards\":[", flow_shard(req));
     for (size_t i = 0; i < epochs.count; i++)
         if (i == 0 || epochs.list[i].shard != epochs.list[i - 1].shard)
@@ -183,7 +183,7 @@ static void add_shards(struct service *service, const struct http_request *req, 
         }
     buf_adds(text, others ? "}]" : "");
     if (shard_list_get(service->shards, &list) &&
-        (secret_is_set() || access_list_know(service->masters, http_request_peer(req))))
+        (secret_is_set() || access_list_contains(service->masters, http_request_peer(req))))
         buf_adds(text, ",\"tell\":true");
     if (list.len) {
         buf_adds(text, ",\"list\":");
@@ -251,18 +251,19 @@ void admin_health_start(struct service *service, struct http_request *req)
 {
     struct health_check health = {.text = BUF_INIT,
                                   .shard = flow_shard(req),
-                                  .owners = http_request_has(req, "owners") ? service->all : NULL};
+                                  .owners =
+                                      http_request_has(req, "owners") ? service->disks : NULL};
     const char *sender = http_request_header(req, "Larder-Master");
     char master[ACCESS_LIST_ADDRESS];
     char name[VOLUME_NAME_MAX + 1];
     struct buf *text = &health.text;
     if (sender)
-        access_list_heard(service->masters, http_request_peer(req), sender);
-    if (!access_list_living(service->masters, master))
+        access_list_note_check(service->masters, http_request_peer(req), sender);
+    if (!access_list_live_master(service->masters, master))
         master[0] = '\0';
-    store_name_get(service->called, name);
-    buf_addf(text,
-             "{\"server\":\"larder-volume\",\"id\":\"%s\",\"name\":", subvolumes_id(service->all));
+    store_name_get(service->name, name);
+    buf_addf(text, "{\"server\":\"larder-volume\",\"id\":\"%s\",\"name\":",
+             subvolumes_id(service->disks));
     json_add_string(text, name, strlen(name));
     buf_adds(text, ",\"master\":");
     json_add_string(text, master, strlen(master));
@@ -270,7 +271,7 @@ void admin_health_start(struct service *service, struct http_request *req)
         buf_adds(text, ",\"secret\":true");
     add_base_path(text, req);
     buf_addf(text, ",\"version\":\"%s\",\"subvolumes\":{", LARDER_VERSION);
-    subvolumes_each(service->all, add_health, &health);
+    subvolumes_each(service->disks, add_health, &health);
     /* If DIR is the only disk, the objects are stored there, so report its space. */
     if (health.count == 1 && health.top.state != SUBVOLUME_MISSING) {
         health.free = health.top.free;
@@ -296,7 +297,7 @@ static void reply_name(struct service *service, struct http_request *req)
 {
     char name[VOLUME_NAME_MAX + 1];
     struct buf text = BUF_INIT;
-    store_name_get(service->called, name);
+    store_name_get(service->name, name);
     buf_adds(&text, "{\"name\":");
     json_add_string(&text, name, strlen(name));
     buf_addc(&text, '}');
@@ -309,8 +310,8 @@ static void save_name(void *arg)
 {
     struct name_request *request = arg;
     struct service *service = request->flow.service;
-    access_list_named(service->masters, http_request_peer(request->flow.req));
-    request->flow.result = store_name_set(service->called, request->name);
+    access_list_trust_first(service->masters, http_request_peer(request->flow.req));
+    request->flow.result = store_name_set(service->name, request->name);
 }
 
 static void name_saved(void *arg)
@@ -363,14 +364,14 @@ static bool read_claim(const struct http_request *req, struct claim_request *req
     const char *epoch_header = http_request_header(req, "Larder-Turn");
     bool gone = owner && strcmp(owner, "gone") == 0;
     claim->shard = owner_parse_shard(http_request_header(req, "Larder-Shard"));
-    claim->empty = http_request_header(req, "Larder-Empty") != NULL;
+    claim->only_if_empty = http_request_header(req, "Larder-Empty") != NULL;
     request->releases = gone || (owner && strcmp(owner, "none") == 0);
     if (gone)
         /* Any non-empty name keeps the disks assigned to their store. */
         claim->owner.store[0] = '-';
     return owner && (request->releases || owner_parse(&claim->owner, owner)) &&
-           (!saw || owner_parse_epoch(&claim->saw, saw)) && epoch_header &&
-           owner_parse_epoch(&claim->by, epoch_header);
+           (!saw || owner_parse_epoch(&claim->expected, saw)) && epoch_header &&
+           owner_parse_epoch(&claim->epoch, epoch_header);
 }
 
 static void reply_owner(struct service *service, struct http_request *req, unsigned subvolume)
@@ -378,7 +379,7 @@ static void reply_owner(struct service *service, struct http_request *req, unsig
     struct buf text = BUF_INIT;
     struct owner owner;
     bool heard;
-    if (owners_report(service->all, subvolume, flow_shard(req), &owner, &heard))
+    if (owners_report(service->disks, subvolume, flow_shard(req), &owner, &heard))
         owner_write(&owner, &text);
     else
         buf_adds(&text, "none");
@@ -389,14 +390,14 @@ static void apply_claim(void *arg)
 {
     struct claim_request *request = arg;
     struct flow *flow = &request->flow;
-    struct subvolumes *owners = flow->service->all;
+    struct subvolumes *owners = flow->service->disks;
     if (request->releases)
-        flow->result = owners_end(owners, &request->claim, request->why);
+        flow->result = owners_release(owners, &request->claim, request->why);
     else if (shard_list_admits(flow->service->shards, &request->claim, request->why))
-        flow->result = owners_claim(owners, flow->at.subvolume, &request->claim, request->why);
+        flow->result = owners_claim(owners, flow->op.subvolume, &request->claim, request->why);
     else
         flow->result = ST_CONFLICT;
-    if (!flow->result && flow->at.subvolume == 0)
+    if (!flow->result && flow->op.subvolume == 0)
         shard_list_follow_owner(flow->service->shards);
 }
 
@@ -407,7 +408,7 @@ static void claim_applied(void *arg)
     if (flow->result)
         http_reply_status(flow->req, flow->result, request->why[0] ? request->why : NULL);
     else
-        reply_owner(flow->service, flow->req, flow->at.subvolume);
+        reply_owner(flow->service, flow->req, flow->op.subvolume);
     flow_free(flow);
 }
 
@@ -428,7 +429,7 @@ void admin_owner_start(struct service *service, struct http_request *req)
     struct claim_request *request = flow_new(sizeof *request, service, req, NULL);
     if (!request)
         return;
-    request->flow.at.subvolume = subvolume;
+    request->flow.op.subvolume = subvolume;
     flow_run(&request->flow, read_claim(req, request) ? ST_OK : ST_BAD_REQUEST, apply_claim,
              claim_applied);
 }
@@ -452,7 +453,7 @@ static void save_shards(void *arg)
 {
     struct shards_request *request = arg;
     struct flow *flow = &request->flow;
-    flow->result = shard_list_set(flow->service->shards, buf_text(&flow->body), &flow->at.by,
+    flow->result = shard_list_set(flow->service->shards, buf_text(&flow->body), &flow->op.epoch,
                                   http_request_peer(flow->req), request->why);
 }
 

@@ -38,7 +38,7 @@ static void delete_finish(void *arg)
 static void delete_object(void *arg)
 {
     struct delete_request *del = arg;
-    del->flow.result = store_delete(&del->flow.at);
+    del->flow.result = store_delete(&del->flow.op);
 }
 
 /* Writes the tombstone and then removes the file. In this order, a crash between the two steps
@@ -47,19 +47,19 @@ static void delete_object(void *arg)
 static void delete_with_tombstone(void *arg)
 {
     struct delete_request *del = arg;
-    enum status st = tombstone_put(&del->flow.at, &del->key, del->generation);
+    enum status st = tombstone_put(&del->flow.op, &del->key, del->generation);
     /* A temporary file or directory vanished, so no tombstone was written. */
     if (st == ST_NOT_FOUND)
         st = ST_IO;
     if (!st)
-        st = store_delete(&del->flow.at);
+        st = store_delete(&del->flow.op);
     del->flow.result = st == ST_NOT_FOUND ? ST_OK : st;
 }
 
 static void delete_tombstone(void *arg)
 {
     struct delete_request *del = arg;
-    del->flow.result = tombstone_drop(&del->flow.at, &del->key);
+    del->flow.result = tombstone_drop(&del->flow.op, &del->key);
 }
 
 void delete_start(struct service *service, struct http_request *req, struct path *path)
@@ -90,7 +90,7 @@ void delete_start(struct service *service, struct http_request *req, struct path
 static void unlink_object(void *arg)
 {
     struct delete_request *del = arg;
-    del->flow.result = store_unlink(&del->flow.at);
+    del->flow.result = store_unlink(&del->flow.op);
 }
 
 void unlink_start(struct service *service, struct http_request *req, struct path *path)

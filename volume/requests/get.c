@@ -52,7 +52,7 @@ enum {
 
 struct get {
     struct flow flow;
-    struct store_value object; /* The flow must close object.fd unless it is -1. */
+    struct store_object object; /* The flow must close object.fd unless it is -1. */
     struct lookup lookup; /* lookup.found is cleared after the attempt to restore attributes. */
     struct response_plan plan;
     struct block_reader *blocks; /* Set only while a large object is being verified. */
@@ -96,7 +96,7 @@ void get_start(struct service *service, struct http_request *req, struct path *p
 
 static const struct disk *get_disk(const struct get *get)
 {
-    return subvolume_disk(subvolumes_find(get->flow.at.all, get->flow.at.subvolume));
+    return subvolume_disk(subvolumes_find(get->flow.op.disks, get->flow.op.subvolume));
 }
 
 static void get_close(struct get *get)
@@ -129,7 +129,7 @@ static bool is_large(const struct get *get)
  */
 static bool is_still_verified(const struct get *get)
 {
-    struct verified_cache *cache = get->flow.service->trusted;
+    struct verified_cache *cache = get->flow.service->verified;
     struct verified_file file = store_identify(&get->object);
     return get_disk(get)->cached(get->object.fd, 0, get->object.size) == 1 &&
            verified_cache_has(cache, &file, loop_now_ms());
@@ -140,10 +140,10 @@ static bool is_still_verified(const struct get *get)
 static bool get_cached(struct get *get)
 {
     const struct response_plan *plan = &get->plan;
-    struct store_value *object = &get->object;
+    struct store_object *object = &get->object;
     char bytes[COPY_MAX];
     size_t len;
-    if (!store_open_now(&get->flow.at, get->flow.service->trusted, object)) {
+    if (!store_open_cached(&get->flow.op, get->flow.service->verified, object)) {
         object->fd = -1;
         return false;
     }
@@ -177,10 +177,10 @@ static bool declines_check(const struct get *get)
  * could mistake the newly read pages for verified ones. */
 static bool needs_verification(const struct get *get)
 {
-    const struct store_value *object = &get->object;
-    struct verified_cache *cache = get->flow.service->trusted;
+    const struct store_object *object = &get->object;
+    struct verified_cache *cache = get->flow.service->verified;
     struct verified_file file = store_identify(object);
-    if (!get->plan.sends || !(object->attributes.md5[0] || object->attributes.broken))
+    if (!get->plan.sends || !(object->attributes.md5[0] || object->attributes.malformed))
         return false;
     if (verified_cache_has(cache, &file, loop_now_ms())) {
         if (is_still_verified(get)) {
@@ -212,7 +212,7 @@ static bool allocate_chunk(struct get *get)
     get->capacity = (size_t)get->object.size;
     if (is_large(get))
         get->capacity = blocks_left(get) < CHUNK ? (size_t)blocks_left(get) : CHUNK;
-    if (memory_budget_take(get->flow.service->room, get->capacity))
+    if (memory_budget_take(get->flow.service->budget, get->capacity))
         get->held = get->capacity;
     else if (is_large(get))
         get->capacity = CHECKSUM_BLOCK;
@@ -223,13 +223,13 @@ static bool allocate_chunk(struct get *get)
 static void get_open(void *arg)
 {
     struct get *get = arg;
-    get->flow.result = store_open(&get->flow.at, &get->object);
+    get->flow.result = store_open(&get->flow.op, &get->object);
     if (get->flow.result) {
-        get->suspect = get->flow.result == ST_IO || get->object.damaged;
+        get->suspect = get->flow.result == ST_IO || get->object.corrupt;
         get->object.fd = -1;
         return;
     }
-    get->lookup = (struct lookup){.at = &get->flow.at, .value = &get->object};
+    get->lookup = (struct lookup){.op = &get->flow.op, .object = &get->object};
     get->needs_lookup = lookup_is_needed(get->flow.service->lookups, &get->lookup);
     if (!get->needs_lookup)
         get_plan(get);
@@ -247,7 +247,7 @@ static void apply_check_result(struct get *get, enum check_result check)
         get->flow.result = ST_NO_MEMORY;
     if (check == CHECK_GOOD && get->lookup.found &&
         (!get->blocks || block_reader_verified_all(get->blocks))) {
-        store_restore_attributes(&get->flow.at, &get->object);
+        store_restore_attributes(&get->flow.op, &get->object);
         get->lookup.found = false;
     }
 }
@@ -259,10 +259,10 @@ static void check_size(struct get *get)
 {
     if (!is_large(get)) {
         apply_check_result(get, allocate_chunk(get)
-                                    ? check_small(&get->flow.at, &get->object, get->chunk)
+                                    ? check_small(&get->flow.op, &get->object, get->chunk)
                                     : CHECK_FAILED);
     } else if (get->lookup.other_size) {
-        get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.at, &get->object);
+        get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.op, &get->object);
         apply_check_result(get, get->blocks ? CHECK_AGAIN : CHECK_FAILED);
     }
 }
@@ -276,7 +276,7 @@ static void get_plan(void *arg)
     if (!needs_verification(get))
         return;
     if (is_large(get))
-        get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.at, &get->object);
+        get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.op, &get->object);
     if ((get->blocks || !is_large(get)) && allocate_chunk(get))
         get_read(get);
     else
@@ -286,9 +286,9 @@ static void get_plan(void *arg)
 static enum check_result read_small(struct get *get)
 {
     struct verified_file file = store_identify(&get->object);
-    enum check_result result = check_small(&get->flow.at, &get->object, get->chunk);
+    enum check_result result = check_small(&get->flow.op, &get->object, get->chunk);
     if (result == CHECK_GOOD)
-        verified_cache_add(get->flow.service->trusted, &file, &get->object.attributes,
+        verified_cache_add(get->flow.service->verified, &file, &get->object.attributes,
                            loop_now_ms());
     get->from = (size_t)get->plan.offset;
     get->to = get->from + (size_t)get->plan.length;
@@ -347,7 +347,7 @@ static void read_again(void *arg)
  * client whose download failed could hit the same corrupt block on every retry. */
 static bool redirect_if_suspect(struct get *get)
 {
-    const struct store_at *op = &get->flow.at;
+    const struct store_op *op = &get->flow.op;
     return get->blocks && !get->started &&
            scrub_is_suspect(get->flow.service->scrub, op->subvolume, op->file) &&
            redirect_to_replica(&get->flow);
@@ -402,8 +402,8 @@ static void get_send_chunk(struct get *get)
         http_reply_header(req, "Larder-Verified", "blocks");
     if (get->to - get->from == plan->length) {
         get_close(get);
-        http_reply_block(req, plan->status, get->chunk + get->from, get->to - get->from, get_sent,
-                         get);
+        http_reply_block_eager(req, plan->status, get->chunk + get->from, get->to - get->from,
+                               get_sent, get);
         return;
     }
     http_reply_start_length(req, plan->status, plan->length);
@@ -443,7 +443,7 @@ static void get_send_file(struct get *get)
         http_reply_header(req, "Larder-Unverified", "size");
     if (plan->status / 100 == 2) {
         get->object.fd = -1;
-        http_reply_file(req, plan->status, fd, plan->offset, plan->length, get_sent, get);
+        http_reply_file_eager(req, plan->status, fd, plan->offset, plan->length, get_sent, get);
         return;
     }
     if (plan->status == 416)
@@ -459,7 +459,7 @@ static void get_sent(void *arg, int err)
 {
     struct get *get = arg;
     if (err)
-        scrub_suspect(get->flow.service->scrub, get->flow.at.subvolume, get->flow.at.file);
+        scrub_suspect(get->flow.service->scrub, get->flow.op.subvolume, get->flow.op.file);
     get_free(get);
 }
 
@@ -490,8 +490,8 @@ static void get_fail(struct get *get)
     struct service *service = get->flow.service;
     enum status st = get->flow.result;
     if (get->suspect) {
-        atomic_fetch_add(&service->counters.reads_damaged, 1);
-        scrub_suspect(service->scrub, get->flow.at.subvolume, get->flow.at.file);
+        atomic_fetch_add(&service->counters.reads_corrupt, 1);
+        scrub_suspect(service->scrub, get->flow.op.subvolume, get->flow.op.file);
     }
     if (get->started)
         http_reply_end(get->flow.req, false);
@@ -508,6 +508,6 @@ static void get_free(struct get *get)
     loop_timer_free(get->retry);
     free(get->chunk);
     if (get->held)
-        memory_budget_give_back(get->flow.service->room, get->held);
+        memory_budget_release(get->flow.service->budget, get->held);
     flow_free(&get->flow);
 }

@@ -99,7 +99,7 @@ void admin_quarantine_start(struct service *service, struct http_request *req)
 static void list_fill(void *arg)
 {
     struct list *list = arg;
-    const struct store_at *op = &list->flow.at;
+    const struct store_op *op = &list->flow.op;
     enum status st = ST_OK;
     buf_clear(&list->piece);
     switch (list->kind) {

@@ -59,7 +59,7 @@ struct level {
 };
 
 struct listing {
-    const struct store_at *op; /* Owned by the caller. */
+    const struct store_op *op; /* Owned by the caller. */
     struct subvolume *sub;
     enum listing_form form;
     struct level outer, inner; /* The requested directory, and the subdirectory being listed. */
@@ -105,7 +105,7 @@ static void level_free(struct level *level)
  * below it are served. */
 static enum status open_outer(struct listing *l)
 {
-    const struct store_at *op = l->op;
+    const struct store_op *op = l->op;
     enum status st;
     int root = store_enter(op, SUBVOLUME_READ, &l->sub, &st);
     if (root < 0)
@@ -121,7 +121,7 @@ static enum status open_outer(struct listing *l)
                : subvolume_error(l->sub, op->request, "open", op->file, err);
 }
 
-enum status listing_begin(struct listing **listing, const struct store_at *op,
+enum status listing_begin(struct listing **listing, const struct store_op *op,
                           enum listing_form form)
 {
     struct listing *l = calloc(1, sizeof *l);
@@ -290,7 +290,7 @@ static void add_meta(const struct details *details, struct buf *out)
         buf_addf(out, ", \"md5\":\"%s\"", attributes->md5);
     if (attributes->created)
         buf_addf(out, ", \"created\":%" PRIu64, attributes->created);
-    if (attributes->loose)
+    if (attributes->no_epoch)
         buf_adds(out, ", \"loose\":true");
     if (attributes->unlinked)
         buf_adds(out, ", \"unlinked\":true");

@@ -22,7 +22,7 @@ enum listing_form { LISTING_PLAIN, LISTING_META, LISTING_BELOW };
 /* Opens the directory that `op` names, which stays open until listing_free(). `op` must outlive the
  * listing. Returns ST_NOT_FOUND if the path does not exist or is not a directory. Other errors
  * include ST_UNAVAILABLE, ST_IO and ST_NO_MEMORY. */
-enum status listing_begin(struct listing **listing, const struct store_at *op,
+enum status listing_begin(struct listing **listing, const struct store_op *op,
                           enum listing_form form) MUST_CHECK;
 
 /* Appends about 64 KiB of the listing, and sets *more to false after the last piece. After an

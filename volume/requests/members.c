@@ -20,7 +20,7 @@ enum { LIST_MAX = 512 * 1024 }; /* The largest list, in bytes. */
 static void read_file(void *arg)
 {
     struct flow *flow = arg;
-    flow->result = durable_read(subvolumes_own_fd(flow->service->all), FILE_NAME, &flow->body);
+    flow->result = durable_read(subvolumes_meta_fd(flow->service->disks), FILE_NAME, &flow->body);
 }
 
 static void write_file(void *arg)
@@ -29,7 +29,7 @@ static void write_file(void *arg)
     static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER;
     struct flow *flow = arg;
     (void)pthread_mutex_lock(&writing);
-    flow->result = durable_write(subvolumes_own_fd(flow->service->all), FILE_NAME,
+    flow->result = durable_write(subvolumes_meta_fd(flow->service->disks), FILE_NAME,
                                  buf_text(&flow->body), flow->body.len);
     (void)pthread_mutex_unlock(&writing);
 }
@@ -49,9 +49,9 @@ static void respond(void *arg)
 static void body_ended(void *arg, enum status st)
 {
     struct flow *flow = arg;
-    if (!st && !flow->at.by.id[0])
+    if (!st && !flow->op.epoch.id[0])
         st = ST_FORBIDDEN;
-    if (!st && !owners_hear(flow->service->all, 0, &flow->at.by))
+    if (!st && !owners_note_request(flow->service->disks, 0, &flow->op.epoch))
         st = ST_NOT_LEADER;
     flow_run(flow, st, write_file, respond);
 }

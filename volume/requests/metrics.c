@@ -19,8 +19,8 @@
 #include "volume/scrub/scrub.h"
 #include "volume/service.h"
 
-void metrics_note_answer(const struct service *service, struct http_latency *latency,
-                         const struct http_request *req)
+void metrics_record_response(const struct service *service, struct http_latency *latency,
+                             const struct http_request *req)
 {
     size_t len, route_len;
     const char *path = http_request_path(req, &len);
@@ -29,7 +29,7 @@ void metrics_note_answer(const struct service *service, struct http_latency *lat
         kind = HTTP_KIND_ADMIN;
     else if (kind == HTTP_KIND_GET && len && path[len - 1] == '/')
         kind = HTTP_KIND_LIST;
-    http_latency_note(latency, kind, req);
+    http_latency_record(latency, kind, req);
 }
 
 static void add_head(struct buf *text, const char *name, const char *type, const char *help)
@@ -67,7 +67,7 @@ static void add_requests(struct buf *text, const struct service_counters *counte
                counters->batched_requests);
     add_metric(text, "holes_total", "counter",
                "Reads redirected to a master because the replica was missing or corrupt.",
-               counters->holes);
+               counters->sent_to_master);
     add_metric(text, "reads_verified_total", "counter",
                "Reads that were compared with an MD5 or with block checksums.",
                counters->reads_verified);
@@ -75,7 +75,7 @@ static void add_requests(struct buf *text, const struct service_counters *counte
                "Reads that were served unverified, because no master could be asked for the MD5.",
                counters->lookups_failed);
     add_metric(text, "reads_damaged_total", "counter",
-               "Reads that found a corrupt or unreadable replica.", counters->reads_damaged);
+               "Reads that found a corrupt or unreadable replica.", counters->reads_corrupt);
 }
 
 static void add_http(struct buf *text, const struct service_lane *lanes)
@@ -87,9 +87,9 @@ static void add_http(struct buf *text, const struct service_lane *lanes)
         http_latency_add(&latency, lane->latency);
     }
     add_head(text, "answers_total", "counter", "Responses by status class.");
-    for (unsigned i = 2; i < sizeof sum.answers / sizeof *sum.answers; i++)
+    for (unsigned i = 2; i < sizeof sum.responses / sizeof *sum.responses; i++)
         buf_addf(text, "larder_volume_answers_total{class=\"%uxx\"} %" PRIu64 "\n", i,
-                 (uint64_t)sum.answers[i]);
+                 (uint64_t)sum.responses[i]);
     add_metric(text, "requests_total", "counter", "HTTP requests received.", sum.requests);
     add_metric(text, "connections", "gauge", "Open connections.", sum.connections);
     add_metric(text, "connections_total", "counter", "Connections accepted.", sum.accepted);
@@ -158,20 +158,20 @@ void admin_metrics_start(struct service *service, struct http_request *req)
     for (size_t i = 0; i < sizeof disk_metrics / sizeof *disk_metrics; i++) {
         struct pass pass = {&text, i};
         add_head(&text, disk_metrics[i].name, disk_metrics[i].type, disk_metrics[i].help);
-        subvolumes_each(service->all, add_subvolume, &pass);
+        subvolumes_each(service->disks, add_subvolume, &pass);
     }
     add_metric(&text, "scrub_running", "gauge", "1 while a scrub round is in progress.",
                scrub.running);
     add_metric(&text, "scrub_values", "gauge", "Objects read in the current or last round.",
-               scrub.values);
+               scrub.objects);
     add_metric(&text, "scrub_bytes", "gauge", "Bytes read in the current or last round.",
                scrub.bytes);
     add_metric(&text, "scrub_finished_seconds", "gauge", "Unix time at which the last round ended.",
                scrub.finished / 1000);
     add_metric(&text, "damaged_values_total", "counter", "Corrupt replicas found.",
-               scrub.damaged_ever);
+               scrub.corrupt_total);
     add_metric(&text, "damaged_values_untold", "gauge",
-               "Corrupt replicas not yet reported to a master.", scrub.waiting);
+               "Corrupt replicas not yet reported to a master.", scrub.unreported);
     add_metric(&text, "pool_queued", "gauge", "Jobs waiting for a disk.",
                disk_queues_waiting(service->queues));
     add_metric(&text, "log_lines_lost_total", "counter",

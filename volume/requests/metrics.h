@@ -11,7 +11,7 @@ struct service;
 
 /* Records the latency of a request. Call this when its response starts. `latency` is the histogram
  * of the request's event loop. */
-void metrics_note_answer(const struct service *service, struct http_latency *latency,
-                         const struct http_request *req);
+void metrics_record_response(const struct service *service, struct http_latency *latency,
+                             const struct http_request *req);
 
 #endif

@@ -173,8 +173,8 @@ bool pull_cancel(const struct flow *flow)
     bool cancelled = true;
     (void)pthread_mutex_lock(&pulls->lock);
     for (struct pull *pull = pulls->first; pull; pull = pull->next) {
-        if (pull->flow.at.subvolume != flow->at.subvolume ||
-            strcmp(pull->flow.at.file, flow->at.file) != 0)
+        if (pull->flow.op.subvolume != flow->op.subvolume ||
+            strcmp(pull->flow.op.file, flow->op.file) != 0)
             continue;
         if (pull->state == PULL_RUNNING)
             pull->state = PULL_CANCELLED;
@@ -226,7 +226,7 @@ void pull_start(struct service *service, struct http_request *req, struct path *
  * could pass for an object by having the object's name in its query. */
 static const char *target_of(const char *url)
 {
-    size_t scheme = url_scheme_in(url);
+    size_t scheme = url_scheme_length(url);
     if (!scheme || strpbrk(url, "@?# \t"))
         return NULL;
     const char *host = url + scheme;
@@ -267,8 +267,8 @@ static enum status pull_check_headers(struct pull *pull)
     struct access_list *masters = pull->flow.service->masters;
     /* Only masters may request a copy. Otherwise, any client could make this server connect to any
      * address. If there is a cluster secret, routes.c has already authenticated the request. */
-    pull->authorized = secret_is_set() || access_list_know(masters, http_request_peer(req));
-    if (!pull->authorized && !access_list_may_look(masters))
+    pull->authorized = secret_is_set() || access_list_contains(masters, http_request_peer(req));
+    if (!pull->authorized && !access_list_may_resolve(masters))
         return ST_FORBIDDEN;
     if (http_request_has_body(req) || path->directory || path->file[0] == '\0')
         return ST_BAD_REQUEST;
@@ -291,7 +291,7 @@ static enum status begin_object(struct pull *pull, const struct http_call *sourc
     enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, pull->length);
     http_call_each_header(source, stored_headers_collect, &pull->headers);
     if (!st)
-        st = buf_ok(&pull->headers) ? writing_begin(&pull->writing, &pull->flow.at) : ST_NO_MEMORY;
+        st = buf_ok(&pull->headers) ? writing_begin(&pull->writing, &pull->flow.op) : ST_NO_MEMORY;
     if (!st)
         st = flow_check_space(&pull->flow, pull->length);
     if (st)
@@ -380,7 +380,7 @@ static void fetch(struct pull *pull)
     const struct http_call_spec spec = {
         .method = "GET",
         .url = pull->url,
-        .fields = headers,
+        .headers = headers,
         .write = source_data,
         .done = source_ended,
         .arg = pull,
@@ -424,7 +424,7 @@ static enum status join_progress(void *arg, size_t added)
 static void part_is_suspect(void *arg, const char *path)
 {
     const struct pull *pull = arg;
-    scrub_suspect(pull->flow.service->scrub, pull->flow.at.subvolume, path);
+    scrub_suspect(pull->flow.service->scrub, pull->flow.op.subvolume, path);
 }
 
 /* Joins the parts. An object that cannot fit is refused before its first byte is written. */
@@ -432,10 +432,10 @@ static enum status join_local_parts(struct pull *pull)
 {
     unsigned long long max_size = pull->flow.service->config->max_value;
     const char *parts = buf_text(&pull->flow.body);
-    struct join join = {.at = &pull->flow.at,
+    struct join join = {.op = &pull->flow.op,
                         .chunk = pull->chunk,
                         .chunk_bytes = CHUNK_BYTES,
-                        .goes_on = join_progress,
+                        .progress = join_progress,
                         .suspect = part_is_suspect,
                         .arg = pull};
     enum status st = join_measure(&join, parts);
@@ -443,8 +443,8 @@ static enum status join_local_parts(struct pull *pull)
         st = max_size && join.size > max_size ? ST_TOO_LARGE
                                               : flow_admit(&pull->flow, SUBVOLUME_WRITE, join.size);
     if (!st)
-        st = writing_begin(&pull->writing, &pull->flow.at);
-    join.value = pull->writing;
+        st = writing_begin(&pull->writing, &pull->flow.op);
+    join.writing = pull->writing;
     return st ? st : join_parts(&join, parts);
 }
 
@@ -453,7 +453,7 @@ static void pull_work(void *arg)
     struct pull *pull = arg;
     enum status *st = &pull->flow.result;
     const char *peer = http_request_peer(pull->flow.req); /* Valid until the response is sent. */
-    if (!pull->authorized && !access_list_look_up(pull->flow.service->masters, peer)) {
+    if (!pull->authorized && !access_list_resolve_peer(pull->flow.service->masters, peer)) {
         *st = ST_FORBIDDEN;
         return;
     }
@@ -472,7 +472,7 @@ static void pull_work(void *arg)
         return;
     }
     pull->end.type = pull->type[0] ? pull->type : NULL;
-    pull->end.fields = pull->headers.len ? buf_text(&pull->headers) : NULL;
+    pull->end.headers = pull->headers.len ? buf_text(&pull->headers) : NULL;
     pull->end.expected = pull->url ? pull->expected : NULL;
     *st = writing_finish(pull->writing, &pull->end);
 }

@@ -142,7 +142,7 @@ static enum status put_check_headers(struct put *put)
     if (st)
         return st;
     put->end.type = http_request_header(req, "Content-Type");
-    put->end.fields = put->headers.len ? buf_text(&put->headers) : NULL;
+    put->end.headers = put->headers.len ? buf_text(&put->headers) : NULL;
     put->end.expected = digest ? put->expected : NULL;
     put->length = http_request_body_length(req);
     put->chunk_bytes = is_direct(put) ? DIRECT_CHUNK_BYTES : CHUNK_BYTES;
@@ -178,7 +178,7 @@ static bool ensure_chunk(struct put *put)
 static void drop_chunk(const struct put *put, struct chunk *chunk)
 {
     if (chunk->size > CHUNK_MIN)
-        buffer_pool_give(put->flow.service->chunks, chunk->data, chunk->size);
+        buffer_pool_return(put->flow.service->chunks, chunk->data, chunk->size);
     else
         free(chunk->data);
     *chunk = (struct chunk){NULL, 0, 0};
@@ -244,7 +244,7 @@ static enum status put_write_chunk(struct put *put)
 {
     enum status st = ST_OK;
     if (!put->writing) {
-        st = writing_begin(&put->writing, &put->flow.at);
+        st = writing_begin(&put->writing, &put->flow.op);
         if (!st && is_direct(put)) {
             writing_bypass_cache(put->writing);
             st = flow_check_space(&put->flow, (uint64_t)put->length);
@@ -268,7 +268,7 @@ static enum status put_write_chunk(struct put *put)
 static void mark_verified(struct put *put)
 {
     if (!put->flow.result && !is_direct(put) && put->end.stored.size <= CHECKSUMS_ABOVE)
-        verified_cache_add(put->flow.service->trusted, &put->end.stored, NULL, loop_now_ms());
+        verified_cache_add(put->flow.service->verified, &put->end.stored, NULL, loop_now_ms());
 }
 
 static void put_write(void *arg)
@@ -284,19 +284,19 @@ static void put_write(void *arg)
 
 void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue)
 {
-    struct writing_last list[DISK_QUEUE_MANY];
-    struct put *items[DISK_QUEUE_MANY];
+    struct writing_item list[DISK_QUEUE_BATCH];
+    struct put *items[DISK_QUEUE_BATCH];
     unsigned n = 0;
-    _Static_assert((int)DISK_QUEUE_MANY <= (int)WRITING_MANY, "a group must fit in one call");
+    _Static_assert((int)DISK_QUEUE_BATCH <= (int)WRITING_MANY, "a group must fit in one call");
     for (unsigned i = 0; i < count; i++) {
         struct put *put = puts[i];
         put->flow.result = put_write_chunk(put);
         if (put->flow.result)
             continue;
-        list[n] = (struct writing_last){.value = put->writing, .end = &put->end};
+        list[n] = (struct writing_item){.writing = put->writing, .end = &put->end};
         items[n++] = put;
     }
-    disk_queue_waits(queue);
+    disk_queue_yield(queue);
     writing_finish_many(list, n);
     for (unsigned i = 0; i < n; i++) {
         items[i]->writing = NULL;
@@ -350,7 +350,7 @@ static void put_refuse(const struct put *put)
                 ? "aws-chunked encoding is not supported here; send the object without it"
                 : "cannot store the Content-Encoding header: this volume's file system has no "
                   "extended attributes");
-    else if (put->failure == ST_METADATA_TOO_LARGE && put->end.fields)
+    else if (put->failure == ST_METADATA_TOO_LARGE && put->end.headers)
         http_reply_status(req, put->failure,
                           "the stored headers are too large for the extended attributes of this "
                           "volume's file system");

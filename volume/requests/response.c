@@ -20,7 +20,7 @@
 #include "volume/service.h"
 
 void plan_response(struct response_plan *plan, const struct http_request *req,
-                   const struct store_value *object)
+                   const struct store_object *object)
 {
     const struct conditions conditions = conditions_of(http_request_head(req));
     /* The ETag is the MD5 if that is known. Otherwise it is the mtime and size, as in nginx. */
@@ -39,21 +39,21 @@ void plan_response(struct response_plan *plan, const struct http_request *req,
 /* Adds the stored headers. Any program may have written the attribute, so only well-formed headers
  * on the allow list are sent. A 304 response gets only those that control caching (RFC 9110,
  * 15.4.5). */
-static void add_stored_headers(struct http_request *req, const struct store_value *object,
+static void add_stored_headers(struct http_request *req, const struct store_object *object,
                                bool not_modified)
 {
-    char lines[sizeof object->fields];
-    char *cursor = memcpy(lines, object->fields, strlen(object->fields) + 1);
+    char lines[sizeof object->headers];
+    char *cursor = memcpy(lines, object->headers, strlen(object->headers) + 1);
     for (const char *name, *text; stored_headers_next(&cursor, &name, &text);) {
         bool wanted = !not_modified || !strcmp(name, "Cache-Control") || !strcmp(name, "Expires");
-        if (wanted && stored_headers_has(name) && store_is_header_value(name) &&
+        if (wanted && stored_headers_accepts(name) && store_is_header_value(name) &&
             store_is_header_value(text))
             http_reply_header(req, name, text);
     }
 }
 
 void response_headers(const struct response_plan *plan, struct http_request *req,
-                      const struct store_value *object)
+                      const struct store_object *object)
 {
     const struct store_attributes *attributes = &object->attributes;
     char date[DATE_SIZE];
@@ -65,7 +65,7 @@ void response_headers(const struct response_plan *plan, struct http_request *req
                            plan->offset, plan->offset + plan->length - 1, object->size);
     if (plan->status == 416)
         http_reply_headerf(req, "Content-Range", "bytes */%" PRIu64, object->size);
-    if (plan->status < 400 && object->fields[0])
+    if (plan->status < 400 && object->headers[0])
         add_stored_headers(req, object, plan->status == 304);
     if (plan->status >= 300)
         return;
@@ -121,7 +121,8 @@ bool redirect_to_replica(struct flow *flow)
     /* A result below -1 means that `avoid` is too long or malformed, so it did not come from a
      * master. */
     if (avoid_len < -1 || (internal && !strcmp(internal, "1")) || !host || !host[0] ||
-        path_key(flow->path, &key, &prefix) || !access_list_living(flow->service->masters, master))
+        path_key(flow->path, &key, &prefix) ||
+        !access_list_live_master(flow->service->masters, master))
         return false;
 
     struct buf here = BUF_INIT, location = BUF_INIT;
@@ -135,7 +136,7 @@ bool redirect_to_replica(struct flow *flow)
     secret_add_ticket(&location, TICKET_FOR_MASTER, http_request_head(flow->req));
     sent = sent && buf_ok(&here) && buf_ok(&location);
     if (sent) {
-        atomic_fetch_add(&flow->service->counters.holes, 1);
+        atomic_fetch_add(&flow->service->counters.sent_to_master, 1);
         http_reply_header(flow->req, "Location", buf_text(&location));
         http_reply(flow->req, 302, NULL, 0);
     }

@@ -27,11 +27,11 @@ struct response_plan {
 /* Plans the response from the request's conditional and Range headers. It only reads the request
  * headers, so it may run on the pool. */
 void plan_response(struct response_plan *plan, const struct http_request *req,
-                   const struct store_value *object);
+                   const struct store_object *object);
 
 /* Adds the response headers that the planned status requires. */
 void response_headers(const struct response_plan *plan, struct http_request *req,
-                      const struct store_value *object);
+                      const struct store_object *object);
 
 /*
  * Redirects the client to a master, which chooses another replica (larder-protocol(7), 'Missing

@@ -39,26 +39,26 @@ struct pass {
 /* The metadata that a master has supplied for a file without an MD5. Both passes use the same
  * response. */
 struct description {
-    struct store_value object;
+    struct store_object object;
     struct lookup lookup;
 };
 
 /* Asks a master for the MD5 if the file lacks one. Returns false if the file cannot be verified
  * now, because no master has responded. */
 static bool describe(struct description *description, const struct examine *examine,
-                     const struct store_value *object)
+                     const struct store_object *object)
 {
     struct lookup *lookup = &description->lookup;
     if (lookup->found || !examine->lookups)
         return true;
     description->object = *object;
-    *lookup = (struct lookup){.at = examine->at, .value = &description->object};
+    *lookup = (struct lookup){.op = examine->op, .object = &description->object};
     if (lookup_is_needed(examine->lookups, lookup))
         lookup_run(examine->lookups, lookup);
     return !lookup->failed;
 }
 
-static bool is_same_file(const struct store_value *a, const struct store_value *b)
+static bool is_same_file(const struct store_object *a, const struct store_object *b)
 {
     const struct verified_file x = store_identify(a), y = store_identify(b);
     return !memcmp(&x, &y, sizeof x);
@@ -68,7 +68,7 @@ static enum examine_result unreadable(struct examine *examine, int err)
 {
     examine->err = err;
     (void)snprintf(examine->reason, sizeof examine->reason, "it cannot be read: %s", strerror(err));
-    return EXAMINE_DAMAGED;
+    return EXAMINE_CORRUPT;
 }
 
 /* Classifies a failure of store_open(), which has already checked the size. A shortage of memory or
@@ -76,16 +76,16 @@ static enum examine_result unreadable(struct examine *examine, int err)
  * corruption only if it has made the disk fail. A permission error, for example, is not the disk's
  * fault and must not make it read-only. */
 static enum examine_result open_failed(struct examine *examine, struct subvolume *sub,
-                                       const struct store_value *object, enum status st)
+                                       const struct store_object *object, enum status st)
 {
-    if (object->damaged) {
+    if (object->corrupt) {
         examine->device = object->device;
         examine->inode = object->inode;
         examine->bytes = object->size;
         (void)snprintf(examine->reason, sizeof examine->reason,
                        "it has %" PRIu64 " bytes but should have %" PRIu64, object->size,
                        object->attributes.size);
-        return EXAMINE_DAMAGED;
+        return EXAMINE_CORRUPT;
     }
     if (st == ST_NOT_FOUND || st == ST_CONFLICT)
         return EXAMINE_GONE;
@@ -98,17 +98,17 @@ static ssize_t read_some(const struct disk *disk, int fd, char *buffer, uint64_t
                          bool direct)
 {
     if (!direct)
-        disk->forget(fd, offset, EXAMINE_STEP);
-    direct = direct && !disk->bypass(fd, true);
+        disk->drop_cache(fd, offset, EXAMINE_STEP);
+    direct = direct && !disk->set_direct(fd, true);
     ssize_t n = disk->read(fd, buffer, EXAMINE_STEP, offset);
     if (n < 0 && errno == EINVAL && direct) {
         direct = false;
-        (void)disk->bypass(fd, false);
+        (void)disk->set_direct(fd, false);
         n = disk->read(fd, buffer, EXAMINE_STEP, offset);
     }
     int err = errno;
     if (!direct)
-        disk->forget(fd, offset, EXAMINE_STEP);
+        disk->drop_cache(fd, offset, EXAMINE_STEP);
     errno = err;
     return n;
 }
@@ -123,17 +123,17 @@ static enum examine_result compare(struct examine *examine, struct md5 *md5,
     if (md5_finish(md5, digest))
         return EXAMINE_LATER;
     md5_hex(digest, hex);
-    if (attributes->broken) {
+    if (attributes->malformed) {
         (void)snprintf(examine->reason, sizeof examine->reason,
                        "its MD5 or size attribute is malformed");
-        return EXAMINE_DAMAGED;
+        return EXAMINE_CORRUPT;
     }
     /* If there is no MD5 to compare with, a readable file counts as intact. */
     if (!attributes->md5[0] || !strcmp(attributes->md5, hex))
         return EXAMINE_GOOD;
     (void)snprintf(examine->reason, sizeof examine->reason, "its MD5 is %s but should be %s", hex,
                    attributes->md5);
-    return EXAMINE_DAMAGED;
+    return EXAMINE_CORRUPT;
 }
 
 /* Makes one pass: reads the whole object and compares it with its MD5. An empty object also takes
@@ -143,10 +143,10 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
                                     struct pass *pass, struct description *description, bool direct)
 {
     const struct disk *disk = subvolume_disk(sub);
-    struct store_value object;
+    struct store_object object;
     uint64_t offset = 0;
     do {
-        enum status st = store_open(examine->at, &object);
+        enum status st = store_open(examine->op, &object);
         if (st)
             return open_failed(examine, sub, &object, st);
         bool same =
@@ -168,7 +168,7 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
             return EXAMINE_LATER;
         md5_update(pass->md5, examine->buffer, (size_t)n);
         checksums_add(pass->sums, examine->buffer, (size_t)n);
-        checksum_file_spill(&pass->sums_file, examine->at, checksums_output(pass->sums));
+        checksum_file_spill(&pass->sums_file, examine->op, checksums_output(pass->sums));
         offset += (uint64_t)n;
         if (!examine->pause(examine->arg, (uint64_t)n))
             return EXAMINE_STOPPED;
@@ -180,31 +180,31 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
         object = description->object;
     enum examine_result result = compare(examine, pass->md5, &object.attributes);
     if (result == EXAMINE_GOOD && described)
-        store_restore_attributes(examine->at, &object);
+        store_restore_attributes(examine->op, &object);
     if (result == EXAMINE_GOOD && object.size > CHECKSUMS_ABOVE && object.attributes.md5[0]) {
         checksums_finish(pass->sums, object.attributes.md5);
-        (void)checksum_file_commit(&pass->sums_file, examine->at, checksums_output(pass->sums));
+        (void)checksum_file_commit(&pass->sums_file, examine->op, checksums_output(pass->sums));
     }
     return result;
 }
 
 /* If the first pass sets examine->err, it stays set even if the second pass succeeds, because the
  * disk did fail a read. */
-enum examine_result examine_value(struct examine *examine)
+enum examine_result examine_object(struct examine *examine)
 {
-    struct subvolume *sub = subvolumes_find(examine->at->all, examine->at->subvolume);
-    enum examine_result result = sub ? EXAMINE_DAMAGED : EXAMINE_GONE;
+    struct subvolume *sub = subvolumes_find(examine->op->disks, examine->op->subvolume);
+    enum examine_result result = sub ? EXAMINE_CORRUPT : EXAMINE_GONE;
     struct description description = {0};
     examine->bytes = 0;
     examine->device = 0;
     examine->inode = 0;
     examine->err = 0;
     examine->reason[0] = '\0';
-    for (int reading = 1; reading <= 2 && result == EXAMINE_DAMAGED; reading++) {
+    for (int reading = 1; reading <= 2 && result == EXAMINE_CORRUPT; reading++) {
         struct pass pass = {.md5 = md5_new(), .sums = checksums_new()};
         result = pass.md5 && pass.sums ? read_all(examine, sub, &pass, &description, reading == 1)
                                        : EXAMINE_LATER;
-        checksum_file_discard(&pass.sums_file, examine->at);
+        checksum_file_discard(&pass.sums_file, examine->op);
         checksums_free(pass.sums);
         md5_free(pass.md5);
     }
@@ -213,6 +213,6 @@ enum examine_result examine_value(struct examine *examine)
                   "subvolume=\"%s\" path=\"%s\" error=\"the first read failed verification but the "
                   "second passed: %s\" "
                   "advice=\"check the disk, its cable, and the memory\"",
-                  subvolume_name(sub), examine->at->file, examine->reason);
+                  subvolume_name(sub), examine->op->file, examine->reason);
     return result;
 }

@@ -3,7 +3,7 @@
  * attributes. An intact object gets any attributes that it lacks and, if it is large, new block
  * checksums. Nothing else on the disk is changed.
  *
- * examine_value() blocks. It may run on several threads at once if each has its own buffer.
+ * examine_object() blocks. It may run on several threads at once if each has its own buffer.
  */
 #ifndef LARDER_VOLUME_EXAMINE_H
 #define LARDER_VOLUME_EXAMINE_H
@@ -19,7 +19,7 @@ struct lookups;
 
 enum examine_result {
     EXAMINE_GOOD,    /* The object is intact, or it is readable and has no MD5. */
-    EXAMINE_DAMAGED, /* Two passes found the object corrupt or unreadable. */
+    EXAMINE_CORRUPT, /* Two passes found the object corrupt or unreadable. */
     EXAMINE_GONE,    /* The file was deleted or replaced, or is not a regular file. */
     EXAMINE_STOPPED, /* The `pause` callback returned false. */
     EXAMINE_LATER    /* The disk or the master is unavailable, or memory or descriptors ran out. */
@@ -32,7 +32,7 @@ enum { EXAMINE_STEP = 1024 * 1024, EXAMINE_ALIGNMENT = 4096, EXAMINE_REASON = 20
 
 struct examine {
     /* These members are set by the caller. */
-    const struct store_at *at;
+    const struct store_op *op;
     struct lookups *lookups; /* Used to ask a master for a missing MD5. May be NULL. */
     char *buffer;            /* A buffer of EXAMINE_STEP bytes, aligned to EXAMINE_ALIGNMENT. */
     /* Called after each step with the number of bytes read. It may sleep, and it may use the
@@ -47,11 +47,11 @@ struct examine {
     /* The errno of a failed read, or 0. The caller passes it to subvolume_error(), but only after
      * quarantining the object, because a failed disk accepts no more writes. */
     int err;
-    char reason[EXAMINE_REASON]; /* A readable explanation of EXAMINE_DAMAGED. */
+    char reason[EXAMINE_REASON]; /* A readable explanation of EXAMINE_CORRUPT. */
 };
 
-/* Examines the object and fills in the results. Returns EXAMINE_DAMAGED only if two passes fail. If
+/* Examines the object and fills in the results. Returns EXAMINE_CORRUPT only if two passes fail. If
  * only the first pass fails, that is logged as a warning. */
-enum examine_result examine_value(struct examine *examine) MUST_CHECK;
+enum examine_result examine_object(struct examine *examine) MUST_CHECK;
 
 #endif

@@ -77,7 +77,7 @@ static void unreported_path(const char *id, char path[FILE_PATH])
 /* --- Adding a replica --- */
 
 /* Writes the note. After ST_OK, the note and any directories created for it are durable. */
-static enum status write_note(const struct store_at *op, struct subvolume *sub, int root,
+static enum status write_note(const struct store_op *op, struct subvolume *sub, int root,
                               const char *note, const char *reason)
 {
     struct parents p;
@@ -102,7 +102,7 @@ static enum status write_note(const struct store_at *op, struct subvolume *sub, 
 }
 
 /* Moves the file if it is still the one that was examined. Otherwise returns ST_NOT_FOUND. */
-static enum status move_object(const struct store_at *op, struct subvolume *sub, int from, int to,
+static enum status move_object(const struct store_op *op, struct subvolume *sub, int from, int to,
                                const char *name, const struct examine *examine)
 {
     const struct disk *disk = subvolume_disk(sub);
@@ -125,7 +125,7 @@ static enum status move_object(const struct store_at *op, struct subvolume *sub,
 
 /* Writes the note and moves the file. If the file is not moved, the note is removed again. A
  * leftover note is harmless, because it only makes the next scan examine that path once more. */
-static enum status move_with_note(const struct store_at *op, struct subvolume *sub, int root,
+static enum status move_with_note(const struct store_op *op, struct subvolume *sub, int root,
                                   const struct examine *examine, const char *id)
 {
     char note[FILE_PATH], name[FILE_NAME];
@@ -156,8 +156,8 @@ static enum status move_with_note(const struct store_at *op, struct subvolume *s
 
 /* An ID consists of the time and a counter. The time makes IDs sort chronologically and keeps them
  * unique across restarts. The counter separates IDs from the same millisecond. */
-enum status quarantine_take(const struct store_at *op, const struct examine *examine,
-                            char id[QUARANTINE_ID])
+enum status quarantine_add(const struct store_op *op, const struct examine *examine,
+                           char id[QUARANTINE_ID])
 {
     static atomic_uint count;
     struct subvolume *sub;
@@ -177,7 +177,7 @@ enum status quarantine_take(const struct store_at *op, const struct examine *exa
 /* --- Reporting and scanning --- */
 
 /* The note is renamed, so exactly one of its two names exists at any time. */
-enum status quarantine_told(const struct store_at *op, const char *id)
+enum status quarantine_mark_reported(const struct store_op *op, const char *id)
 {
     char path[FILE_PATH], reported[FILE_NAME];
     struct subvolume *sub;
@@ -202,7 +202,7 @@ enum status quarantine_told(const struct store_at *op, const char *id)
 }
 
 /* Opens the quarantine directory. If it does not exist, returns NULL and sets *st to ST_OK. */
-static DIR *open_quarantine(const struct store_at *op, struct subvolume **sub, enum status *st)
+static DIR *open_quarantine(const struct store_op *op, struct subvolume **sub, enum status *st)
 {
     int root = store_enter(op, SUBVOLUME_READ, sub, st);
     if (root < 0) {
@@ -242,7 +242,7 @@ static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, s
     return found && buf_ok(path);
 }
 
-void quarantine_scan(const struct store_at *op,
+void quarantine_scan(const struct store_op *op,
                      void (*found)(void *arg, const char *id, const char *path), void *arg)
 {
     struct subvolume *sub;
@@ -268,7 +268,7 @@ void quarantine_scan(const struct store_at *op,
     buf_free(&path);
 }
 
-void quarantine_recount(const struct store_at *op)
+void quarantine_recount(const struct store_op *op)
 {
     struct subvolume *sub;
     enum status st;
@@ -282,13 +282,13 @@ void quarantine_recount(const struct store_at *op)
 /* --- /admin/quarantine --- */
 
 struct quarantine_walk {
-    const struct store_at *op; /* Owned by the caller. */
+    const struct store_op *op; /* Owned by the caller. */
     struct subvolume *sub;
     DIR *dir;           /* The quarantine directory, or NULL if there is none. */
     const char *prefix; /* The JSON text to write before the next entry. */
 };
 
-enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_at *op)
+enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_op *op)
 {
     enum status st = ST_NO_MEMORY;
     struct quarantine_walk *w = calloc(1, sizeof *w);

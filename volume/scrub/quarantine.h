@@ -36,27 +36,27 @@ enum { QUARANTINE_ID = 40 }; /* The size of an ID, including the NUL. */
  * durable. The caller must still report the replica. Disk errors are recorded with
  * subvolume_error().
  */
-enum status quarantine_take(const struct store_at *op, const struct examine *examine,
-                            char id[QUARANTINE_ID]) MUST_CHECK;
+enum status quarantine_add(const struct store_op *op, const struct examine *examine,
+                           char id[QUARANTINE_ID]) MUST_CHECK;
 
 /* Records durably that a master has received the report, by renaming ID.untold to ID.reason.
  * Returns ST_NOT_FOUND if the note has been removed. */
-enum status quarantine_told(const struct store_at *op, const char *id) MUST_CHECK;
+enum status quarantine_mark_reported(const struct store_op *op, const char *id) MUST_CHECK;
 
 /* Calls `found` with the ID and original path of each replica that has not been reported. If a note
  * has no replica, `id` is "" and the note is removed. The caller should then examine the file at
- * the original path. This function must not run at the same time as quarantine_take(). */
-void quarantine_scan(const struct store_at *op,
+ * the original path. This function must not run at the same time as quarantine_add(). */
+void quarantine_scan(const struct store_op *op,
                      void (*found)(void *arg, const char *id, const char *path), void *arg);
 
 /* Updates the disk's count of quarantined replicas, because an operator may have deleted some. It
- * must not run at the same time as quarantine_take(). */
-void quarantine_recount(const struct store_at *op);
+ * must not run at the same time as quarantine_add(). */
+void quarantine_recount(const struct store_op *op);
 
 /* Starts a walk over the quarantine of a disk. `op` must outlive the walk. After an error there is
  * nothing to free. */
 enum status quarantine_walk_begin(struct quarantine_walk **walk,
-                                  const struct store_at *op) MUST_CHECK;
+                                  const struct store_op *op) MUST_CHECK;
 /* Appends about 64 KiB of the JSON response to /admin/quarantine, and sets *more to false after the
  * last piece. After an error, the walk can only be freed. */
 enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out,

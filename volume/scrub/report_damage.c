@@ -33,7 +33,7 @@ static int post(struct report_damage *reporter, const char *url, const struct bu
     const struct http_call_spec spec = {
         .method = "POST",
         .url = url,
-        .fields = headers,
+        .headers = headers,
         .has_body = true,
         .body_length = (int64_t)body->len,
         .body = body->data,
@@ -46,7 +46,7 @@ static int post(struct report_damage *reporter, const char *url, const struct bu
     if (!http_fetch(reporter->fetcher, &spec))
         return http_fetch_status(reporter->fetcher);
     if (loop_now_ms() - began >= TIMEOUT_MS / 4 && access_list_count(reporter->masters) > 1) {
-        size_t i = reporter->hung++ % REPORT_DAMAGE_HANGING;
+        size_t i = reporter->hung_count++ % REPORT_DAMAGE_HANGING;
         reporter->hanging[i].url = hash;
         reporter->hanging[i].until_ms = loop_now_ms() + HANGS_MS;
     }
@@ -61,7 +61,7 @@ static int send_report(struct report_damage *reporter, const char *master, const
     (void)snprintf(url, sizeof url, "%s%s/admin/damaged", url_scheme(), master);
     for (unsigned i = 0;; i++) {
         int status = post(reporter, url, body);
-        reporter->of_shard |= status == 307 || status == 503;
+        reporter->shard_only |= status == 307 || status == 503;
         const char *location =
             status == 307 ? http_fetch_header(reporter->fetcher, "Location") : NULL;
         if (!location || i == REDIRECTS)
@@ -77,7 +77,7 @@ bool report_damage(struct report_damage *reporter, unsigned subvolume, const cha
     char name[PATH_SUBVOLUME_NAME];
     struct buf body = BUF_INIT;
     bool done = false;
-    reporter->of_shard = false;
+    reporter->shard_only = false;
     path_subvolume_name(subvolume, name);
     buf_addf(&body, "{\"place\": \"%s%s\", \"path\": ", name[0] ? "/" : "", name);
     json_add_string(&body, path, strlen(path));
@@ -87,7 +87,7 @@ bool report_damage(struct report_damage *reporter, unsigned subvolume, const cha
     /* A volume without --master reports to the master that checks its health. */
     char master[ACCESS_LIST_ADDRESS];
     size_t first = reporter->current, listed = access_list_count(reporter->masters);
-    size_t count = listed ? listed : access_list_living(reporter->masters, master);
+    size_t count = listed ? listed : access_list_live_master(reporter->masters, master);
     for (size_t i = 0; i < count && i < MASTERS && !done && buf_ok(&body); i++) {
         reporter->current = (first + i) % count;
         if (listed)
@@ -95,9 +95,9 @@ bool report_damage(struct report_damage *reporter, unsigned subvolume, const cha
         int status = send_report(reporter, master, &body);
         done = (status >= 200 && status < 300) || status == 400 || status == 422;
         /* Log only the first failure of an outage. */
-        if (!done && reporter->complained)
+        if (!done && reporter->logged)
             continue;
-        reporter->complained = !done;
+        reporter->logged = !done;
         log_event(
             !done || status >= 300 ? LOG_WARN : LOG_INFO, "scrub",
             "subvolume=%u path=\"%s\" master=%s status=%d doing=\"report a corrupt replica\"%s",

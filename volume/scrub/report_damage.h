@@ -20,13 +20,13 @@ struct report_damage {
     struct access_list *masters; /* a report needs to reach only one of them */
     const char *base;            /* this volume's address */
     size_t current;              /* index of the master to try first */
-    bool complained;             /* the last attempt failed, and the failure was logged */
-    bool of_shard;               /* a 307 or 503 suggests that only the key's shard failed */
+    bool logged;                 /* the last attempt failed, and the failure was logged */
+    bool shard_only;             /* a 307 or 503 suggests that only the key's shard failed */
     struct {
         uint64_t url;                 /* hash of the URL */
         uint64_t until_ms;            /* loop_now_ms() when the entry expires */
     } hanging[REPORT_DAMAGE_HANGING]; /* URLs that are skipped after a timeout */
-    size_t hung;                      /* number of timeouts so far; selects the next slot */
+    size_t hung_count;                /* number of timeouts so far; selects the next slot */
 };
 
 /* Returns true if a master has accepted or permanently rejected the report, so that it need not be

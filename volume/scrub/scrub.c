@@ -146,11 +146,13 @@ static uint64_t now_us(void)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-static struct store_at op_for(const struct scrub *scrub, const struct scrub_disk *disk,
+static struct store_op op_for(const struct scrub *scrub, const struct scrub_disk *disk,
                               const char *path)
 {
-    return (struct store_at){
-        .all = scrub->options.all, .subvolume = disk->subvolume, .file = path, .request = "scrub"};
+    return (struct store_op){.disks = scrub->options.disks,
+                             .subvolume = disk->subvolume,
+                             .file = path,
+                             .request = "scrub"};
 }
 
 /* Waits for a signal, or until now_us() reaches `until_us`. The caller must hold the lock. */
@@ -164,7 +166,7 @@ static void wait_until(struct scrub *scrub, uint64_t until_us)
 /* --- Tracking disks. The static functions need the lock. --- */
 
 /* Returns the lane for a file system, and starts its thread if necessary. A lane keeps running
- * while its disks are offline. If the thread cannot be started, the next scrub_look() tries
+ * while its disks are offline. If the thread cannot be started, the next scrub_update_disks() tries
  * again. */
 static struct lane *lane_of(struct scrub *scrub, dev_t device)
 {
@@ -211,10 +213,10 @@ static void update_disk(void *arg, struct subvolume *sub)
     disk->present = present;
 }
 
-void scrub_look(struct scrub *scrub)
+void scrub_update_disks(struct scrub *scrub)
 {
     (void)pthread_mutex_lock(&scrub->lock);
-    subvolumes_each(scrub->options.all, update_disk, scrub);
+    subvolumes_each(scrub->options.disks, update_disk, scrub);
     (void)pthread_mutex_unlock(&scrub->lock);
 }
 
@@ -292,7 +294,7 @@ static bool has_master(const struct scrub *scrub)
 {
     char master[ACCESS_LIST_ADDRESS];
     return access_list_count(scrub->options.masters) > 0 ||
-           access_list_living(scrub->options.masters, master);
+           access_list_live_master(scrub->options.masters, master);
 }
 
 /* Returns the first finding that is due to be reported. No finding is due before `earliest`. If
@@ -350,7 +352,7 @@ static void *run_reporter(void *arg)
             link = &(*link)->next;
         append(scrub, unlink_finding(link));
         finding->pause_ms = done ? 0 : next_backoff(finding->pause_ms);
-        all_pause_ms = done || scrub->report.of_shard ? 0 : next_backoff(all_pause_ms);
+        all_pause_ms = done || scrub->report.shard_only ? 0 : next_backoff(all_pause_ms);
         earliest = finding->reported_ms + all_pause_ms;
     }
     (void)pthread_mutex_unlock(&scrub->lock);
@@ -366,20 +368,20 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
                                  bool (*pause)(void *arg, uint64_t bytes), uint64_t *bytes)
 {
     struct scrub *scrub = lane->scrub;
-    const struct store_at op = op_for(scrub, disk, path);
-    struct subvolume *sub = subvolumes_find(op.all, op.subvolume);
-    struct examine examine = {.at = &op,
+    const struct store_op op = op_for(scrub, disk, path);
+    struct subvolume *sub = subvolumes_find(op.disks, op.subvolume);
+    struct examine examine = {.op = &op,
                               .lookups = scrub->options.lookups,
                               .buffer = lane->buffer,
                               .pause = pause,
                               .arg = lane};
     char id[QUARANTINE_ID] = "";
-    enum examine_result result = examine_value(&examine);
-    enum status st = result == EXAMINE_DAMAGED ? quarantine_take(&op, &examine, id) : ST_NOT_FOUND;
+    enum examine_result result = examine_object(&examine);
+    enum status st = result == EXAMINE_CORRUPT ? quarantine_add(&op, &examine, id) : ST_NOT_FOUND;
     *bytes = examine.bytes;
-    if (result == EXAMINE_DAMAGED && st == ST_NOT_FOUND)
+    if (result == EXAMINE_CORRUPT && st == ST_NOT_FOUND)
         result = EXAMINE_GONE;
-    if (result == EXAMINE_DAMAGED) {
+    if (result == EXAMINE_CORRUPT) {
         log_event(LOG_ERROR, "scrub",
                   "subvolume=\"%s\" path=\"%s\" error=\"the replica is corrupt: %s\" "
                   "quarantine=\"%s\" result=\"%s\"",
@@ -412,8 +414,8 @@ static bool handle_finding(struct lane *lane, struct finding *finding)
     struct scrub_disk *disk = finding->disk;
     uint64_t bytes;
     if (finding->state == REPORTED) {
-        const struct store_at op = op_for(lane->scrub, disk, finding->path);
-        enum status st = quarantine_told(&op, finding->id);
+        const struct store_op op = op_for(lane->scrub, disk, finding->path);
+        enum status st = quarantine_mark_reported(&op, finding->id);
         finding->state = REMEMBERED;
         return st == ST_OK || st == ST_NOT_FOUND;
     }
@@ -438,7 +440,7 @@ static void found_in_quarantine(void *arg, const char *id, const char *path)
 static bool refresh(struct lane *lane, struct scrub_disk *disk, bool loaded)
 {
     struct scrub *scrub = lane->scrub;
-    const struct store_at op = op_for(scrub, disk, "");
+    const struct store_op op = op_for(scrub, disk, "");
     struct scrub_position position;
     if (!loaded) {
         if (scrub_position_load(&position, &op))
@@ -557,7 +559,7 @@ static bool throttle(void *arg, uint64_t bytes)
 static void save(struct scrub *scrub, struct scrub_disk *disk,
                  const struct scrub_position *position)
 {
-    const struct store_at op = op_for(scrub, disk, "");
+    const struct store_op op = op_for(scrub, disk, "");
     disk->saved_at = loop_now_ms();
     scrub_position_save(position, &op);
 }
@@ -570,12 +572,12 @@ static bool read_object(struct lane *lane, struct scrub_disk *disk, const char *
     struct scrub *scrub = lane->scrub;
     struct scrub_position *position = &disk->position;
     uint64_t bytes;
-    lane->cost = SCRUB_PACE_VALUE;
+    lane->cost = SCRUB_PACE_FILE_COST;
     lane->step_us = now_us();
     enum examine_result result = check(lane, disk, path, throttle, &bytes);
     if (result == EXAMINE_STOPPED || (result == EXAMINE_LATER && ++disk->tries < TRIES))
         return false;
-    bool read = result == EXAMINE_GOOD || result == EXAMINE_DAMAGED;
+    bool read = result == EXAMINE_GOOD || result == EXAMINE_CORRUPT;
     disk->tries = 0;
     if (result == EXAMINE_LATER)
         log_event(LOG_WARN, "scrub",
@@ -586,7 +588,7 @@ static bool read_object(struct lane *lane, struct scrub_disk *disk, const char *
     disk->skipped += result == EXAMINE_LATER;
     position->values += read;
     position->bytes += read ? bytes : 0;
-    position->damaged += result == EXAMINE_DAMAGED;
+    position->damaged += result == EXAMINE_CORRUPT;
     (void)snprintf(position->after, sizeof position->after, "%s", path);
     do_chores(lane);
     bool good = may_read(lane, disk);
@@ -620,7 +622,7 @@ static int by_name(const struct dirent **a, const struct dirent **b)
 static int list(const struct scrub *scrub, const struct scrub_disk *disk, const char *path,
                 struct dirent ***names)
 {
-    const struct store_at op = op_for(scrub, disk, path);
+    const struct store_op op = op_for(scrub, disk, path);
     struct subvolume *sub;
     struct stat info;
     enum status st;
@@ -715,7 +717,7 @@ static void remove_stale_checksums(struct lane *lane, const struct scrub_disk *d
                                    uint64_t started_ms)
 {
     enum { MARGIN_MS = 2000 };
-    const struct store_at op = op_for(lane->scrub, disk, "");
+    const struct store_op op = op_for(lane->scrub, disk, "");
     if (started_ms > MARGIN_MS)
         checksum_files_remove_older(&op, started_ms - MARGIN_MS, may_clean_up, lane);
 }
@@ -827,7 +829,7 @@ void scrub_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
 {
     (void)pthread_mutex_lock(&scrub->lock);
     if (!scrub->disks[subvolume]) /* The disk has only just been created. */
-        subvolumes_each(scrub->options.all, update_disk, scrub);
+        subvolumes_each(scrub->options.disks, update_disk, scrub);
     if (scrub->disks[subvolume])
         add_finding(scrub, scrub->disks[subvolume], path, "", SUSPECT);
     (void)pthread_mutex_unlock(&scrub->lock);
@@ -855,7 +857,7 @@ bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
 void scrub_force(struct scrub *scrub, uint64_t rate)
 {
     (void)pthread_mutex_lock(&scrub->lock);
-    subvolumes_each(scrub->options.all, update_disk, scrub);
+    subvolumes_each(scrub->options.disks, update_disk, scrub);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
         struct scrub_disk *disk = scrub->disks[i];
         if (!disk || !disk->present)
@@ -894,9 +896,9 @@ void scrub_report(struct scrub *scrub, struct scrub_report *report)
         uint64_t lane = 1ULL << (disk->lane - scrub->lanes);
         report->running |= disk->requested || p->running;
         report->forced |= disk->requested || (p->running && p->forced);
-        report->values += disk->requested ? 0 : p->values;
+        report->objects += disk->requested ? 0 : p->values;
         report->bytes += disk->requested ? 0 : p->bytes;
-        report->damaged += disk->requested ? 0 : p->damaged;
+        report->corrupt += disk->requested ? 0 : p->damaged;
         report->skipped += disk->requested ? 0 : disk->skipped;
         if (p->finished)
             report->total += p->total > p->bytes ? p->total : p->bytes;
@@ -907,8 +909,8 @@ void scrub_report(struct scrub *scrub, struct scrub_report *report)
         report->finished = p->finished > report->finished ? p->finished : report->finished;
     }
     for (const struct finding *f = scrub->findings; f; f = f->next)
-        report->waiting += f->state == UNREPORTED || f->state == REPORTING;
-    report->damaged_ever = scrub->corrupt_total;
+        report->unreported += f->state == UNREPORTED || f->state == REPORTING;
+    report->corrupt_total = scrub->corrupt_total;
     (void)pthread_mutex_unlock(&scrub->lock);
 }
 
@@ -926,7 +928,7 @@ struct scrub *scrub_new(const struct scrub_options *options)
         goto no_condition;
     scrub->has_reporter = thread_start(&scrub->reporter, run_reporter, scrub);
     if (scrub->has_reporter) {
-        scrub_look(scrub);
+        scrub_update_disks(scrub);
         return scrub;
     }
     (void)pthread_cond_destroy(&scrub->changed);

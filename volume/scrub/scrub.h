@@ -23,7 +23,7 @@ struct service_counters;
 struct subvolumes;
 
 struct scrub_options {
-    struct subvolumes *all; /* The disks, counters, masters and lookups must outlive the scrub. */
+    struct subvolumes *disks; /* The disks, counters, masters and lookups must outlive the scrub. */
     struct service_counters *counters; /* The scrub slows down while these counters rise. */
     struct access_list *masters;       /* The masters to which corruption is reported. */
     struct lookups *lookups; /* If NULL, files without an MD5 are read but not verified. */
@@ -35,17 +35,17 @@ struct scrub_options {
 /* The state of the scrub, summed over all disks. */
 struct scrub_report {
     bool running, forced;
-    uint64_t values, bytes, damaged; /* Totals for the current or last round. */
+    uint64_t objects, bytes, corrupt; /* Totals for the current or last round. */
     uint64_t skipped; /* Files that those rounds could not examine. A restart resets this count. */
     uint64_t total;   /* The number of bytes that a round is expected to read. */
     uint64_t started, finished; /* Unix times in milliseconds, or 0 for never. */
     /* Corrupt replicas found since startup, by rounds or among the suspects. */
-    uint64_t damaged_ever;
-    uint64_t waiting; /* Corrupt replicas not yet reported to a master. */
+    uint64_t corrupt_total;
+    uint64_t unreported; /* Corrupt replicas not yet reported to a master. */
 };
 
-/* Starts the scrub. Disks that have not been checked yet are picked up by a later scrub_look().
- * Returns NULL if memory or threads run out. */
+/* Starts the scrub. Disks that have not been checked yet are picked up by a later
+ * scrub_update_disks(). Returns NULL if memory or threads run out. */
 struct scrub *scrub_new(const struct scrub_options *options) MUST_CHECK;
 
 /* Stops all threads, which save their positions, and waits about `timeout_ms` in total for them.
@@ -56,7 +56,7 @@ bool scrub_stop(struct scrub *scrub, unsigned timeout_ms) MUST_CHECK;
 void scrub_free(struct scrub *scrub);
 
 /* Picks up disks that have come online or gone offline. Call this once per second. */
-void scrub_look(struct scrub *scrub);
+void scrub_update_disks(struct scrub *scrub);
 
 /* Queues a suspect to be examined ahead of the disk's round. Duplicates are ignored. If 1024
  * suspects are already queued, the object is left to the next round. `path` is copied. */

@@ -13,7 +13,7 @@ uint64_t scrub_pace_rate(uint64_t used, uint64_t files, uint64_t period_ms)
     uint64_t seconds = period_ms / 1000 * 9 / 10;
     if (seconds == 0)
         return UINT64_MAX;
-    uint64_t work = used + files * SCRUB_PACE_VALUE;
+    uint64_t work = used + files * SCRUB_PACE_FILE_COST;
     uint64_t rate = work / seconds;
     return rate > SCRUB_PACE_FLOOR ? rate : SCRUB_PACE_FLOOR;
 }

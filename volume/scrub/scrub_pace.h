@@ -8,7 +8,7 @@
 
 enum {
     /* Opening a file is assumed to cost as much as reading this many bytes. */
-    SCRUB_PACE_VALUE = 16 * 1024,
+    SCRUB_PACE_FILE_COST = 16 * 1024,
     /* The lowest rate, in bytes per second. A small store finishes its round in hours, and its
      * disks are then idle. */
     SCRUB_PACE_FLOOR = 1024 * 1024

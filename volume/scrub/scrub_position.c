@@ -82,7 +82,7 @@ bool scrub_position_parse(struct scrub_position *position, const char *text)
 /* --- Loading and saving --- */
 
 /* A failure to read this file loses only the position, so it is not recorded as a disk error. */
-enum status scrub_position_load(struct scrub_position *position, const struct store_at *op)
+enum status scrub_position_load(struct scrub_position *position, const struct store_op *op)
 {
     struct subvolume *sub;
     struct buf text = BUF_INIT;
@@ -101,7 +101,7 @@ enum status scrub_position_load(struct scrub_position *position, const struct st
     return st == ST_NO_MEMORY || st == ST_BUSY ? st : ST_OK;
 }
 
-void scrub_position_save(const struct scrub_position *position, const struct store_at *op)
+void scrub_position_save(const struct scrub_position *position, const struct store_op *op)
 {
     struct subvolume *sub;
     struct buf text = BUF_INIT;

@@ -20,7 +20,7 @@
 #include "volume/disk/path.h"
 
 struct buf;
-struct store_at;
+struct store_op;
 
 struct scrub_position {
     uint64_t running, forced; /* Flags, 0 or 1. A forced round is one that an operator requested. */
@@ -44,9 +44,9 @@ bool scrub_position_parse(struct scrub_position *position, const char *text) MUS
 /* Loads the position from the operation's disk, which blocks. A missing or invalid file gives a
  * position of all zeros. Returns an error only if the disk is unavailable or resources ran out. */
 enum status scrub_position_load(struct scrub_position *position,
-                                const struct store_at *op) MUST_CHECK;
+                                const struct store_op *op) MUST_CHECK;
 /* Saves the position, which blocks. A failure is not returned, because it only causes some files to
  * be read again after a restart. Only one thread at a time may save a disk's position. */
-void scrub_position_save(const struct scrub_position *position, const struct store_at *op);
+void scrub_position_save(const struct scrub_position *position, const struct store_op *op);
 
 #endif

@@ -24,7 +24,7 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
     return call;
 }
 
-uint64_t shards_answered(const struct http_call *call, unsigned shard)
+uint64_t shards_response_version(const struct http_call *call, unsigned shard)
 {
     uint64_t name, number;
     const char *header = http_call_header(call, "Larder-Shard");

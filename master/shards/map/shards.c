@@ -2,9 +2,9 @@
  * Answers questions about the shard map: which shard serves a key, where that shard is, and why a
  * request cannot be served.
  *
- * The map in memory is a copy of an index entry. The index passes the entry to shards_told() after
- * each write to it, before the next write starts and before any callback runs. This also keeps the
- * map current on the followers of a master cluster.
+ * The map in memory is a copy of an index entry. The index passes the entry to shards_load_map()
+ * after each write to it, before the next write starts and before any callback runs. This also
+ * keeps the map current on the followers of a master cluster.
  */
 #include "master/shards/map/shards.h"
 
@@ -46,7 +46,7 @@ uint64_t shards_since_ms(struct shards *shards)
     if (!shards_active(shards))
         return 0;
     const struct shard_map *map = shards_hold(shards);
-    uint64_t since_ms = shard_map_moves(map) ? UINT64_MAX : map->since_ms;
+    uint64_t since_ms = shard_map_is_moving(map) ? UINT64_MAX : map->since_ms;
     shards_release(shards);
     return since_ms;
 }
@@ -78,7 +78,7 @@ void shards_set_doubt(struct shards *shards, enum index_doubt doubt)
 enum index_doubt shards_doubt(struct shards *shards)
 {
     enum index_doubt doubt = shards ? shards->doubt : DOUBT_NONE;
-    return doubt == DOUBT_UNHEARD && shards->written ? DOUBT_NONE : doubt;
+    return doubt == DOUBT_UNCONFIRMED && shards->written ? DOUBT_NONE : doubt;
 }
 
 void shards_note_write(struct shards *shards)
@@ -95,7 +95,7 @@ const char *shards_explain_doubt(enum index_doubt doubt, const char **advice)
                   "--lost HOST:PORT'";
         return "fewer than half of the volumes have responded since the master started, so it "
                "cannot tell whether its index is the latest";
-    case DOUBT_UNHEARD:
+    case DOUBT_UNCONFIRMED:
         *advice = "Start or add the volumes. If this is a new store, writing any object also ends "
                   "this state";
         return "the index is empty and most of its volumes have not responded, so it cannot tell "
@@ -143,7 +143,7 @@ static struct shard_map *read_map(const struct shards *shards, const char *text)
     struct shard_map *map = shard_map_new(1);
     if (map) {
         map->count = map->last = 1;
-        map->self = !shards->applies;
+        map->self = !shards->wants_to_join;
         map->shards[0] = (struct shard){.name = 1};
     }
     return map;
@@ -158,8 +158,8 @@ static void replace(struct shards *shards, struct shard_map *map, struct peer *p
         const struct shard *previous = shard_map_find(old, map->shards[i].name);
         if (previous)
             peers[i] = shards->peers[previous - old->shards];
-        if (previous && previous->life != map->shards[i].life)
-            peers[i].news = (struct shard_news){.number = 0};
+        if (previous && previous->incarnation != map->shards[i].incarnation)
+            peers[i].status = (struct peer_status){.number = 0};
     }
     if (map->number != (old ? old->number : 0))
         log_event(LOG_INFO, "shards",
@@ -174,7 +174,7 @@ static void replace(struct shards *shards, struct shard_map *map, struct peer *p
     shards->peers = peers;
 }
 
-bool shards_told(void *arg, const char *text, bool restored)
+bool shards_load_map(void *arg, const char *text, bool restored)
 {
     struct shards *shards = arg;
     struct shard_map *map = text ? read_map(shards, text) : NULL;
@@ -184,7 +184,7 @@ bool shards_told(void *arg, const char *text, bool restored)
         replace(shards, map, peers);
     else
         free(map);
-    shards->unread = !peers;
+    shards->map_unreadable = !peers;
     shards->restored = restored;
     if (text && *text)
         shards->active = true;
@@ -209,13 +209,13 @@ static bool is_down(const struct shards *shards, unsigned name)
 bool shards_serves(const struct shards *shards)
 {
     const struct shard_map *map = shards->map;
-    return map->number && !shards->unread && !shards->restored &&
-           (map->standing == SHARD_WHOLE || map->standing == SHARD_PLACED);
+    return map->number && !shards->map_unreadable && !shards->restored &&
+           (map->state == SHARD_NORMAL || map->state == SHARD_PLACED);
 }
 
-bool shards_are_cramped(const struct shards *shards)
+bool shards_lack_space(const struct shards *shards)
 {
-    return shards->low_on_space && (!shards->map->self || !shard_map_has_taken(shards->map));
+    return shards->low_on_space && (!shards->map->self || !shard_map_received_all(shards->map));
 }
 
 bool shards_may_change(struct shards *shards, const struct key *key)
@@ -235,7 +235,7 @@ bool shards_may_change(struct shards *shards, const struct key *key)
 bool shards_find(struct shards *shards, const struct key *key, unsigned *other)
 {
     *other = 0;
-    if (shards_doubt(shards) >= DOUBT_ASKING)
+    if (shards_doubt(shards) >= DOUBT_CHECKING)
         return false;
     if (!shards_active(shards))
         return !shards_are_unknown(shards);
@@ -244,7 +244,7 @@ bool shards_find(struct shards *shards, const struct key *key, unsigned *other)
     if (owner != map->self)
         *other = owner;
     if (*other && is_down(shards, owner)) {
-        unsigned source = shard_map_way(map, key->bytes, key->len).from;
+        unsigned source = shard_map_route(map, key->bytes, key->len).from;
         if (source != map->self)
             *other = source;
     }
@@ -285,8 +285,8 @@ unsigned shards_laggard(const struct shards *shards)
     for (size_t i = 0; i < map->count; i++) {
         const struct peer *peer = &shards->peers[i];
         if (map->shards[i].name != map->self &&
-            (peer->down || !peer->knows_us || !peer->news.ready ||
-             peer->news.number != map->number))
+            (peer->down || !peer->knows_us || !peer->status.ready ||
+             peer->status.number != map->number))
             return map->shards[i].name;
     }
     return 0;
@@ -297,9 +297,9 @@ const char *shards_why_untrusted(struct shards *shards, char text[SHARDS_WHY])
     enum index_doubt doubt = shards_doubt(shards);
     const char *advice = "Try again, or see 'larder status'";
     const char *cause = shards_explain_doubt(doubt, &advice);
-    if (doubt == DOUBT_ASKING) {
+    if (doubt == DOUBT_CHECKING) {
         cause = "the volumes have not confirmed this master's index yet";
-    } else if (doubt < DOUBT_ASKING && shards && shards->restored) {
+    } else if (doubt < DOUBT_CHECKING && shards && shards->restored) {
         cause = "the index was restored from a backup or is an outdated copy, so it does not know "
                 "what was written, replaced or deleted since";
         advice = "If you have a newer index, restart this master with it. Otherwise, run 'larder "
@@ -316,14 +316,14 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
     char address[SHARD_ADDRESS];
     const char *why = "does not respond: start its master, or see 'larder status'";
     bool unknown = shards_are_unknown(shards);
-    if (!shard && shards_doubt(shards) >= DOUBT_ASKING && shards_why_untrusted(shards, text))
+    if (!shard && shards_doubt(shards) >= DOUBT_CHECKING && shards_why_untrusted(shards, text))
         return text;
     if (shards_address(shards, shard, address))
         why = "is not serving requests now; try again, or see 'larder status'";
     const struct shard_map *map = shards_hold(shards);
     if (!shard) {
         memcpy(address, shards->address, SHARD_ADDRESS);
-        why = shards->unread ? "cannot read its index: see its log"
+        why = shards->map_unreadable ? "cannot read its index: see its log"
               : !shards_serves(shards)
                   ? "has an index that is out of date: run 'larder verify --repair'"
                   : "is moving these keys to another shard; try again, or see 'larder status'";

@@ -22,7 +22,7 @@ struct worker;
 
 /* Loads the map from the index's entry. This is the `shards` callback of struct index_options.
  * Returns false if the map could not be loaded. */
-bool shards_told(void *shards, const char *text, bool restored);
+bool shards_load_map(void *shards, const char *text, bool restored);
 
 /* Returns false if the store has never had a second shard. The queries from here to shards_hold(),
  * except shards_keep_volumes(), treat a NULL `shards` as such a store. */
@@ -65,9 +65,9 @@ enum index_doubt {
     /* In these three states, the keys in the index are served, but other keys may be missing from
      * it. */
     DOUBT_NO_QUORUM,
-    DOUBT_UNHEARD, /* listings are refused until the first write */
-    DOUBT_MIXED,   /* listings are refused */
-    DOUBT_ASKING,  /* reads wait for the first health checks */
+    DOUBT_UNCONFIRMED, /* listings are refused until the first write */
+    DOUBT_MIXED,       /* listings are refused */
+    DOUBT_CHECKING,    /* reads wait for the first health checks */
     /* In the remaining states, all reads and writes are refused. */
     DOUBT_NO_VOLUME,
     DOUBT_OTHER_STORE,
@@ -76,7 +76,7 @@ enum index_doubt {
 };
 void shards_set_doubt(struct shards *shards, enum index_doubt doubt);
 enum index_doubt shards_doubt(struct shards *shards);
-/* Ends DOUBT_UNHEARD immediately, so that a client can list what it has just written. */
+/* Ends DOUBT_UNCONFIRMED immediately, so that a client can list what it has just written. */
 void shards_note_write(struct shards *shards);
 /* Returns a description of the doubt for operators, and sets *advice. Returns NULL if there is
  * nothing to report. */
@@ -112,12 +112,13 @@ typedef void shards_located(void *arg, enum status st, unsigned shard);
 
 /* Finds the shard for a key, waiting if the key is in flight. Calls `located` once, usually before
  * it returns. The key is copied. */
-void shards_locate(struct worker *worker, const struct key *key, shards_located *located,
-                   void *arg);
+void shards_locate_eager(struct worker *worker, const struct key *key, shards_located *located,
+                         void *arg);
 
 /* Waits until the index is trusted enough to be read, and calls `done` once, usually before it
  * returns. The status is ST_LAGGING if the index is still not trusted after a short wait. */
-void shards_await_trust(struct worker *worker, void (*done)(void *arg, enum status st), void *arg);
+void shards_await_trust_eager(struct worker *worker, void (*done)(void *arg, enum status st),
+                              void *arg);
 
 /* shards_submit() submits a job that scans the index to the thread pool. It first waits for the
  * batch in flight, so that the scan sees no record that another shard has already changed. If the
@@ -139,6 +140,6 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
 
 /* Returns the version of the list that the shard had when it began its response. Returns 0 if the
  * response did not come from that shard. */
-uint64_t shards_answered(const struct http_call *call, unsigned shard) MUST_CHECK;
+uint64_t shards_response_version(const struct http_call *call, unsigned shard) MUST_CHECK;
 
 #endif

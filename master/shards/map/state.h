@@ -24,13 +24,13 @@ struct peer {
     bool knows_us;
     bool in_progress; /* true while a heartbeat to the shard is in progress */
     uint64_t due_ms;  /* when the next heartbeat is due */
-    struct shard_news news;
+    struct peer_status status;
 };
 
 /* The progress of shards_purge() in one incarnation. No entries of other shards' keys remain before
  * `entry`. */
-struct purged {
-    uint64_t life;
+struct purge_progress {
+    uint64_t incarnation;
     size_t len;
     char entry[SHARD_POSITION];
 };
@@ -40,26 +40,26 @@ struct shards {
     _Atomic bool active;
     _Atomic bool unknown; /* see shards_note_unknown() */
     _Atomic enum index_doubt doubt;
-    _Atomic bool written;      /* see shards_note_write() */
-    _Atomic bool low_on_space; /* true if the index disk is nearly full */
-    _Atomic uint64_t roll;     /* see struct shard_report */
+    _Atomic bool written;            /* see shards_note_write() */
+    _Atomic bool low_on_space;       /* true if the index disk is nearly full */
+    _Atomic uint64_t volumes_digest; /* see struct shard_report */
     /* These members are set at startup. */
     char address[SHARD_ADDRESS];   /* this master's address */
     char contact[SHARD_ADDRESS];   /* the --join address, or "" */
     char settings[SHARD_SETTINGS]; /* the shared options that this master runs with */
-    bool applies; /* true if the index was new, and the master asks to join a store */
-    struct heartbeat *greeter;
-    struct key_sender *giver;
+    bool wants_to_join; /* true if the index was new, and the master asks to join a store */
+    struct heartbeat *heartbeat;
+    struct key_sender *sender;
 
     pthread_rwlock_t lock; /* protects the members from `map` to `purged` */
     struct shard_map *map; /* the map that is stored in the index */
     struct peer *peers;    /* one element for each of map->shards, in the same order */
     uint64_t advanced_ms;  /* loop_now_ms() when the list or `given` last changed */
-    bool unread;           /* true if loading the latest map failed; no key is served then */
+    bool map_unreadable;   /* true if loading the latest map failed; no key is served then */
     _Atomic bool restored; /* the value of index_restored() when the map was loaded */
     /* Keys before this position cannot be locked if they are due to move away. */
     char closed[SHARD_POSITION];
-    struct purged purged;
+    struct purge_progress purged;
 
     /* Protects the queue of changes to the map (change.c). */
     pthread_mutex_t queue_lock;
@@ -73,7 +73,7 @@ struct peer *shards_peer(const struct shards *shards, unsigned name);
 bool shards_serves(const struct shards *shards) MUST_CHECK;
 /* Returns true if this shard has keys to receive but too little free space. The lock must be
  * held. */
-bool shards_are_cramped(const struct shards *shards) MUST_CHECK;
+bool shards_lack_space(const struct shards *shards) MUST_CHECK;
 /* Returns another shard that is not ready to move keys under the current list, or 0 if all are
  * ready. The lock must be held. */
 unsigned shards_laggard(const struct shards *shards);

@@ -48,8 +48,8 @@ static bool wait_check(const struct wait *wait)
     /* A master in a cluster starts with an empty index and fills it from the log. The volume
      * servers may therefore accept the index at the next check, even if they refused it at the last
      * one. */
-    bool may_pass = doubt == DOUBT_ASKING || wait->worker->master->cluster;
-    if (doubt >= DOUBT_ASKING)
+    bool may_pass = doubt == DOUBT_CHECKING || wait->worker->master->cluster;
+    if (doubt >= DOUBT_CHECKING)
         return wait->check(wait, late || !may_pass ? ST_LAGGING : ST_OK);
     return wait->check(wait, late || shards->restored ? ST_SHARD_UNAVAILABLE : ST_OK);
 }
@@ -85,15 +85,16 @@ static void wait_start(struct wait *first)
 
 static bool check_trust(const struct wait *wait, enum status failure)
 {
-    bool trusted = shards_doubt(wait->worker->master->shards) < DOUBT_ASKING;
+    bool trusted = shards_doubt(wait->worker->master->shards) < DOUBT_CHECKING;
     if (trusted || failure)
         wait->trusted(wait->arg, trusted ? ST_OK : failure);
     return trusted || failure;
 }
 
-void shards_await_trust(struct worker *worker, void (*done)(void *arg, enum status st), void *arg)
+void shards_await_trust_eager(struct worker *worker, void (*done)(void *arg, enum status st),
+                              void *arg)
 {
-    if (shards_doubt(worker->master->shards) < DOUBT_ASKING)
+    if (shards_doubt(worker->master->shards) < DOUBT_CHECKING)
         done(arg, ST_OK);
     else
         wait_start(
@@ -111,7 +112,8 @@ static bool check_key(const struct wait *wait, enum status failure)
     return found || failure;
 }
 
-void shards_locate(struct worker *worker, const struct key *key, shards_located *located, void *arg)
+void shards_locate_eager(struct worker *worker, const struct key *key, shards_located *located,
+                         void *arg)
 {
     unsigned other;
     if (shards_find(worker->master->shards, key, &other))
@@ -166,7 +168,7 @@ static bool is_unsharded(struct shards *shards)
 static bool is_incomplete(const struct master *master)
 {
     enum index_doubt doubt = shards_doubt(master->shards);
-    return doubt == DOUBT_UNHEARD || doubt == DOUBT_MIXED || index_outdated(master->index);
+    return doubt == DOUBT_UNCONFIRMED || doubt == DOUBT_MIXED || index_outdated(master->index);
 }
 
 /* Later batches are not waited for, because their records were still current when the scan was
@@ -179,7 +181,7 @@ static bool check_batch(const struct wait *wait, enum status failure)
     bool ready = shards_serves(shards) &&
                  (map->number != wait->number || strcmp(map->given, wait->sent) >= 0);
     shards_release(shards);
-    ready = (ready || is_unsharded(shards)) && shards_doubt(shards) < DOUBT_ASKING;
+    ready = (ready || is_unsharded(shards)) && shards_doubt(shards) < DOUBT_CHECKING;
     if (ready && wait->complete && is_incomplete(wait->worker->master))
         refuse(wait->worker, wait->refused, wait->job->arg, ST_LAGGING,
                shards_why_untrusted(shards, why));

@@ -17,7 +17,7 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/workers.h"
 
-/* The operation stops after this many consecutive BATCH_TROUBLE results. */
+/* The operation stops after this many consecutive BATCH_STORE_ERROR results. */
 enum { ERRORS_IN_A_ROW_MAX = 10 };
 
 struct batch {
@@ -26,14 +26,14 @@ struct batch {
     struct workers *workers;   /* NULL during the pass that only counts the items. */
     struct progress *progress; /* NULL unless standard error is a terminal. */
     uint64_t total_items, total_bytes;
-    _Atomic uint64_t results[BATCH_TROUBLE + 1];
+    _Atomic uint64_t results[BATCH_STORE_ERROR + 1];
     _Atomic uint64_t bytes; /* The total size of the items with the result BATCH_DONE. */
     atomic_uint errors_in_a_row;
     atomic_bool aborted, met_existing_key;
 };
 
 struct item {
-    struct listed object;
+    struct listed_object object;
     char path[];
 };
 
@@ -44,7 +44,7 @@ static bool should_continue(const struct batch *batch)
 
 /* --- Listing the items --- */
 
-bool batch_add(struct batch *batch, const struct listed *object, const char *path)
+bool batch_add(struct batch *batch, const struct listed_object *object, const char *path)
 {
     if (!batch->workers) {
         batch->total_items++;
@@ -57,7 +57,7 @@ bool batch_add(struct batch *batch, const struct listed *object, const char *pat
     if (item) {
         item->object = *object;
         memcpy(item->path, path, size);
-        workers_give(batch->workers, item);
+        workers_submit(batch->workers, item);
     } else {
         output_error("%s", status_text(ST_NO_MEMORY));
         batch->aborted = true;
@@ -65,8 +65,7 @@ bool batch_add(struct batch *batch, const struct listed *object, const char *pat
     return should_continue(batch);
 }
 
-bool batch_leave_out(struct batch *batch, enum batch_result result, const char *path,
-                     const char *why)
+bool batch_omit(struct batch *batch, enum batch_result result, const char *path, const char *why)
 {
     if (batch->workers) {
         output_file_error(result == BATCH_SKIPPED ? "skipped" : "could not store", path, why);
@@ -84,13 +83,13 @@ static bool list_items(struct batch *batch)
         plan->list(plan->arg, batch);
         return true;
     }
-    struct values list = {.client = batch->client, .prefix = plan->prefix, .patient = true};
-    struct listed object;
-    enum status st = values_next(&list, &object);
+    struct object_list list = {.client = batch->client, .prefix = plan->prefix, .retry = true};
+    struct listed_object object;
+    enum status st = object_list_next(&list, &object);
     bool empty = st == ST_NOT_FOUND;
     while (!st && batch_add(batch, &object, ""))
-        st = values_next(&list, &object);
-    values_free(&list);
+        st = object_list_next(&list, &object);
+    object_list_free(&list);
     if (empty) {
         struct buf name = BUF_INIT;
         key_encode(&name, plan->prefix->data, plan->prefix->len);
@@ -141,7 +140,7 @@ static void job_run(void *state, void *queued)
     const struct batch_plan *plan = batch->plan;
     struct item *item = queued;
     if (should_continue(batch) && job_connect(job)) {
-        job->value = &item->object;
+        job->object = &item->object;
         job->path = item->path;
         job->share = (struct progress_share){.progress = batch->progress};
         enum batch_result result = plan->work(plan->arg, job);
@@ -149,11 +148,11 @@ static void job_run(void *state, void *queued)
             batch->results[result]++;
         if (result == BATCH_DONE)
             batch->bytes += item->object.size;
-        if (result != BATCH_TROUBLE)
+        if (result != BATCH_STORE_ERROR)
             batch->errors_in_a_row = 0;
         else if (++batch->errors_in_a_row >= ERRORS_IN_A_ROW_MAX)
             batch->aborted = true;
-        progress_reach(&job->share, plan->moves_bytes ? item->object.size : 1);
+        progress_share_update(&job->share, plan->moves_bytes ? item->object.size : 1);
     }
     free(item);
 }
@@ -169,7 +168,7 @@ static enum batch_result fail(const char *action, const struct key *key, const c
 
 enum batch_result batch_fail(const struct batch_job *job, const char *action, const char *why)
 {
-    return fail(action, &job->value->key, why);
+    return fail(action, &job->object->key, why);
 }
 
 enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *action,
@@ -178,7 +177,7 @@ enum batch_result batch_explain(const struct batch_job *job, enum status st, con
     int http = client_status(job->client);
     if (should_continue(job->batch))
         client_explain(job->client, st, action, key);
-    return st || http == 401 || http == 403 || http > 500 ? BATCH_TROUBLE : BATCH_FAILED;
+    return st || http == 401 || http == 403 || http > 500 ? BATCH_STORE_ERROR : BATCH_FAILED;
 }
 
 enum batch_result batch_check_readable(const struct batch_job *job, const struct key *key)
@@ -189,10 +188,10 @@ enum batch_result batch_check_readable(const struct batch_job *job, const struct
     bool found, readable;
     do {
         info_init(&info);
-        found = info_peek(job->client, key, &info, &st);
+        found = info_fetch_quietly(job->client, key, &info, &st);
         readable = !info.under_replicated || info.available > 0;
         info_free(&info);
-    } while (client_again(job->client, st, &tries));
+    } while (client_should_retry(job->client, st, &tries));
     if (!found)
         return batch_explain(job, st, "read the record of", key);
     return readable ? BATCH_SAME : BATCH_DONE;
@@ -202,12 +201,12 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
                                    const struct key *key, const char *md5)
 {
     size_t len;
-    struct listed existing;
+    struct listed_object existing;
     if (st || client_status(job->client) != 403 ||
         !strstr(client_body(job->client, &len), status_text(ST_EXISTS)))
         return batch_explain(job, st, "store", key);
     bool known =
-        *md5 && values_find(job->client, key, &existing, &st) == VALUES_FOUND && *existing.md5;
+        *md5 && object_list_find(job->client, key, &existing, &st) == OBJECT_FOUND && *existing.md5;
     if (known && strcmp(existing.md5, md5) == 0) {
         enum batch_result result = batch_check_readable(job, key);
         if (result != BATCH_DONE)
@@ -225,7 +224,7 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
 
 void batch_print(const struct batch_job *job)
 {
-    const struct key *key = &job->value->key;
+    const struct key *key = &job->object->key;
     struct buf name = BUF_INIT;
     key_encode(&name, key->bytes, key->len);
     say("%s\n", job->batch->plan->options->raw ? key->bytes : buf_text(&name));
@@ -249,11 +248,11 @@ static bool process_items(struct batch *batch)
             return false;
         progress_free(batch->progress);
         batch->progress = plan->moves_bytes && batch->total_bytes
-                              ? progress_of_bytes(plan->doing, batch->total_bytes)
+                              ? progress_new_bytes(plan->doing, batch->total_bytes)
                               : progress_new(plan->doing, plan->unit, batch->total_items);
         output_transient(plan->doing);
     }
-    const struct workers_work work = {job_new, job_run, job_free, batch};
+    const struct workers_callbacks work = {job_new, job_run, job_free, batch};
     batch->workers = workers_new(plan->options->jobs ? plan->options->jobs : BATCH_JOBS, &work);
     if (!batch->workers) {
         output_error("could not start threads; try fewer --jobs");
@@ -301,7 +300,7 @@ int batch_run(const struct batch_plan *plan)
     bool listed = process_items(&batch);
     progress_free(batch.progress);
     client_free(batch.client);
-    uint64_t failed = batch.results[BATCH_FAILED] + batch.results[BATCH_TROUBLE];
+    uint64_t failed = batch.results[BATCH_FAILED] + batch.results[BATCH_STORE_ERROR];
     bool ok = output_flush() && listed && !failed && should_continue(&batch);
     if (ok ? output_is_terminal() : failed || batch.results[BATCH_DONE])
         print_summary(&batch, failed, loop_now_ms() - began);

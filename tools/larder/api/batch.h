@@ -41,7 +41,7 @@ enum batch_result {
     BATCH_FAILED,  /* The item failed for a reason specific to it. An error was printed. */
     /* The item failed for a reason that may affect other items too, such as an unreachable master.
      * An error was printed. Several of these in a row stop the batch. */
-    BATCH_TROUBLE
+    BATCH_STORE_ERROR
 };
 
 /* The state of one worker thread, and the item that it is processing. */
@@ -49,7 +49,7 @@ struct batch_job {
     struct batch *batch;
     struct client *client;
     struct http_fetcher *fetcher; /* Used for requests to volume servers. */
-    const struct listed *value;
+    const struct listed_object *object;
     const char *path; /* The path of the item's local file, or "" if it has none. */
     struct progress_share share;
 };
@@ -75,18 +75,17 @@ int batch_run(const struct batch_plan *plan);
 
 /* Adds an item. Only the plan's `list` function may call this. Returns false if the listing should
  * stop. */
-bool batch_add(struct batch *batch, const struct listed *object, const char *path);
+bool batch_add(struct batch *batch, const struct listed_object *object, const char *path);
 /* Reports a file that the `list` function cannot add. `result` is BATCH_SKIPPED or BATCH_FAILED.
  * Returns false if the listing should stop. */
-bool batch_leave_out(struct batch *batch, enum batch_result result, const char *path,
-                     const char *why);
+bool batch_omit(struct batch *batch, enum batch_result result, const char *path, const char *why);
 
 /* --- Helpers for the plan's `work` function --- */
 
 /* Prints "could not ACTION KEY: WHY" for the job's key, and returns BATCH_FAILED. */
 enum batch_result batch_fail(const struct batch_job *job, const char *action, const char *why);
 /* Prints why the last request of the job's client failed, unless the batch is already stopping.
- * Returns BATCH_TROUBLE if other items are likely to fail too, and BATCH_FAILED otherwise. */
+ * Returns BATCH_STORE_ERROR if other items are likely to fail too, and BATCH_FAILED otherwise. */
 enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *action,
                                 const struct key *key);
 /* Checks an object that has the expected content according to the index. Returns BATCH_SAME if the

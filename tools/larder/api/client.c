@@ -144,7 +144,7 @@ const char *const *client_masters(struct client *client)
     return (const char *const *)client->masters;
 }
 
-const char *client_answerer(const struct client *client)
+const char *client_responder(const struct client *client)
 {
     return client->other[0] ? client->other : client->masters[client->current];
 }
@@ -298,7 +298,7 @@ struct client *client_new(const char *masters)
  * Returns false if the URL is invalid or the master does not respond. */
 static bool switch_to(struct client *client, const char *url)
 {
-    size_t scheme = url_scheme_in(url);
+    size_t scheme = url_scheme_length(url);
     if (!scheme)
         return false;
     size_t len = scheme + strcspn(url + scheme, "/?");
@@ -317,7 +317,7 @@ static enum status send_to_current(struct client *client, const struct http_call
                                    const char *path)
 {
     client->other[0] = 0;
-    enum status st = send_to(client, client_answerer(client), *spec, path);
+    enum status st = send_to(client, client_responder(client), *spec, path);
     if (!st)
         client->sharded = client_header(client, "Larder-Shard") != NULL;
     client->alive_until = st ? 0 : loop_now_ms() + ALIVE_MS;
@@ -362,7 +362,7 @@ static bool switch_shard(struct client *client, unsigned long home)
 {
     const struct http_call_spec health = {.method = "GET", .timeout_ms = PROBE_MS};
     const char *url = client_header(client, "Location");
-    size_t scheme = url ? url_scheme_in(url) : 0;
+    size_t scheme = url ? url_scheme_length(url) : 0;
     char entry[WHY_SIZE + 1];
     client->other_why[0] = 0;
     if (!scheme)
@@ -392,7 +392,7 @@ static enum status follow_shards(struct client *client, const struct http_call_s
 {
     unsigned long home = shard_of_response(client);
     for (int hop = 0; hop < HOPS && switch_shard(client, home); hop++) {
-        enum status st = send_to(client, client_answerer(client), *spec, path);
+        enum status st = send_to(client, client_responder(client), *spec, path);
         if (st || client_status(client) != 307)
             return st == ST_UNAVAILABLE ? ST_SHARD_UNAVAILABLE : st;
     }
@@ -448,11 +448,11 @@ enum status client_send(struct client *client, const struct http_call_spec *spec
     enum status st = send_following(client, &probe, path);
     if (st || client_status(client) != 405)
         return st;
-    st = send_to(client, client_answerer(client), *spec, path);
+    st = send_to(client, client_responder(client), *spec, path);
     return st == ST_UNAVAILABLE ? ST_SHARD_UNAVAILABLE : st;
 }
 
-bool client_again(const struct client *client, enum status st, unsigned *tries)
+bool client_should_retry(const struct client *client, enum status st, unsigned *tries)
 {
     int http = st ? status_http(st) : client_status(client);
     bool transient = http == 307 || http == 409 || http == 502 || http == 503;
@@ -476,14 +476,14 @@ static enum status send_for_key(struct client *client, const struct http_call_sp
     return st;
 }
 
-enum status client_insist(struct client *client, const struct http_call_spec *spec,
-                          const struct key *key, const char *query)
+enum status client_send_retrying(struct client *client, const struct http_call_spec *spec,
+                                 const struct key *key, const char *query)
 {
     enum status st;
     unsigned tries = 0;
     do
         st = send_for_key(client, spec, key, query);
-    while (client_again(client, st, &tries));
+    while (client_should_retry(client, st, &tries));
     return st;
 }
 
@@ -536,7 +536,7 @@ enum status client_request(struct client *client, const char *method, const char
     return client_send(client, &spec, path);
 }
 
-void client_post_with(struct client *client, const char *header)
+void client_set_post_header(struct client *client, const char *header)
 {
     client->post_headers[0] = header;
 }
@@ -544,7 +544,7 @@ void client_post_with(struct client *client, const char *header)
 enum status client_post(struct client *client, const char *path, const char *text)
 {
     const struct http_call_spec spec = {.method = "POST",
-                                        .fields = client->post_headers,
+                                        .headers = client->post_headers,
                                         .has_body = text != NULL,
                                         .body_length = text ? (int64_t)strlen(text) : 0,
                                         .body = text,
@@ -559,7 +559,7 @@ enum status client_key_request(struct client *client, const char *method, const 
     return send_for_key(client, &spec, key, query);
 }
 
-uint64_t client_list(const struct client *client)
+uint64_t client_map_number(const struct client *client)
 {
     const char *header = client_header(client, "Larder-Shard");
     return header ? strtoull(header + strcspn(header, " "), NULL, 10) : 0;
@@ -593,7 +593,7 @@ struct json *client_json(const struct client *client)
     return json_parse(text, len, NULL);
 }
 
-uint64_t watch_number(const struct json *json, const char *name)
+uint64_t json_unsigned(const struct json *json, const char *name)
 {
     int64_t n = json_int(json_member(json, name), 0);
     return n > 0 ? (uint64_t)n : 0;
@@ -657,7 +657,7 @@ static void explain_no_master(const struct client *client, struct buf *out)
 void client_why(const struct client *client, enum status st, struct buf *out)
 {
     struct buf reason = BUF_INIT;
-    const char *master = client_answerer(client);
+    const char *master = client_responder(client);
     if (st == ST_UNAVAILABLE) {
         explain_no_master(client, out);
     } else if (st == ST_PEER_TIMEOUT) {

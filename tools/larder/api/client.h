@@ -54,7 +54,7 @@ enum status client_key_request(struct client *client, const char *method, const 
  * master distinguishes from an empty one. */
 enum status client_post(struct client *client, const char *path, const char *text) MUST_CHECK;
 /* Adds a header ("Name: value") to all later calls of client_post(). The string is not copied. */
-void client_post_with(struct client *client, const char *header);
+void client_set_post_header(struct client *client, const char *header);
 /* Like client_request(), but `spec` describes everything except the URL, including any timeouts. A
  * streamed body is sent only once and cannot follow a redirect to the leader, so call
  * client_find_leader() before sending one. */
@@ -64,10 +64,11 @@ enum status client_send(struct client *client, const struct http_call_spec *spec
 /* Decides whether to retry the last request, which ended with `st`. If the failure may be temporary
  * (such as 409, 503 or a lost connection), it pauses and returns true. The pauses double, and add
  * up to about 25 seconds. Set *tries to 0 before the first call. */
-bool client_again(const struct client *client, enum status st, unsigned *tries) MUST_CHECK;
-/* Calls client_send() for `key` and `query`, and retries as long as client_again() allows. */
-enum status client_insist(struct client *client, const struct http_call_spec *spec,
-                          const struct key *key, const char *query) MUST_CHECK;
+bool client_should_retry(const struct client *client, enum status st, unsigned *tries) MUST_CHECK;
+/* Calls client_send() for `key` and `query`, and retries as long as client_should_retry() allows.
+ */
+enum status client_send_retrying(struct client *client, const struct http_call_spec *spec,
+                                 const struct key *key, const char *query) MUST_CHECK;
 
 /* Returns whether a response to /admin/status came from the leader. A single master counts as the
  * leader. */
@@ -79,9 +80,9 @@ void client_find_leader(struct client *client);
 /* --- The last response. These results are valid until the next request. --- */
 
 /* Returns the URL of the master that got the request. */
-const char *client_answerer(const struct client *client);
+const char *client_responder(const struct client *client);
 /* Returns the version of the shard list, or 0 if the store has no shards. */
-uint64_t client_list(const struct client *client);
+uint64_t client_map_number(const struct client *client);
 int client_status(const struct client *client);
 const char *client_header(const struct client *client, const char *name);
 void client_each_header(const struct client *client,
@@ -93,7 +94,7 @@ const char *client_body(const struct client *client, size_t *len);
 struct json *client_json(const struct client *client) MUST_CHECK;
 /* Returns a numeric member of a JSON object. Returns 0 if the member is negative, or if it is
  * missing, as it may be in the response of an older server. */
-uint64_t watch_number(const struct json *json, const char *name) MUST_CHECK;
+uint64_t json_unsigned(const struct json *json, const char *name) MUST_CHECK;
 
 /* Appends the first line of the last response's body. Returns false if the body is empty or not
  * meant for people. */

@@ -261,7 +261,7 @@ static bool is_lost(struct get *get)
     enum status st;
     info_init(&info);
     const struct record *record = &info.record;
-    bool lost = info_peek(get->client, &get->key, &info, &st) && record->place_count > 0;
+    bool lost = info_fetch_quietly(get->client, &get->key, &info, &st) && record->place_count > 0;
     for (size_t i = 0; lost && i < record->place_count; i++)
         lost = record_bad_bits(record) & record_place_bit(record, record->places[i]);
     info_free(&info);
@@ -279,8 +279,8 @@ static enum get_outcome get_locate(struct get *get)
     do
         st = buf_ok(&get->avoid) ? client_key_request(get->client, "GET", &get->key, query)
                                  : ST_NO_MEMORY;
-    while (get->download->name && !get->why[0] && (st || !get->download->hurried) &&
-           client_again(get->client, st, &tries));
+    while (get->download->name && !get->why[0] && (st || !get->download->no_busy_retry) &&
+           client_should_retry(get->client, st, &tries));
     int http = st ? 0 : client_status(get->client);
     const char *location = http == 302 ? client_header(get->client, "Location") : NULL;
     if (!location) {
@@ -316,7 +316,7 @@ static void avoid_replica(struct get *get)
     unsigned char digest[MD5_SIZE];
     char middle[16];
     const char *start = buf_text(&get->location);
-    size_t scheme = url_scheme_in(start);
+    size_t scheme = url_scheme_length(start);
     start += scheme;
     if (!scheme || md5_pair(get->key.bytes, get->key.len, NULL, 0, digest))
         return;
@@ -371,7 +371,7 @@ static bool on_data(void *arg, const char *data, size_t len)
                              ? !output_show(&get->output, data + skipped, len - skipped)
                              : !output_write(&get->output, data + skipped, len - skipped);
     get->received += len - skipped;
-    progress_reach(get->download->share, get->received);
+    progress_share_update(get->download->share, get->received);
     return !get->output_failed;
 }
 
@@ -388,11 +388,11 @@ static void save_etag(struct get *get)
 static enum get_outcome get_relayed(struct get *get, struct http_call_spec spec)
 {
     struct buf url = BUF_INIT;
-    buf_adds(&url, client_answerer(get->client));
+    buf_adds(&url, client_responder(get->client));
     key_encode(&url, get->key.bytes, get->key.len);
     buf_adds(&url, "?relay");
     spec.url = buf_text(&url);
-    spec.foreign = false;
+    spec.no_signing = false;
     enum status st = buf_ok(&url) ? http_fetch(get->fetcher, &spec) : ST_NO_MEMORY;
     buf_free(&url);
     if (get->output_failed || interrupt_seen())
@@ -413,10 +413,10 @@ static enum get_outcome get_fetch(struct get *get)
     (void)snprintf(etag, sizeof etag, "If-Range: %s", get->etag);
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&get->location),
-                                        .fields = headers,
+                                        .headers = headers,
                                         /* Do not sign the request: the URL has a ticket, or belongs
                                          * to a fallback store. */
-                                        .foreign = true,
+                                        .no_signing = true,
                                         .write = on_data,
                                         .arg = get,
                                         .connect_timeout_ms = CONNECT_MS,
@@ -538,5 +538,5 @@ enum download_result download_run(const struct download *download)
     md5_free(get.md5);
     buf_free(&get.location);
     buf_free(&get.avoid);
-    return good ? DOWNLOAD_DONE : get.output.full ? DOWNLOAD_NO_ROOM : DOWNLOAD_FAILED;
+    return good ? DOWNLOAD_DONE : get.output.full ? DOWNLOAD_DISK_FULL : DOWNLOAD_FAILED;
 }

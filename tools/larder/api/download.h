@@ -21,13 +21,13 @@ struct download {
     const char *name;
     int dir;
     /* Retry only if the master does not respond, and not if it responds with an error. */
-    bool hurried;
+    bool no_busy_retry;
     /* Fail if the object is not text, and filter control characters for a terminal. */
     bool text_only;
     struct progress_share *share;
 };
 
-enum download_result { DOWNLOAD_DONE, DOWNLOAD_FAILED, DOWNLOAD_NO_ROOM };
+enum download_result { DOWNLOAD_DONE, DOWNLOAD_FAILED, DOWNLOAD_DISK_FULL };
 
 /* Runs the download, and prints an error if it fails. Call interrupt_watch() first. */
 enum download_result download_run(const struct download *download) MUST_CHECK;

@@ -125,12 +125,12 @@ static enum status parse_info(const struct json *json, struct info *info)
     const char *md5 = json_text(json_member(json, "md5"));
     if (md5 && md5_parse(md5, record->md5))
         record->md5[0] = 0;
-    record->few_copies = json_bool(json_member(json, "few"), false);
+    record->under_replicated = json_bool(json_member(json, "few"), false);
     record->suspect = json_bool(json_member(json, "suspect"), false);
     info->under_replicated = json_int(json_member(json, "available"), -1) >= 0;
-    info->available = watch_number(json, "available");
+    info->available = json_unsigned(json, "available");
     record->has_tombstone = json_int(json_member(json, "tombstone"), -1) >= 0;
-    record->tombstone = watch_number(json, "tombstone");
+    record->tombstone = json_unsigned(json, "tombstone");
     if (!st)
         st = parse_locations(json_member(json, "volumes"), record, record_add_place);
     record->bad.missing = parse_bits(json_member(json, "missing"), record);
@@ -151,7 +151,7 @@ static enum status parse_info(const struct json *json, struct info *info)
 enum status info_fetch(struct client *client, const struct key *key, struct info *info)
 {
     enum status st;
-    if (info_peek(client, key, info, &st))
+    if (info_fetch_quietly(client, key, info, &st))
         return ST_OK;
     if (!st && client_status(client) == 404)
         return ST_NOT_FOUND;
@@ -160,7 +160,8 @@ enum status info_fetch(struct client *client, const struct key *key, struct info
     return st ? st : ST_PEER;
 }
 
-bool info_peek(struct client *client, const struct key *key, struct info *info, enum status *st)
+bool info_fetch_quietly(struct client *client, const struct key *key, struct info *info,
+                        enum status *st)
 {
     *st = client_key_request(client, "GET", key, "?record");
     if (*st || client_status(client) != 200)
@@ -295,7 +296,7 @@ bool info_is_elsewhere(const struct info *info)
 bool info_is_misplaced(const struct info *info)
 {
     const struct record *record = &info->record;
-    return info_is_elsewhere(info) || (info_is_visible(record) && record->few_copies);
+    return info_is_elsewhere(info) || (info_is_visible(record) && record->under_replicated);
 }
 
 /* `wanted` is not compared, because it changes whenever a volume goes up or down, even if the key
@@ -309,8 +310,8 @@ bool info_same(const struct info *a, const struct info *b)
         !same_strings(x->places, x->place_count, y->places, y->place_count))
         return false;
     for (size_t i = 0; i < x->garbage.count; i++) {
-        const struct copy *p = &x->garbage.list[i];
-        const struct copy *q = &y->garbage.list[i];
+        const struct garbage_entry *p = &x->garbage.list[i];
+        const struct garbage_entry *q = &y->garbage.list[i];
         if (p->generation != q->generation || strcmp(p->place, q->place) != 0)
             return false;
     }

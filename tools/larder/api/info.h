@@ -33,8 +33,8 @@ void info_free(struct info *info);
 enum status info_fetch(struct client *client, const struct key *key, struct info *info) MUST_CHECK;
 /* Like info_fetch(), but prints nothing, and returns whether it got the record. `*st` is ST_OK if
  * the master responded with an HTTP error. */
-bool info_peek(struct client *client, const struct key *key, struct info *info,
-               enum status *st) MUST_CHECK;
+bool info_fetch_quietly(struct client *client, const struct key *key, struct info *info,
+                        enum status *st) MUST_CHECK;
 
 /* Checks that an index without keys is really empty. A master refuses to list keys if it may have
  * the wrong index. In that case, this prints "could not ACTION" with the reason, and returns

@@ -8,7 +8,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/output.h"
 
-static enum status fetch_page(struct values *list, const char *start)
+static enum status fetch_page(struct object_list *list, const char *start)
 {
     struct buf path = BUF_INIT;
     key_encode(&path, list->prefix->data, list->prefix->len);
@@ -17,9 +17,9 @@ static enum status fetch_page(struct values *list, const char *start)
     unsigned tries = 0;
     do
         st = buf_ok(&path) ? client_request(list->client, "GET", path.data) : ST_NO_MEMORY;
-    while (list->patient && client_again(list->client, st, &tries));
+    while (list->retry && client_should_retry(list->client, st, &tries));
     buf_free(&path);
-    values_free(list);
+    object_list_free(list);
     bool ok = !st && client_status(list->client) == 200;
     list->page = ok ? client_json(list->client) : NULL;
     if (json_is_list(json_member(list->page, "values")))
@@ -31,7 +31,7 @@ static enum status fetch_page(struct values *list, const char *start)
     return st ? st : ST_PEER;
 }
 
-static bool read_item(const struct json *item, struct listed *object)
+static bool read_item(const struct json *item, struct listed_object *object)
 {
     const char *key = json_text(json_member(item, "key"));
     const char *md5 = json_text(json_member(item, "md5"));
@@ -42,10 +42,10 @@ static bool read_item(const struct json *item, struct listed *object)
 }
 
 /* A page can be empty without being the last, so this may have to fetch several. */
-enum status values_next(struct values *list, struct listed *object)
+enum status object_list_next(struct object_list *list, struct listed_object *object)
 {
     const struct json *item;
-    while (!(item = json_item(json_member(list->page, "values"), list->at))) {
+    while (!(item = json_item(json_member(list->page, "values"), list->index))) {
         const char *next = json_text(json_member(list->page, "next"));
         if (list->page && !(next && *next))
             return ST_NOT_FOUND;
@@ -53,7 +53,7 @@ enum status values_next(struct values *list, struct listed *object)
         if (st)
             return st;
     }
-    list->at++;
+    list->index++;
     if (read_item(item, object) &&
         strncmp(object->key.bytes, buf_text(list->prefix), list->prefix->len) == 0)
         return ST_OK;
@@ -61,23 +61,23 @@ enum status values_next(struct values *list, struct listed *object)
     return ST_PEER;
 }
 
-void values_free(struct values *list)
+void object_list_free(struct object_list *list)
 {
     json_free(list->page);
     list->page = NULL;
-    list->at = 0;
+    list->index = 0;
 }
 
 /* Lists one object with the key as the prefix. If the key exists, it sorts first. */
-enum values_found values_find(struct client *client, const struct key *key, struct listed *object,
-                              enum status *st)
+enum object_lookup object_list_find(struct client *client, const struct key *key,
+                                    struct listed_object *object, enum status *st)
 {
     *st = client_key_request(client, "GET", key, "?list&sizes&limit=1");
     struct json *page = !*st && client_status(client) == 200 ? client_json(client) : NULL;
     const struct json *objects = json_member(page, "values");
-    enum values_found found = json_is_list(objects) ? VALUES_ABSENT : VALUES_UNKNOWN;
+    enum object_lookup found = json_is_list(objects) ? OBJECT_ABSENT : OBJECT_UNKNOWN;
     if (read_item(json_item(objects, 0), object) && strcmp(object->key.bytes, key->bytes) == 0)
-        found = VALUES_FOUND;
+        found = OBJECT_FOUND;
     json_free(page);
     return found;
 }

@@ -69,7 +69,7 @@ static size_t read_piece(void *arg, char *to, size_t max)
         return HTTP_READ_ABORT;
     }
     upload->sent += n;
-    progress_reach(upload->share, (uint64_t)upload->sent);
+    progress_share_update(upload->share, (uint64_t)upload->sent);
     return (size_t)n;
 }
 
@@ -118,7 +118,7 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
     upload->sent = 0;
     upload->share = share;
     const struct http_call_spec spec = {.method = "PUT",
-                                        .fields = headers,
+                                        .headers = headers,
                                         .has_body = true,
                                         .body_length = upload->length,
                                         .read = read_piece,

@@ -107,12 +107,12 @@ static enum status stream(struct http_fetcher *fetcher, const char *url, const c
 {
     const struct http_call_spec spec = {.method = "GET",
                                         .url = url,
-                                        .fields = headers,
-                                        .write = sink->take,
+                                        .headers = headers,
+                                        .write = sink->write,
                                         .arg = sink->arg,
                                         .connect_timeout_ms = CONNECT_MS,
                                         .stall_ms = STALL_MS};
-    return fetch_definite(fetcher, &spec, sink->anew, TRIES_LONG, http, why);
+    return fetch_definite(fetcher, &spec, sink->reset, TRIES_LONG, http, why);
 }
 
 /* Returns the spec for a request with an overall timeout. `url` must outlive it. */
@@ -120,7 +120,7 @@ static struct http_call_spec request(const char *method, const struct buf *url)
 {
     return (struct http_call_spec){.method = method,
                                    .url = buf_text(url),
-                                   .fields = internal,
+                                   .headers = internal,
                                    .connect_timeout_ms = CONNECT_MS,
                                    .timeout_ms = RESPONSE_MS};
 }
@@ -232,10 +232,10 @@ static void parse_attributes(const struct json *entry, struct listing_item *item
     if (md5 && md5_parse(md5, item->md5))
         item->md5[0] = 0;
     item->has_expected = json_int(json_member(entry, "expected"), -1) >= 0;
-    item->expected = watch_number(entry, "expected");
+    item->expected = json_unsigned(entry, "expected");
     item->unlinked = json_bool(json_member(entry, "unlinked"), false);
     item->unreadable = json_bool(json_member(entry, "unreadable"), false);
-    item->created = watch_number(entry, "created");
+    item->created = json_unsigned(entry, "created");
     if (!item->created)
         item->created = parse_date(json_text(json_member(entry, "mtime")));
 }
@@ -257,7 +257,7 @@ bool listing_item(const struct listing *listing, size_t i, struct listing_item *
     }
     if (strcmp(type, "file") != 0)
         return false;
-    item->size = watch_number(entry, "size");
+    item->size = json_unsigned(entry, "size");
     parse_attributes(entry, item);
     return true;
 }
@@ -275,7 +275,7 @@ static enum status admin_request(struct http_fetcher *fetcher, const char *metho
     buf_addf(&url, "%s%s/admin/%s", url_scheme(), volume, path);
     const char *const headers[] = {internal[0], header, NULL};
     struct http_call_spec spec = request(method, &url);
-    spec.fields = headers;
+    spec.headers = headers;
     if (tries == TRIES_QUICK)
         spec.timeout_ms = PROMPT_MS;
     *json = NULL;
@@ -385,7 +385,7 @@ static enum status head(struct http_fetcher *fetcher, const char *location, cons
             : fetch_definite(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
     if (!st && http == 200) {
         const char *md5 = http_fetch_header(fetcher, "Content-MD5");
-        replica->there = true;
+        replica->exists = true;
         if (!decimal_parse(http_fetch_header(fetcher, "Content-Length"), &replica->size))
             replica->size = 0;
         if (!md5 || md5_parse(md5, replica->md5))
@@ -460,7 +460,7 @@ enum status volume_read(struct http_fetcher *fetcher, const char *location, cons
     if (!st && http == 200)
         st = reading.md5 ? md5_finish(reading.md5, digest) : ST_NO_MEMORY;
     if (!st && http == 200) {
-        *replica = (struct volume_copy){.there = true, .size = reading.size};
+        *replica = (struct volume_copy){.exists = true, .size = reading.size};
         md5_hex(digest, replica->md5);
     }
     md5_free(reading.md5);

@@ -72,9 +72,9 @@ enum status volume_health(struct http_fetcher *fetcher, const char *volume, unsi
 
 /* Receives a response body as it arrives. */
 struct volume_sink {
-    void (*anew)(void *arg); /* Called before each attempt, to discard the data received so far. */
+    void (*reset)(void *arg); /* Called before each attempt, to discard the data received so far. */
     /* Returns false to abort the request with ST_CLOSED. */
-    bool (*take)(void *arg, const char *data, size_t len);
+    bool (*write)(void *arg, const char *data, size_t len);
     void *arg;
 };
 
@@ -99,7 +99,7 @@ enum status volume_scrub(struct http_fetcher *fetcher, const char *volume, bool 
 /* --- Single replicas --- */
 
 struct volume_copy {
-    bool there;
+    bool exists;
     uint64_t size;
     char md5[MD5_HEX + 1]; /* The MD5 in hex, or "" if the server did not report one. */
 };

@@ -40,35 +40,36 @@ enum {
 
 /* --- Polling --- */
 
-uint64_t watch_below(const struct json *status)
+uint64_t report_under_replicated(const struct json *status)
 {
     const struct json *census = json_member(status, "census");
-    return watch_number(census, "below") + watch_number(census, "own_below");
+    return json_unsigned(census, "below") + json_unsigned(census, "own_below");
 }
 
-bool watch_is_counting(const struct json *status)
+bool report_is_counting(const struct json *status)
 {
     return !json_bool(json_member(json_member(status, "census"), "whole"), true);
 }
 
-const char *watch_problem(const struct json *status)
+const char *report_worst_problem(const struct json *status)
 {
     return json_text(json_member(json_item(json_member(status, "problems"), 0), "problem"));
 }
 
-void watch_tell_move(struct buf *out, const struct json *move)
+void report_describe_move(struct buf *out, const struct json *move)
 {
-    uint64_t joins = watch_number(move, "joins"), awaited = watch_number(move, "awaited");
+    uint64_t joins = json_unsigned(move, "joins"), awaited = json_unsigned(move, "awaited");
     progress_counts(out,
                     joins ? "shard # is joining: # of about # keys checked, # moved"
                           : "shard # is leaving: # of about # keys moved",
-                    (uint64_t[]){joins + watch_number(move, "leaves"), watch_number(move, "passed"),
-                                 watch_number(move, "total"), watch_number(move, "moved")});
+                    (uint64_t[]){joins + json_unsigned(move, "leaves"),
+                                 json_unsigned(move, "passed"), json_unsigned(move, "total"),
+                                 json_unsigned(move, "moved")});
     if (awaited)
         progress_counts(out, "; waiting for shard #", &awaited);
 }
 
-enum status watch_fetch(struct client *client, const char *path, struct json **json)
+enum status wait_fetch_json(struct client *client, const char *path, struct json **json)
 {
     uint64_t began = loop_now_ms();
     enum status st;
@@ -104,20 +105,20 @@ static uint64_t count_in_state(const struct json *json, const char *name, const 
 
 /* Updates the members of `state` that concern shards. The store has completed a round once every
  * shard has completed one. */
-static void update_shard_state(const struct json *status, const struct watch_state *before,
-                               struct watch_state *state)
+static void update_shard_state(const struct json *status, const struct wait_state *before,
+                               struct wait_state *state)
 {
     const struct json *shards = json_member(status, "shards");
     size_t count = json_count(shards) < SHARDS_MAX ? json_count(shards) : SHARDS_MAX;
     bool round_ended = true;
     state->moving = json_member(status, "move") != NULL;
     state->disturbed = before->disturbed || state->moving;
-    state->list = before->list;
+    state->map_number = before->map_number;
     for (size_t i = 0; i < count; i++) {
-        uint64_t rounds = watch_number(json_item(shards, i), "rounds");
+        uint64_t rounds = json_unsigned(json_item(shards, i), "rounds");
         round_ended &= rounds > before->shard_rounds[i];
         state->disturbed |= rounds < before->shard_rounds[i] ||
-                            watch_number(json_item(shards, i), "list") != state->list;
+                            json_unsigned(json_item(shards, i), "list") != state->map_number;
         state->shard_rounds[i] = rounds;
     }
     for (size_t i = 0; i < count; i++)
@@ -138,7 +139,7 @@ static enum status wait_for_shards(struct client *client, struct json **status)
     enum status st = ST_OK;
     for (bool first = true; !st && json_bool(json_member(*status, "partial"), false);
          first = false) {
-        const char *why = watch_problem(*status);
+        const char *why = report_worst_problem(*status);
         bool late =
             loop_now_ms() - began > OFFLINE_MS || count_in_state(*status, "shards", "restored");
         if (first || late)
@@ -148,56 +149,56 @@ static enum status wait_for_shards(struct client *client, struct json **status)
             return ST_SHARD_UNAVAILABLE;
         json_free(*status);
         interrupt_sleep(OFFLINE_PAUSE_MS);
-        st = watch_fetch(client, "/admin/status", status);
+        st = wait_fetch_json(client, "/admin/status", status);
     }
     return st;
 }
 
 /* Fetches the leader's status and updates `state`. A follower's status is useless, because
  * followers do no background work, so their counters never change. */
-static enum status poll_status(struct client *client, struct watch_state *state)
+static enum status poll_status(struct client *client, struct wait_state *state)
 {
     struct json *json = NULL;
     if (!client) {
-        *state = (struct watch_state){0};
+        *state = (struct wait_state){0};
         return interrupt_seen() ? ST_CLOSED : ST_OK;
     }
     uint64_t began = loop_now_ms();
-    enum status st = watch_fetch(client, "/admin/status", &json);
+    enum status st = wait_fetch_json(client, "/admin/status", &json);
     while (!st && !client_is_leader(json) && loop_now_ms() - began < OFFLINE_MS) {
         json_free(json);
         client_find_leader(client);
-        st = watch_fetch(client, "/admin/status", &json);
+        st = wait_fetch_json(client, "/admin/status", &json);
         if (!st && !client_is_leader(json)) /* An election is in progress. */
             interrupt_sleep(OFFLINE_PAUSE_MS);
     }
     if (!st)
         st = wait_for_shards(client, &json);
-    const struct watch_state before = *state;
+    const struct wait_state before = *state;
     const struct json *repair = json_member(json, "repair");
     const struct json *sweep = json_member(json, "sweep");
     const struct json *audit = json_member(json, "audit");
-    *state = (struct watch_state){
-        .work = watch_number(json, "work"),
-        .settled = watch_number(json, "settled"),
-        .queue = watch_number(repair, "queue"),
-        .unrepairable = watch_number(repair, "unrepairable"),
-        .rounds = watch_number(repair, "rounds"),
-        .replicas = watch_number(json, "replicas"),
+    *state = (struct wait_state){
+        .work = json_unsigned(json, "work"),
+        .settled = json_unsigned(json, "settled"),
+        .queue = json_unsigned(repair, "queue"),
+        .unrepairable = json_unsigned(repair, "unrepairable"),
+        .rounds = json_unsigned(repair, "rounds"),
+        .replicas = json_unsigned(json, "replicas"),
         .sweeping = json_bool(json_member(sweep, "running"), false),
         .auditing = json_bool(json_member(audit, "running"), false),
         .restored = json_bool(json_member(json, "restored"), false),
-        .sweep_keys = watch_number(sweep, "keys"),
-        .sweep_flagged = watch_number(sweep, "flagged"),
-        .sweep_finished = watch_number(sweep, "finished"),
-        .counting = watch_is_counting(json),
-        .counted = watch_number(json_member(json, "census"), "counted"),
-        .below = watch_below(json),
-        .count_age = watch_number(json_member(json, "census"), "age_seconds"),
-        .audit_keys = watch_number(audit, "keys"),
-        .audit_suspects = watch_number(audit, "suspects"),
-        .audit_files = watch_number(audit, "files"),
-        .audit_orphans = watch_number(audit, "orphans"),
+        .sweep_keys = json_unsigned(sweep, "keys"),
+        .sweep_flagged = json_unsigned(sweep, "flagged"),
+        .sweep_finished = json_unsigned(sweep, "finished"),
+        .counting = report_is_counting(json),
+        .counted = json_unsigned(json_member(json, "census"), "counted"),
+        .under_replicated = report_under_replicated(json),
+        .count_age = json_unsigned(json_member(json, "census"), "age_seconds"),
+        .audit_keys = json_unsigned(audit, "keys"),
+        .audit_suspects = json_unsigned(audit, "suspects"),
+        .audit_files = json_unsigned(audit, "files"),
+        .audit_orphans = json_unsigned(audit, "orphans"),
     };
     if (json_member(json, "shards"))
         update_shard_state(json, &before, state);
@@ -227,7 +228,7 @@ static uint64_t stalled_ms(struct pace *pace, uint64_t number, uint64_t rounds)
 
 /* Returns true if the work has stalled for longer than the limit, or has stalled briefly while
  * there are too few writable volumes. It then prints an error that begins with `what`. */
-static bool is_stuck(struct client *client, const struct watch_state *state, uint64_t stall_ms,
+static bool is_stuck(struct client *client, const struct wait_state *state, uint64_t stall_ms,
                      uint64_t stall_limit_ms, const char *what)
 {
     struct json *volumes;
@@ -235,7 +236,7 @@ static bool is_stuck(struct client *client, const struct watch_state *state, uin
     bool stuck = stall_ms > stall_limit_ms;
     if (!stuck && stall_ms < VOLUME_CHECK_MS)
         return false;
-    enum status st = watch_fetch(client, "/admin/volumes", &volumes);
+    enum status st = wait_fetch_json(client, "/admin/volumes", &volumes);
     uint64_t writable = count_in_state(volumes, "volumes", "up"); /* No other state is writable. */
     json_free(volumes);
     bool too_few = !st && writable < state->replicas;
@@ -256,15 +257,15 @@ static bool is_stuck(struct client *client, const struct watch_state *state, uin
 
 /* --- Waiting --- */
 
-enum watch_end watch_wait(struct client *client, const struct watch_job *job,
-                          struct watch_state *state)
+enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
+                              struct wait_state *state)
 {
     char what[VOLUME_NAME_MAX + 80];
     struct pace pace = {.least = UINT64_MAX, .since_ms = loop_now_ms()};
     struct progress *progress = job->label ? progress_new(job->label, job->unit, 0) : NULL;
-    *state = (struct watch_state){.list = client ? client_list(client) : 0};
+    *state = (struct wait_state){.map_number = client ? client_map_number(client) : 0};
     enum status st = progress || !job->label ? poll_status(client, state) : ST_NO_MEMORY;
-    enum watch_end end = WATCH_DONE;
+    enum wait_result end = WAIT_DONE;
     int64_t left = 0;
     while (!st && (left = job->left(job->arg, state, progress)) > 0) {
         /* During a move, keys may be counted twice or may not have been swept yet, so do not look
@@ -277,8 +278,8 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
             output_error("the master does not check, repair or move objects, because its index is "
                          "restored or outdated; run 'larder status' for instructions");
         if (state->restored ||
-            (job->what && is_stuck(client, state, stall, job->patience_ms, what))) {
-            end = WATCH_STUCK;
+            (job->what && is_stuck(client, state, stall, job->stall_limit_ms, what))) {
+            end = WAIT_STUCK;
             break;
         }
         interrupt_sleep(PAUSE_MS);
@@ -288,8 +289,8 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
     if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
     if (st == ST_CLOSED || (left < 0 && interrupt_seen()))
-        return WATCH_INTERRUPTED;
-    return st || left < 0 ? WATCH_FAILED : end;
+        return WAIT_INTERRUPTED;
+    return st || left < 0 ? WAIT_FAILED : end;
 }
 
 /* Tracks the master's rounds during a wait. */
@@ -304,7 +305,7 @@ struct rounds {
 /* Returns whether the master has completed a round that began during the wait. That takes two
  * rounds, because the current one began earlier. The count starts over if the master restarts, or
  * while keys and their work are moving between shards. */
-static bool has_full_round(struct rounds *rounds, const struct watch_state *state)
+static bool has_full_round(struct rounds *rounds, const struct wait_state *state)
 {
     if (!rounds->target || state->moving || state->rounds + 2 < rounds->target) {
         rounds->target = state->rounds + 2;
@@ -315,7 +316,7 @@ static bool has_full_round(struct rounds *rounds, const struct watch_state *stat
 
 /* Returns the number of keys that still need repair. The queue length is updated only once per
  * round, so the progress indicator also uses the count of settled keys. */
-static int64_t left_in_queue(void *arg, const struct watch_state *state, struct progress *progress)
+static int64_t left_in_queue(void *arg, const struct wait_state *state, struct progress *progress)
 {
     struct rounds *rounds = arg;
     bool complete = has_full_round(rounds, state);
@@ -332,47 +333,47 @@ static int64_t left_in_queue(void *arg, const struct watch_state *state, struct 
     return complete ? (int64_t)state->queue : INT64_MAX;
 }
 
-enum watch_end watch_repairs(struct client *client, uint64_t stall_limit_ms)
+enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit_ms)
 {
     struct rounds rounds = {0};
-    struct watch_state state;
-    const struct watch_job job = {.label = "repairing",
-                                  .unit = "keys",
-                                  .left = left_in_queue,
-                                  .arg = &rounds,
-                                  .what = "keys still need repair",
-                                  .patience_ms = stall_limit_ms};
-    enum watch_end end = watch_wait(client, &job, &state);
-    if (end != WATCH_DONE || !state.queue)
+    struct wait_state state;
+    const struct wait_job job = {.label = "repairing",
+                                 .unit = "keys",
+                                 .left = left_in_queue,
+                                 .arg = &rounds,
+                                 .what = "keys still need repair",
+                                 .stall_limit_ms = stall_limit_ms};
+    enum wait_result end = wait_for_job(client, &job, &state);
+    if (end != WAIT_DONE || !state.queue)
         return end;
     if (state.queue == 1)
         output_error("1 key still needs repair, but no intact replica of it is known");
     else
         output_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
                      state.queue);
-    (void)!watch_count(client,
-                       /* Wait for the count, so that the master's list of problems includes these
-                        * keys. */
-                       VOLUME_CHECK_MS);
-    return WATCH_STUCK;
+    (void)!wait_for_count(client,
+                          /* Wait for the count, so that the master's list of problems includes
+                           * these keys. */
+                          VOLUME_CHECK_MS);
+    return WAIT_STUCK;
 }
 
-static int64_t still_counting(void *arg, const struct watch_state *state,
+static int64_t still_counting(void *arg, const struct wait_state *state,
                               struct progress *progress UNUSED)
 {
     const uint64_t *until_ms = arg;
     return state->counting && !state->moving && loop_now_ms() < *until_ms;
 }
 
-bool watch_count(struct client *client, uint64_t timeout_ms)
+bool wait_for_count(struct client *client, uint64_t timeout_ms)
 {
     uint64_t until_ms = loop_now_ms() + timeout_ms;
-    struct watch_state state;
-    const struct watch_job job = {.left = still_counting, .arg = &until_ms};
-    return watch_wait(client, &job, &state) == WATCH_DONE && !state.counting;
+    struct wait_state state;
+    const struct wait_job job = {.left = still_counting, .arg = &until_ms};
+    return wait_for_job(client, &job, &state) == WAIT_DONE && !state.counting;
 }
 
-static int64_t any_work_left(void *arg, const struct watch_state *state,
+static int64_t any_work_left(void *arg, const struct wait_state *state,
                              struct progress *progress UNUSED)
 {
     struct rounds *rounds = arg;
@@ -380,10 +381,10 @@ static int64_t any_work_left(void *arg, const struct watch_state *state,
 }
 
 /* This shows no progress, because it is only a short wait at the end of a command. */
-enum watch_end watch_settle(struct client *client, uint64_t timeout_ms)
+enum wait_result wait_until_idle(struct client *client, uint64_t timeout_ms)
 {
     struct rounds rounds = {.until_ms = loop_now_ms() + timeout_ms};
-    struct watch_state state;
-    const struct watch_job job = {.left = any_work_left, .arg = &rounds};
-    return watch_wait(client, &job, &state);
+    struct wait_state state;
+    const struct wait_job job = {.left = any_work_left, .arg = &rounds};
+    return wait_for_job(client, &job, &state);
 }

@@ -18,7 +18,7 @@ struct progress;
 
 /* The state of the background work, as /admin/status reports it. A round is one pass of the
  * master's janitor over all keys that have work. */
-struct watch_state {
+struct wait_state {
     /* The number of keys that have work of any kind, and the number whose work has been
      * completed. */
     uint64_t work, settled;
@@ -30,73 +30,73 @@ struct watch_state {
     bool sweeping, auditing;
     bool restored; /* Whether the index is restored or outdated, which stops all background work. */
     uint64_t sweep_keys, sweep_flagged, sweep_finished;
-    bool counting;      /* Whether the master is still counting the replicas of all keys. */
-    uint64_t counted;   /* The number of keys counted so far. */
-    uint64_t below;     /* The number of under-replicated keys, including internal keys. */
-    uint64_t count_age; /* The age of the count in seconds, rounded down. */
+    bool counting;             /* Whether the master is still counting the replicas of all keys. */
+    uint64_t counted;          /* The number of keys counted so far. */
+    uint64_t under_replicated; /* The number of under-replicated keys, including internal keys. */
+    uint64_t count_age;        /* The age of the count in seconds, rounded down. */
     uint64_t audit_keys, audit_suspects, audit_files, audit_orphans;
     /* The remaining members are used only if the store has shards. */
     bool moving;    /* Whether keys are moving between shards. */
     bool disturbed; /* Whether keys have moved or a shard has restarted since the wait began. */
-    uint64_t list;  /* The version of the shard list when the wait began. */
+    uint64_t map_number; /* The version of the shard list when the wait began. */
     /* Each shard's number of rounds when `rounds` last increased. */
     uint64_t shard_rounds[SHARDS_MAX];
 };
 
 /* Fetches a JSON document from the master, and retries for up to a minute. The caller frees *json.
  * Prints an error on failure, unless it returns ST_CLOSED because of a signal. */
-enum status watch_fetch(struct client *client, const char *path, struct json **json) MUST_CHECK;
+enum status wait_fetch_json(struct client *client, const char *path, struct json **json) MUST_CHECK;
 
 /* Returns the number of under-replicated keys, including internal keys, from /admin/status. */
-uint64_t watch_below(const struct json *status) MUST_CHECK;
+uint64_t report_under_replicated(const struct json *status) MUST_CHECK;
 /* Returns whether /admin/status shows that the master is still counting those keys. */
-bool watch_is_counting(const struct json *status) MUST_CHECK;
+bool report_is_counting(const struct json *status) MUST_CHECK;
 
 /* Returns the most serious problem in a response to /admin/status, or NULL if there is none. */
-const char *watch_problem(const struct json *status);
+const char *report_worst_problem(const struct json *status);
 /* Appends a description of the status's "move" member, such as "shard 2 is joining: …". */
-void watch_tell_move(struct buf *out, const struct json *move);
+void report_describe_move(struct buf *out, const struct json *move);
 
-enum watch_end {
-    WATCH_DONE,
-    WATCH_STUCK,       /* The work cannot make progress. The reason was printed. */
-    WATCH_INTERRUPTED, /* A signal arrived. */
-    WATCH_FAILED       /* An error was printed. */
+enum wait_result {
+    WAIT_DONE,
+    WAIT_STUCK,       /* The work cannot make progress. The reason was printed. */
+    WAIT_INTERRUPTED, /* A signal arrived. */
+    WAIT_FAILED       /* An error was printed. */
 };
 
 /* Describes the background work to wait for. */
-struct watch_job {
+struct wait_job {
     /* The text for the progress indicator. If `label` is NULL, no progress is shown. */
     const char *label, *unit;
     /* Called after each poll. Updates the progress indicator, and returns the amount of work left,
      * or 0 when the work is done. To fail the wait, it prints an error and returns a negative
      * number. */
-    int64_t (*left)(void *arg, const struct watch_state *state, struct progress *progress);
+    int64_t (*left)(void *arg, const struct wait_state *state, struct progress *progress);
     void *arg;
     /* The text after the number in the error for a stall, such as "keys still need repair". If it
      * is NULL, stalls are not detected. */
     const char *what;
-    /* The wait ends with WATCH_STUCK if the amount left has not decreased for this long. */
-    uint64_t patience_ms;
+    /* The wait ends with WAIT_STUCK if the amount left has not decreased for this long. */
+    uint64_t stall_limit_ms;
 };
 
 /* Waits until no work is left, and stores the last state in *state. An unresponsive master is
  * retried for up to a minute. If `client` is NULL, the master is not polled, and job->left() must
  * get the progress from another source. */
-enum watch_end watch_wait(struct client *client, const struct watch_job *job,
-                          struct watch_state *state) MUST_CHECK;
+enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
+                              struct wait_state *state) MUST_CHECK;
 
-/* Waits until no key needs repair, and shows the progress. Returns WATCH_STUCK if the queue has not
+/* Waits until no key needs repair, and shows the progress. Returns WAIT_STUCK if the queue has not
  * shrunk for `stall_limit_ms`, if there are too few writable volumes, or if the remaining keys have
  * no intact replica. */
-enum watch_end watch_repairs(struct client *client, uint64_t stall_limit_ms) MUST_CHECK;
+enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit_ms) MUST_CHECK;
 
 /* Waits up to `timeout_ms` for the master to count the replicas of all keys. Returns false if it is
  * still counting, or if the wait failed. */
-bool watch_count(struct client *client, uint64_t timeout_ms) MUST_CHECK;
+bool wait_for_count(struct client *client, uint64_t timeout_ms) MUST_CHECK;
 
 /* Waits until the master has no work left, which means that old replicas are deleted. Also returns
- * WATCH_DONE after `timeout_ms`. */
-enum watch_end watch_settle(struct client *client, uint64_t timeout_ms) MUST_CHECK;
+ * WAIT_DONE after `timeout_ms`. */
+enum wait_result wait_until_idle(struct client *client, uint64_t timeout_ms) MUST_CHECK;
 
 #endif

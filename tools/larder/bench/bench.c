@@ -85,7 +85,7 @@ struct worker {
     uint64_t ticked_ns; /* The time of the last check for timeouts. */
     int timer;          /* A timerfd that fires when the next operation is due in an open loop. */
     uint64_t timer_ns;  /* The time for which the timer is set. */
-    struct benchtally stats;
+    struct benchstats stats;
     struct benchthread thread;
 };
 
@@ -236,7 +236,7 @@ static struct worker *worker_new(struct run *run, unsigned number, unsigned clie
     worker->random = run->plan->seed + number;
     worker->timer = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     worker->thread.plan = run->plan;
-    worker->thread.tally = &worker->stats;
+    worker->thread.stats = &worker->stats;
     worker->thread.servers[0] = run->server;
     worker->thread.server_count = 1;
     if (benchthread_begin(&worker->thread, clients) && worker->timer >= 0 &&
@@ -289,11 +289,11 @@ static bool run_workers(struct run *run, struct worker **workers, unsigned count
  * elapsed time ends now. */
 static int report(const struct run *run, struct worker **workers, bool json)
 {
-    static struct benchtally total; /* Too large for the stack. */
+    static struct benchstats total; /* Too large for the stack. */
     struct buf out = BUF_INIT;
     bool interrupted = atomic_load(&run->stop);
     for (unsigned i = 0; i < run->plan->threads; i++)
-        benchtally_merge(&total, &workers[i]->stats);
+        benchstats_merge(&total, &workers[i]->stats);
     uint64_t last = interrupted ? bench_now() : total.last_ns;
     uint64_t elapsed = last > run->start_ns ? last - run->start_ns : 0;
     benchreport(run->plan, &total, elapsed, interrupted, json, &out);

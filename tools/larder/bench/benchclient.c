@@ -87,7 +87,7 @@ struct benchclient {
     /* The request consists of `head` (the request line and headers) and, for a PUT, the object. */
     enum bench_op op; /* The operation that this step performs. */
     struct buf key;   /* The key, without percent-encoding. */
-    struct benchvalue object;
+    struct benchobject object;
     struct buf head;
     uint64_t sent, total; /* The bytes sent so far, and the size of the request with its body. */
     /* The response, and the results of checking its body. */
@@ -129,7 +129,7 @@ static void become_idle(struct benchclient *client)
 
 static void finish(struct benchclient *client)
 {
-    client->thread->tally->last_ns = client->thread->now_ns;
+    client->thread->stats->last_ns = client->thread->now_ns;
     become_idle(client);
 }
 
@@ -139,15 +139,15 @@ PRINTF_LIKE(3, 4)
 static void fail(struct benchclient *client, enum bench_fault fault, const char *format, ...)
 {
     struct benchthread *thread = client->thread;
-    char why[BENCHTALLY_EXAMPLE];
-    char text[BENCHTALLY_EXAMPLE];
+    char why[BENCHSTATS_EXAMPLE];
+    char text[BENCHSTATS_EXAMPLE];
     va_list args;
     va_start(args, format);
     (void)vsnprintf(why, sizeof why, format, args);
     va_end(args);
     (void)snprintf(text, sizeof text, "%.60s at %.60s: %.120s", buf_text(&client->key),
                    thread->servers[client->conn - client->conns].name, why);
-    benchtally_fail(thread->tally, fault, client->response.status, text);
+    benchstats_fail(thread->stats, fault, client->response.status, text);
     thread->now_ns = bench_now();
     if (fault == BENCH_CONNECT || fault == BENCH_LOCAL) {
         client->state = PAUSING;
@@ -190,7 +190,7 @@ const char *benchserver_resolve(struct benchserver *server, const char *name, si
  * success, or the reason for the failure. */
 static const char *try_handshake(const struct benchserver *server, int fd)
 {
-    static char why[HTTP_TLS_WHY];
+    static char why[HTTP_TLS_WHY_SIZE];
     struct http_tls *tls = http_tls_connect(fd, server->host);
     if (!tls)
         return strerror(ENOMEM);
@@ -346,7 +346,7 @@ void benchclient_start(struct benchthread *thread, uint64_t number, uint64_t ind
     client->until_ns = thread->now_ns + plan->timeout_ms * 1000000ULL;
     buf_clear(&client->key);
     benchplan_key(plan, index, &client->key);
-    benchvalue_of(plan, buf_text(&client->key), client->key.len, &client->object);
+    benchobject_of(plan, buf_text(&client->key), client->key.len, &client->object);
     step_begin(client);
 }
 
@@ -359,7 +359,7 @@ static int first_server(struct benchclient *client)
     const char *why;
     if (!map || !map->number)
         return 0;
-    struct shard_way way = shard_map_way(map, buf_text(&client->key), client->key.len);
+    struct shard_route way = shard_map_route(map, buf_text(&client->key), client->key.len);
     const struct shard *shard = shard_map_find(map, way.to);
     int server = shard && shard->name != map->self
                      ? server_of(client->thread, shard->masters, strcspn(shard->masters, ","), &why)
@@ -444,8 +444,8 @@ static size_t gather(const struct benchclient *client, struct iovec *pieces)
         at = head;
     }
     for (; at < client->total && count < PIECES; at += pieces[count++].iov_len)
-        pieces[count] = benchvalue_piece(client->thread->plan, &client->object, at - head,
-                                         client->total - head);
+        pieces[count] = benchobject_piece(client->thread->plan, &client->object, at - head,
+                                          client->total - head);
     return count;
 }
 
@@ -540,7 +540,7 @@ static void check_body(void *arg, uint64_t offset, const char *data, size_t len)
             buf_add(&client->list, data, len);
     } else if (is_object(client) && offset < size) {
         size_t more = len < size - offset ? len : (size_t)(size - offset);
-        if (!benchvalue_matches(plan, &client->object, offset, data, more))
+        if (!benchobject_matches(plan, &client->object, offset, data, more))
             client->wrong_at = offset;
     }
 }
@@ -571,7 +571,7 @@ static bool receive(struct benchclient *client)
     else if (drop)
         response_parser_skip(response, (size_t)got);
     else if (response_parser_feed(response, scratch, (size_t)got) < (size_t)got)
-        response_parser_spoil(response); /* Extra bytes followed the response. */
+        response_parser_fail(response); /* Extra bytes followed the response. */
     return true;
 }
 
@@ -595,14 +595,14 @@ static void connection_lost(struct benchclient *client)
 {
     struct response_parser *response = &client->response;
     conn_close(client->conn);
-    if (!response->cut) {
+    if (!response->truncated) {
         fail(client, BENCH_MALFORMED, "what came is no HTTP, or has a head of more than 16 KiB");
     } else if (!client->conn->used || response->begun) {
         fail(client, BENCH_BROKEN, "the connection ended before the answer did");
     } else {
-        client->thread->tally->reconnects++;
+        client->thread->stats->reconnects++;
         client->sent = 0;
-        response_parser_begin(response, response->to_head);
+        response_parser_begin(response, response->head_request);
         request_send(client);
     }
 }
@@ -619,11 +619,13 @@ static enum status check_md5(const struct benchclient *client, const char *md5)
     char expected[MD5_HEX + 1];
     uint64_t size = client->object.size;
     if (plan->any_size)
-        size = response->status != 200 ? 0 : response->to_head ? response->length : response->got;
+        size = response->status != 200  ? 0
+               : response->head_request ? response->length
+                                        : response->received;
     if (!md5 || !client->sampled || !size ||
         (size > SAMPLE_MD5_MAX && plan->check != BENCH_CHECK_ALL))
         return ST_OK;
-    if (!benchvalue_md5(plan, &client->object, size, expected))
+    if (!benchobject_md5(plan, &client->object, size, expected))
         return ST_INTERNAL;
     return md5_parse(md5, sent) == 0 && strcmp(sent, expected) == 0 ? ST_OK : ST_DIGEST;
 }
@@ -656,8 +658,8 @@ static void response_complete(struct benchclient *client)
 {
     const struct response_parser *response = &client->response;
     const char *md5 = client->sampled ? response_parser_header(response, "Content-MD5") : NULL;
-    uint64_t length = response->to_head ? response->length : response->got;
-    bool any_length = client->thread->plan->any_size || (response->to_head && !length);
+    uint64_t length = response->head_request ? response->length : response->received;
+    bool any_length = client->thread->plan->any_size || (response->head_request && !length);
     enum status st;
     client->conn->used = true;
     /* If the server responded early, it would treat the next request as the rest of this one. */
@@ -694,7 +696,7 @@ static void response_complete(struct benchclient *client)
              "--seed and --prefix?)",
              md5);
     else if (is_list(client) && !list_is_valid(client))
-        fail(client, BENCH_DISORDER, "the list is no JSON, or its keys are in disorder");
+        fail(client, BENCH_BAD_LIST, "the list is no JSON, or its keys are in disorder");
     else
         step_ended(client);
 }
@@ -706,8 +708,8 @@ static void redirected(struct benchclient *client)
     const char *why = "not to HOST:PORT/PATH of the same scheme, or more than 50 times";
     const char *path = NULL;
     int server = -1;
-    if (location && url_scheme_in(location) && client->hops++ < HOPS_MAX) {
-        const char *name = location + url_scheme_in(location);
+    if (location && url_scheme_length(location) && client->hops++ < HOPS_MAX) {
+        const char *name = location + url_scheme_length(location);
         path = strchr(name, '/');
         server = path ? server_of(client->thread, name, (size_t)(path - name), &why) : -1;
     }
@@ -723,21 +725,21 @@ static void redirected(struct benchclient *client)
  * cycle fails, the operation counts as an error, but the earlier steps stay in their histograms. */
 static void step_ended(struct benchclient *client)
 {
-    struct benchtally *stats = client->thread->tally;
+    struct benchstats *stats = client->thread->stats;
     uint64_t now = client->thread->now_ns = bench_now();
     if (client->op == BENCH_PUT)
         stats->bytes += client->object.size;
     else if (client->response.status == 200)
-        stats->bytes += client->response.got;
+        stats->bytes += client->response.received;
     if (client->thread->plan->op == BENCH_CYCLE) {
         benchhist_add(&stats->steps[client->step], now - client->step_ns);
-        if (++client->step < BENCHTALLY_STEPS) {
+        if (++client->step < BENCHSTATS_STEPS) {
             step_begin(client);
             return;
         }
     }
     stats->operations++;
-    benchhist_add(&stats->whole, now - client->intended_ns);
+    benchhist_add(&stats->latency, now - client->intended_ns);
     finish(client);
 }
 

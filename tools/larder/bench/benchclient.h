@@ -14,7 +14,7 @@
 #include "tools/larder/bench/benchplan.h"
 
 struct benchclient;
-struct benchtally;
+struct benchstats;
 
 /* The most servers that one thread can use, and the most bytes that are read in one call. */
 enum { BENCHCLIENT_SERVERS = 64, BENCHCLIENT_SCRATCH = 128 * 1024 };
@@ -42,7 +42,7 @@ uint64_t bench_now(void);
  * server before calling benchthread_begin(). */
 struct benchthread {
     const struct benchplan *plan;
-    struct benchtally *tally;
+    struct benchstats *stats;
     /* Server 0 is the plan's server. The others are added from the shard map and from redirects. */
     struct benchserver servers[BENCHCLIENT_SERVERS];
     int server_count;

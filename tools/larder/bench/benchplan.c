@@ -147,8 +147,8 @@ bool benchplan_fill(struct benchplan *plan)
 
 /* The size is derived from the key's hash, so that a later run can compute it for any key, in any
  * order. */
-void benchvalue_of(const struct benchplan *plan, const void *key, size_t len,
-                   struct benchvalue *object)
+void benchobject_of(const struct benchplan *plan, const void *key, size_t len,
+                    struct benchobject *object)
 {
     /* The hash is FNV-1a. Its high bits are poorly distributed, so bench_random() mixes the
      * result. */
@@ -158,16 +158,16 @@ void benchvalue_of(const struct benchplan *plan, const void *key, size_t len,
         hash = (hash ^ bytes[i]) * 0x100000001b3ULL;
     object->hash = bench_random(&hash);
     object->size = benchsize_of(&plan->size, object->hash);
-    for (size_t i = 0; i < BENCHVALUE_FRONT; i++)
+    for (size_t i = 0; i < BENCHOBJECT_FRONT; i++)
         object->front[i] = (unsigned char)(object->hash >> (56 - 8 * i));
 }
 
-struct iovec benchvalue_piece(const struct benchplan *plan, const struct benchvalue *object,
-                              uint64_t offset, uint64_t end)
+struct iovec benchobject_piece(const struct benchplan *plan, const struct benchobject *object,
+                               uint64_t offset, uint64_t end)
 {
     const unsigned char *at = object->front + offset;
-    uint64_t available = BENCHVALUE_FRONT - offset;
-    if (offset >= BENCHVALUE_FRONT) {
+    uint64_t available = BENCHOBJECT_FRONT - offset;
+    if (offset >= BENCHOBJECT_FRONT) {
         size_t start = (size_t)((object->hash + offset) % PERIOD);
         at = plan->sequence + start;
         available = PERIOD - start;
@@ -176,12 +176,12 @@ struct iovec benchvalue_piece(const struct benchplan *plan, const struct benchva
     return (struct iovec){(void *)(uintptr_t)at, (size_t)(available < left ? available : left)};
 }
 
-bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *object,
-                        uint64_t offset, const void *data, size_t len)
+bool benchobject_matches(const struct benchplan *plan, const struct benchobject *object,
+                         uint64_t offset, const void *data, size_t len)
 {
     const unsigned char *at = data;
     for (uint64_t end = offset + len; offset < end;) {
-        struct iovec piece = benchvalue_piece(plan, object, offset, end);
+        struct iovec piece = benchobject_piece(plan, object, offset, end);
         if (memcmp(at, piece.iov_base, piece.iov_len) != 0)
             return false;
         at += piece.iov_len;
@@ -190,15 +190,15 @@ bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *o
     return true;
 }
 
-bool benchvalue_md5(const struct benchplan *plan, const struct benchvalue *object, uint64_t size,
-                    char hex[MD5_HEX + 1])
+bool benchobject_md5(const struct benchplan *plan, const struct benchobject *object, uint64_t size,
+                     char hex[MD5_HEX + 1])
 {
     unsigned char digest[MD5_SIZE];
     struct md5 *md5 = md5_new();
     if (!md5)
         return false;
     for (uint64_t offset = 0; offset < size;) {
-        struct iovec piece = benchvalue_piece(plan, object, offset, size);
+        struct iovec piece = benchobject_piece(plan, object, offset, size);
         offset += piece.iov_len;
         md5_update(md5, piece.iov_base, piece.iov_len);
     }

@@ -116,32 +116,32 @@ void benchplan_key(const struct benchplan *plan, uint64_t index, struct buf *out
  * public domain. */
 uint64_t bench_random(uint64_t *state);
 
-enum { BENCHVALUE_FRONT = 8 };
+enum { BENCHOBJECT_FRONT = 8 };
 
 /* Describes the expected contents of one object. */
-struct benchvalue {
+struct benchobject {
     uint64_t hash;
     uint64_t size;
-    unsigned char front[BENCHVALUE_FRONT]; /* The object's first bytes. */
+    unsigned char front[BENCHOBJECT_FRONT]; /* The object's first bytes. */
 };
 
 /* Computes the object for a key of `len` bytes. The same key, seed and sizes always give the same
  * object. */
-void benchvalue_of(const struct benchplan *plan, const void *key, size_t len,
-                   struct benchvalue *object);
+void benchobject_of(const struct benchplan *plan, const void *key, size_t len,
+                    struct benchobject *object);
 
 /* Returns the longest contiguous part of the object that starts at `offset` and ends no later than
  * `end`. `offset` must be less than `end`. The bytes belong to the plan or the object, and must not
  * be modified. */
-struct iovec benchvalue_piece(const struct benchplan *plan, const struct benchvalue *object,
-                              uint64_t offset, uint64_t end) MUST_CHECK;
+struct iovec benchobject_piece(const struct benchplan *plan, const struct benchobject *object,
+                               uint64_t offset, uint64_t end) MUST_CHECK;
 
 /* Returns whether `data` matches the object's contents at `offset`. */
-bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *object,
-                        uint64_t offset, const void *data, size_t len) MUST_CHECK;
+bool benchobject_matches(const struct benchplan *plan, const struct benchobject *object,
+                         uint64_t offset, const void *data, size_t len) MUST_CHECK;
 
 /* Computes the MD5 of the first `size` bytes, in lower-case hex. Returns false on failure. */
-bool benchvalue_md5(const struct benchplan *plan, const struct benchvalue *object, uint64_t size,
-                    char hex[MD5_HEX + 1]) MUST_CHECK;
+bool benchobject_md5(const struct benchplan *plan, const struct benchobject *object, uint64_t size,
+                     char hex[MD5_HEX + 1]) MUST_CHECK;
 
 #endif

@@ -24,7 +24,7 @@ static const char *const ops[] = {
 static const char *const faults[] = {
 #define FAULT_TEXT(name, text) text,
     BENCH_FAULTS(FAULT_TEXT)};
-static const char *const steps[BENCHTALLY_STEPS] = {"write", "read", "delete"};
+static const char *const steps[BENCHSTATS_STEPS] = {"write", "read", "delete"};
 
 /* --- Histograms --- */
 
@@ -90,7 +90,7 @@ static void merge_hist(struct benchhist *to, const struct benchhist *from)
 
 /* --- Statistics --- */
 
-void benchtally_fail(struct benchtally *stats, enum bench_fault fault, int status,
+void benchstats_fail(struct benchstats *stats, enum bench_fault fault, int status,
                      const char *example)
 {
     stats->errors++;
@@ -98,10 +98,10 @@ void benchtally_fail(struct benchtally *stats, enum bench_fault fault, int statu
     if (fault == BENCH_STATUS)
         stats->statuses[status]++;
     if (!stats->examples[fault][0])
-        (void)snprintf(stats->examples[fault], BENCHTALLY_EXAMPLE, "%s", example);
+        (void)snprintf(stats->examples[fault], BENCHSTATS_EXAMPLE, "%s", example);
 }
 
-void benchtally_merge(struct benchtally *to, const struct benchtally *from)
+void benchstats_merge(struct benchstats *to, const struct benchstats *from)
 {
     to->operations += from->operations;
     to->errors += from->errors;
@@ -111,15 +111,15 @@ void benchtally_merge(struct benchtally *to, const struct benchtally *from)
     to->cpu_ns += from->cpu_ns;
     if (from->last_ns > to->last_ns)
         to->last_ns = from->last_ns;
-    merge_hist(&to->whole, &from->whole);
-    for (int i = 0; i < BENCHTALLY_STEPS; i++)
+    merge_hist(&to->latency, &from->latency);
+    for (int i = 0; i < BENCHSTATS_STEPS; i++)
         merge_hist(&to->steps[i], &from->steps[i]);
     for (int i = 0; i < BENCH_FAULT_COUNT; i++) {
         to->faults[i] += from->faults[i];
         if (!to->examples[i][0])
-            memcpy(to->examples[i], from->examples[i], BENCHTALLY_EXAMPLE);
+            memcpy(to->examples[i], from->examples[i], BENCHSTATS_EXAMPLE);
     }
-    for (int i = 0; i < BENCHTALLY_STATUSES; i++)
+    for (int i = 0; i < BENCHSTATS_STATUSES; i++)
         to->statuses[i] += from->statuses[i];
 }
 
@@ -146,7 +146,7 @@ static void text_latency(struct buf *out, const char *title, const struct benchh
 }
 
 /* Appends the error counts, with an example of each kind to show where to investigate. */
-static void text_faults(struct buf *out, const struct benchtally *stats)
+static void text_faults(struct buf *out, const struct benchstats *stats)
 {
     buf_adds(out, "errors       ");
     progress_number(out, stats->errors);
@@ -158,13 +158,13 @@ static void text_faults(struct buf *out, const struct benchtally *stats)
         progress_number(out, stats->faults[i]);
         buf_addf(out, "  first: %s\n", stats->examples[i]);
     }
-    for (int i = 0; i < BENCHTALLY_STATUSES; i++)
+    for (int i = 0; i < BENCHSTATS_STATUSES; i++)
         if (stats->statuses[i])
             buf_addf(out, "  answered %d: %" PRIu64 " times\n", i, stats->statuses[i]);
 }
 
 /* Appends the report for people. */
-static void report_text(const struct benchplan *plan, const struct benchtally *stats,
+static void report_text(const struct benchplan *plan, const struct benchstats *stats,
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {
     double cores = per_second((double)stats->cpu_ns / 1e9, elapsed_ns);
@@ -179,8 +179,8 @@ static void report_text(const struct benchplan *plan, const struct benchtally *s
     if (stats->bytes)
         buf_addf(out, ", %.2f MB/s of values", per_second((double)stats->bytes / 1e6, elapsed_ns));
     buf_addc(out, '\n');
-    text_latency(out, "latency", &stats->whole);
-    for (int i = 0; plan->op == BENCH_CYCLE && i < BENCHTALLY_STEPS; i++)
+    text_latency(out, "latency", &stats->latency);
+    for (int i = 0; plan->op == BENCH_CYCLE && i < BENCHSTATS_STEPS; i++)
         text_latency(out, steps[i], &stats->steps[i]);
     text_faults(out, stats);
     if (stats->missed)
@@ -215,7 +215,7 @@ static void json_latency(struct buf *out, const char *name, const struct benchhi
 }
 
 /* Appends the error counts and examples. Kinds of error that did not occur are omitted. */
-static void json_faults(struct buf *out, const struct benchtally *stats)
+static void json_faults(struct buf *out, const struct benchstats *stats)
 {
     buf_adds(out, "\"faults\":{");
     for (int i = 0; i < BENCH_FAULT_COUNT; i++)
@@ -223,7 +223,7 @@ static void json_faults(struct buf *out, const struct benchtally *stats)
             buf_addf(out, "\"%s\":%" PRIu64 ",", faults[i], stats->faults[i]);
     json_end(out);
     buf_adds(out, "\"statuses\":{");
-    for (int i = 0; i < BENCHTALLY_STATUSES; i++)
+    for (int i = 0; i < BENCHSTATS_STATUSES; i++)
         if (stats->statuses[i])
             buf_addf(out, "\"%d\":%" PRIu64 ",", i, stats->statuses[i]);
     json_end(out);
@@ -248,7 +248,7 @@ static void json_faults(struct buf *out, const struct benchtally *stats)
  *    "steps_us": {"write": {like latency_us}, "read": {…}, "delete": {…}},
  *    "faults": {KIND: N, …}, "statuses": {"503": N, …}, "examples": {KIND: TEXT, …}}
  */
-static void report_json(const struct benchplan *plan, const struct benchtally *stats,
+static void report_json(const struct benchplan *plan, const struct benchstats *stats,
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {
     struct buf url = BUF_INIT;
@@ -270,10 +270,10 @@ static void report_json(const struct benchplan *plan, const struct benchtally *s
              per_second((double)stats->bytes / 1e6, elapsed_ns));
     buf_addf(out, ",\"generator_cores\":%.3f,",
              per_second((double)stats->cpu_ns / 1e9, elapsed_ns));
-    json_latency(out, "latency_us", &stats->whole);
+    json_latency(out, "latency_us", &stats->latency);
     if (plan->op == BENCH_CYCLE) {
         buf_adds(out, "\"steps_us\":{");
-        for (int i = 0; i < BENCHTALLY_STEPS; i++)
+        for (int i = 0; i < BENCHSTATS_STEPS; i++)
             json_latency(out, steps[i], &stats->steps[i]);
         json_end(out);
     }
@@ -283,7 +283,7 @@ static void report_json(const struct benchplan *plan, const struct benchtally *s
     buf_addc(out, '\n');
 }
 
-void benchreport(const struct benchplan *plan, const struct benchtally *stats, uint64_t elapsed_ns,
+void benchreport(const struct benchplan *plan, const struct benchstats *stats, uint64_t elapsed_ns,
                  bool interrupted, bool json, struct buf *out)
 {
     (json ? report_json : report_text)(plan, stats, elapsed_ns, interrupted, out);

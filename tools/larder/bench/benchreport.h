@@ -52,7 +52,7 @@ uint64_t benchhist_mean(const struct benchhist *hist) MUST_CHECK;
     X(BENCH_BYTES, "bytes")         /* The object has the wrong contents. */                       \
     X(BENCH_MD5, "md5")             /* The Content-MD5 header is wrong. */                         \
     X(BENCH_REDIRECT, "redirect")   /* A redirect is invalid or loops. */                          \
-    X(BENCH_DISORDER, "list")       /* A list is invalid or not sorted. */                         \
+    X(BENCH_BAD_LIST, "list")       /* A list is invalid or not sorted. */                         \
     X(BENCH_LOCAL, "local")         /* The generator ran out of resources. */
 
 enum bench_fault {
@@ -63,13 +63,13 @@ enum bench_fault {
 };
 
 enum {
-    BENCHTALLY_STATUSES = 1000, /* Enough for any three-digit HTTP status. */
-    BENCHTALLY_EXAMPLE = 256,   /* The size of an example, including its NUL. */
-    BENCHTALLY_STEPS = 3        /* The number of steps in a cycle. */
+    BENCHSTATS_STATUSES = 1000, /* Enough for any three-digit HTTP status. */
+    BENCHSTATS_EXAMPLE = 256,   /* The size of an example, including its NUL. */
+    BENCHSTATS_STEPS = 3        /* The number of steps in a cycle. */
 };
 
 /* The statistics of one thread, which need no lock. A zeroed struct is empty. */
-struct benchtally {
+struct benchstats {
     uint64_t operations; /* The number of successful operations. */
     uint64_t errors;     /* The number of failed operations. */
     uint64_t bytes;      /* Body bytes written and read. */
@@ -81,27 +81,27 @@ struct benchtally {
     uint64_t last_ns; /* The time at which the last operation ended, on the clock of bench_now(). */
     /* The latencies of successful operations. In an open loop, they are measured from the due
      * time. */
-    struct benchhist whole;
+    struct benchhist latency;
     /* The latencies of a cycle's write, read and delete steps. */
-    struct benchhist steps[BENCHTALLY_STEPS];
+    struct benchhist steps[BENCHSTATS_STEPS];
     /* The number of errors of each kind. The sum is `errors`. */
     uint64_t faults[BENCH_FAULT_COUNT];
     /* The number of BENCH_STATUS errors for each HTTP status. */
-    uint64_t statuses[BENCHTALLY_STATUSES];
+    uint64_t statuses[BENCHSTATS_STATUSES];
     /* The message of the first error of each kind, or "". */
-    char examples[BENCH_FAULT_COUNT][BENCHTALLY_EXAMPLE];
+    char examples[BENCH_FAULT_COUNT][BENCHSTATS_EXAMPLE];
 };
 
 /* Counts a failed operation. `status` is used only for BENCH_STATUS, and must be less than 1000.
  * `example` is kept if this is the first error of its kind. */
-void benchtally_fail(struct benchtally *stats, enum bench_fault fault, int status,
+void benchstats_fail(struct benchstats *stats, enum bench_fault fault, int status,
                      const char *example);
 
 /* Adds the statistics in `from` to `to`. */
-void benchtally_merge(struct benchtally *to, const struct benchtally *from);
+void benchstats_merge(struct benchstats *to, const struct benchstats *from);
 
 /* Appends the report of a run, either as text or as one line of JSON. */
-void benchreport(const struct benchplan *plan, const struct benchtally *stats, uint64_t elapsed_ns,
+void benchreport(const struct benchplan *plan, const struct benchstats *stats, uint64_t elapsed_ns,
                  bool interrupted, bool json, struct buf *out);
 
 #endif

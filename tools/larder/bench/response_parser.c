@@ -13,8 +13,10 @@
 
 void response_parser_begin(struct response_parser *parser, bool to_head)
 {
-    *parser = (struct response_parser){
-        .on_body = parser->on_body, .arg = parser->arg, .to_head = to_head, .head = parser->head};
+    *parser = (struct response_parser){.on_body = parser->on_body,
+                                       .arg = parser->arg,
+                                       .head_request = to_head,
+                                       .head = parser->head};
     buf_clear(&parser->head);
 }
 
@@ -23,7 +25,7 @@ void response_parser_free(struct response_parser *parser)
     buf_free(&parser->head);
 }
 
-void response_parser_spoil(struct response_parser *parser)
+void response_parser_fail(struct response_parser *parser)
 {
     if (parser->state == RESPONSE_HEAD)
         parser->status = 0;
@@ -137,12 +139,12 @@ static void begin_body(struct response_parser *parser)
 {
     int status = parser->status;
     if (status < 200) { /* Skip an interim response. */
-        response_parser_begin(parser, parser->to_head);
+        response_parser_begin(parser, parser->head_request);
         parser->begun = true;
         return;
     }
     parser->state = RESPONSE_BODY;
-    if (parser->to_head || status == 204 || status == 304) {
+    if (parser->head_request || status == 204 || status == 304) {
         parser->state = RESPONSE_DONE;
     } else if (parser->chunked) {
         http_chunk_init(&parser->chunk);
@@ -168,7 +170,7 @@ static size_t feed_head(struct response_parser *parser, const char *data, size_t
         more = (size_t)(end + 4 - data);
     buf_add(&parser->head, data, more);
     if (!buf_ok(&parser->head)) {
-        response_parser_spoil(parser);
+        response_parser_fail(parser);
         return more;
     }
     if (before) {
@@ -183,7 +185,7 @@ static size_t feed_head(struct response_parser *parser, const char *data, size_t
     if (end && parse_head(parser))
         begin_body(parser);
     else
-        response_parser_spoil(parser);
+        response_parser_fail(parser);
     return consumed;
 }
 
@@ -192,14 +194,14 @@ static size_t feed_head(struct response_parser *parser, const char *data, size_t
 /* Passes the next part of the body to the callback. */
 static void deliver(struct response_parser *parser, const char *data, size_t len)
 {
-    parser->on_body(parser->arg, parser->got, data, len);
-    parser->got += len;
+    parser->on_body(parser->arg, parser->received, data, len);
+    parser->received += len;
 }
 
 static size_t feed_unchunked(struct response_parser *parser, const char *data, size_t len)
 {
-    if (parser->has_length && len >= parser->length - parser->got) {
-        len = (size_t)(parser->length - parser->got);
+    if (parser->has_length && len >= parser->length - parser->received) {
+        len = (size_t)(parser->length - parser->received);
         parser->state = RESPONSE_DONE;
     }
     deliver(parser, data, len);
@@ -213,14 +215,14 @@ static size_t feed_chunks(struct response_parser *parser, const char *data, size
     switch (http_chunk_next(&parser->chunk, data, len, &used, &piece, &piece_len)) {
     case HTTP_CHUNK_DATA:
         deliver(parser, piece, piece_len);
-        http_chunk_took(&parser->chunk, piece_len);
+        http_chunk_consume(&parser->chunk, piece_len);
         used += piece_len;
         break;
     case HTTP_CHUNK_END:
         parser->state = RESPONSE_DONE;
         break;
     case HTTP_CHUNK_BAD:
-        response_parser_spoil(parser);
+        response_parser_fail(parser);
         break;
     case HTTP_CHUNK_MORE:
         break;
@@ -243,13 +245,13 @@ size_t response_parser_feed(struct response_parser *parser, const char *data, si
 uint64_t response_parser_left(const struct response_parser *parser)
 {
     bool known = parser->state == RESPONSE_BODY && parser->has_length && !parser->chunked;
-    return known ? parser->length - parser->got : 0;
+    return known ? parser->length - parser->received : 0;
 }
 
 void response_parser_skip(struct response_parser *parser, size_t len)
 {
-    parser->got += len;
-    if (parser->got == parser->length)
+    parser->received += len;
+    if (parser->received == parser->length)
         parser->state = RESPONSE_DONE;
 }
 
@@ -258,9 +260,9 @@ void response_parser_end(struct response_parser *parser)
     bool ends_body = parser->state == RESPONSE_BODY && !parser->chunked && !parser->has_length;
     if (ends_body)
         parser->state = RESPONSE_DONE;
-    parser->cut = parser->state == RESPONSE_HEAD || parser->state == RESPONSE_BODY;
-    if (parser->cut)
-        response_parser_spoil(parser);
+    parser->truncated = parser->state == RESPONSE_HEAD || parser->state == RESPONSE_BODY;
+    if (parser->truncated)
+        response_parser_fail(parser);
     parser->reusable = false;
 }
 

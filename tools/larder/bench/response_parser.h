@@ -35,12 +35,13 @@ struct response_parser {
 
     enum response_parser_state state;
     int status;
-    uint64_t length; /* The Content-Length, or 0 if there is none. */
-    uint64_t got;    /* The number of body bytes received so far. */
-    bool to_head;    /* Whether the request was a HEAD, whose response has a length but no body. */
-    bool reusable;   /* Whether the connection can be used for another request. */
-    bool begun;      /* Whether any byte of the response has arrived. */
-    bool cut;        /* Whether the state is RESPONSE_BAD because the connection ended early. */
+    uint64_t length;   /* The Content-Length, or 0 if there is none. */
+    uint64_t received; /* The number of body bytes received so far. */
+    bool
+        head_request; /* Whether the request was a HEAD, whose response has a length but no body. */
+    bool reusable;    /* Whether the connection can be used for another request. */
+    bool begun;       /* Whether any byte of the response has arrived. */
+    bool truncated;   /* Whether the state is RESPONSE_BAD because the connection ended early. */
     /* The remaining members are private. */
     bool has_length; /* Whether the response has a Content-Length header. */
     bool chunked;
@@ -65,7 +66,7 @@ uint64_t response_parser_left(const struct response_parser *parser) MUST_CHECK;
 void response_parser_skip(struct response_parser *parser, size_t len);
 
 /* Marks the response as bad, for example because the caller found extra bytes after it. */
-void response_parser_spoil(struct response_parser *parser);
+void response_parser_fail(struct response_parser *parser);
 
 /* Records that the connection has ended. That completes a body which has neither a length nor
  * chunks. Any other incomplete response becomes RESPONSE_BAD. */

@@ -91,7 +91,7 @@ static void count_key(struct backup *backup, const char *key)
 /* Returns whether a restore has reached the end of a shard's checkpoint. */
 static bool shard_is_read(const struct backup *backup)
 {
-    return backup->shard && checkpoint_reader_whole(backup->reader);
+    return backup->shard && checkpoint_reader_complete(backup->reader);
 }
 
 /* Passes a chunk of the file to the reader. The reader rejects bytes after the end of a checkpoint.
@@ -99,13 +99,13 @@ static bool shard_is_read(const struct backup *backup)
  * after a reset. */
 static enum status feed_reader(struct backup *backup, const char *chunk, size_t len)
 {
-    enum status st = checkpoint_reader_take(backup->reader, chunk, len);
+    enum status st = checkpoint_reader_feed(backup->reader, chunk, len);
     backup->fed += len;
     while (shard_is_read(backup) && backup->skip) {
         backup->skip--;
         backup->fed -= checkpoint_reader_offset(backup->reader);
         checkpoint_reader_reset(backup->reader);
-        st = checkpoint_reader_take(backup->reader, chunk + len - backup->fed, backup->fed);
+        st = checkpoint_reader_feed(backup->reader, chunk + len - backup->fed, backup->fed);
     }
     return shard_is_read(backup) ? ST_OK : st;
 }
@@ -113,7 +113,7 @@ static enum status feed_reader(struct backup *backup, const char *chunk, size_t 
 /* Passes the rest of the file to the reader, and stops early once the chosen shard has been read.
  * Returns ST_CLOSED if a signal arrives. The signal is checked after read(), because it may also
  * have ended the process that writes to the pipe. ST_OK does not mean that the checkpoint is
- * complete; checkpoint_reader_whole() reports that. */
+ * complete; checkpoint_reader_complete() reports that. */
 static enum status read_file(struct backup *backup)
 {
     enum { CHUNK_BYTES = 256 * 1024 };
@@ -138,7 +138,7 @@ static enum status read_file(struct backup *backup)
 static void add_time(struct buf *out, const struct backup *backup)
 {
     char when[32];
-    time_t seconds = (time_t)(checkpoint_reader_head(backup->reader)->made_ms / 1000);
+    time_t seconds = (time_t)(checkpoint_reader_header(backup->reader)->made_ms / 1000);
     struct tm parts;
     if (gmtime_r(&seconds, &parts) && strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &parts))
         buf_adds(out, when);
@@ -226,13 +226,13 @@ static enum status resume_part(struct backup *backup)
     bool corrupt = st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED;
     if (corrupt)
         output_error("%s is corrupt or is not a backup (%s); starting over", backup->part,
-                     checkpoint_reader_fault(backup->reader));
-    if (corrupt || (!st && (checkpoint_reader_whole(backup->reader) ||
+                     checkpoint_reader_error(backup->reader));
+    if (corrupt || (!st && (checkpoint_reader_complete(backup->reader) ||
                             !checkpoint_reader_begun(backup->reader))))
         return start_over(backup);
     if (st)
         return st;
-    checkpoint_reader_cut(backup->reader);
+    checkpoint_reader_drop_partial(backup->reader);
     return truncate_to(backup, checkpoint_reader_offset(backup->reader));
 }
 
@@ -279,9 +279,9 @@ static enum status backup_fetch(struct backup *backup, const char *const *master
     struct buf why = BUF_INIT;
     const struct checkpoint_fetch fetch = {.masters = masters,
                                            .reader = backup->reader,
-                                           .anew = start_over,
+                                           .restart = start_over,
                                            .stopped = is_stopped,
-                                           .own = backup->topology.map != NULL,
+                                           .local = backup->topology.map != NULL,
                                            .arg = backup};
     enum status st = checkpoint_fetch(&fetch, &why);
     if (st && !backup->reported && !interrupt_seen())
@@ -302,7 +302,7 @@ static enum status fetch_shard(struct backup *backup, const struct shard_report 
     checkpoint_reader_reset(backup->reader);
     enum status st = backup_fetch(backup, (const char *const[]){url, NULL});
     if (st || (topology_is_current(report) &&
-               !strcmp(checkpoint_reader_head(backup->reader)->store, report->id)))
+               !strcmp(checkpoint_reader_header(backup->reader)->store, report->id)))
         return st;
     output_error(
         "could not back up: the index of shard %u is outdated; run 'larder verify --repair' first",
@@ -318,7 +318,7 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
     struct buf line = BUF_INIT;
     const struct shard_map *map = backup->topology.map;
     size_t first = map->leaves ? (size_t)(shard_map_find(map, map->leaves) - map->shards) : 0;
-    uint64_t last_version = map->number + shard_map_moves(map);
+    uint64_t last_version = map->number + shard_map_is_moving(map);
     buf_adds(&line, SHARDS_MAGIC);
     for (size_t i = 0; i < map->count; i++)
         buf_addf(&line, " %u", map->shards[(first + i) % map->count].name);
@@ -374,7 +374,8 @@ static void report_backup(const struct backup *backup)
                                  map ? map->count : 0});
     add_time(&text, backup);
     if (!map)
-        buf_addf(&text, " at sequence %" PRIu64, checkpoint_reader_head(backup->reader)->sequence);
+        buf_addf(&text, " at sequence %" PRIu64,
+                 checkpoint_reader_header(backup->reader)->sequence);
     say("%s: %s\n", backup->file, buf_text(&text));
     buf_free(&text);
 }
@@ -420,10 +421,10 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
 
 /* --- Restore --- */
 
-static enum status load_head(void *arg, const struct checkpoint_head *head)
+static enum status load_head(void *arg, const struct checkpoint_header *head)
 {
     const struct backup *backup = arg;
-    return backup->skip ? ST_OK : checkpoint_load_sink.head(newindex_load(backup->index), head);
+    return backup->skip ? ST_OK : checkpoint_load_sink.header(newindex_load(backup->index), head);
 }
 
 static enum status load_entry(void *arg, const char *key, size_t key_len, const char *value,
@@ -453,7 +454,7 @@ static void explain_restore_error(const struct backup *backup, enum status st)
     struct buf why = BUF_INIT;
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
         output_error("%s is corrupt or is not a backup: %s. Nothing was restored", backup->file,
-                     checkpoint_reader_fault(backup->reader));
+                     checkpoint_reader_error(backup->reader));
     else if (!st)
         output_error("%s is incomplete: it ends after %" PRIu64 " keys. Nothing was restored",
                      backup->file, backup->keys);
@@ -509,7 +510,7 @@ static enum status load(struct backup *backup)
     enum status st = read_shard_names(backup);
     if (!st)
         st = read_file(backup);
-    if (!st && checkpoint_reader_whole(backup->reader))
+    if (!st && checkpoint_reader_complete(backup->reader))
         return ST_OK;
     explain_restore_error(backup, st);
     return st ? st : ST_CORRUPT;

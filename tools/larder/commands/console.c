@@ -56,7 +56,7 @@ static void open_browser(char *url)
 static int serve(struct console *console, struct console_options *options)
 {
     char url[32];
-    struct web *web = web_new(&options->port, routes_answer, console);
+    struct web *web = web_new(&options->port, routes_respond, console);
     if (!web) {
         output_error(
             "could not listen at 127.0.0.1:%u: %s; %s", options->port, strerror(errno),

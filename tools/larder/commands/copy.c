@@ -40,7 +40,7 @@ struct copy {
 static void list_keys(void *arg, struct batch *batch)
 {
     const struct copy *copy = arg;
-    struct listed object = {0};
+    struct listed_object object = {0};
     for (size_t i = 0; i < copy->count; i++)
         if (!arguments_key(copy->keys[i], copy->options.raw, &object.key) ||
             !batch_add(batch, &object, ""))
@@ -70,13 +70,13 @@ static const char *new_key(const struct copy *copy, const struct key *from, stru
 
 static enum batch_result read_etag(struct batch_job *job, char condition[CONDITION_SIZE])
 {
-    enum status st = client_insist(job->client, &head_spec, &job->value->key, "?relay");
+    enum status st = client_send_retrying(job->client, &head_spec, &job->object->key, "?relay");
     const char *etag =
         !st && client_status(job->client) == 200 ? client_header(job->client, "ETag") : NULL;
     if (!st && client_status(job->client) == 404)
         return batch_fail(job, "move", no_key);
     if (!etag)
-        return batch_explain(job, st, "move", &job->value->key);
+        return batch_explain(job, st, "move", &job->object->key);
     (void)snprintf(condition, CONDITION_SIZE, "If-Match: %s", etag);
     return BATCH_DONE;
 }
@@ -87,17 +87,17 @@ static enum batch_result read_etag(struct batch_job *job, char condition[CONDITI
 static enum batch_result copy_object(struct batch_job *job, const struct key *to,
                                      char md5[MD5_HEX + 1])
 {
-    const struct key *from = &job->value->key;
-    struct listed source;
-    enum values_found found;
+    const struct key *from = &job->object->key;
+    struct listed_object source;
+    enum object_lookup found;
     enum status st;
     unsigned tries = 0;
     do
-        found = values_find(job->client, from, &source, &st);
-    while (client_again(job->client, st, &tries));
-    if (found == VALUES_UNKNOWN)
+        found = object_list_find(job->client, from, &source, &st);
+    while (client_should_retry(job->client, st, &tries));
+    if (found == OBJECT_UNKNOWN)
         return batch_explain(job, st, "look up", from);
-    if (found == VALUES_ABSENT)
+    if (found == OBJECT_ABSENT)
         return batch_fail(job, "copy", no_key);
     uint64_t ms = TIMEOUT_MS + source.size / BYTES_PER_MS;
     const struct http_call_spec spec = {.method = "PUT",
@@ -107,7 +107,7 @@ static enum batch_result copy_object(struct batch_job *job, const struct key *to
     struct buf query = BUF_INIT;
     buf_adds(&query, "?from=");
     key_encode(&query, from->bytes, from->len);
-    st = buf_ok(&query) ? client_insist(job->client, &spec, to, query.data) : ST_NO_MEMORY;
+    st = buf_ok(&query) ? client_send_retrying(job->client, &spec, to, query.data) : ST_NO_MEMORY;
     buf_free(&query);
     bool created = !st && client_status(job->client) == 201;
     const char *reported = created ? client_header(job->client, "Content-Md5") : NULL;
@@ -120,7 +120,7 @@ static enum batch_result copy_object(struct batch_job *job, const struct key *to
 static enum batch_result read_headers(struct batch_job *job, const struct key *key,
                                       struct buf *lines)
 {
-    enum status st = client_insist(job->client, &head_spec, key, "?relay");
+    enum status st = client_send_retrying(job->client, &head_spec, key, "?relay");
     if (st || client_status(job->client) != 200)
         return batch_explain(job, st, "read the headers of", key);
     const char *type = client_header(job->client, "Content-Type");
@@ -147,7 +147,7 @@ static enum batch_result compare_headers(struct batch_job *job, const char *doin
                                          const struct key *to)
 {
     struct buf source = BUF_INIT, destination = BUF_INIT;
-    enum batch_result result = read_headers(job, &job->value->key, &source);
+    enum batch_result result = read_headers(job, &job->object->key, &source);
     if (result == BATCH_SAME)
         result = read_headers(job, to, &destination);
     if (result == BATCH_SAME &&
@@ -168,7 +168,7 @@ static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED
 static enum batch_result check_present(struct batch_job *job, const struct key *to)
 {
     const struct http_call_spec spec = {.method = "GET", .write = discard, .stall_ms = TIMEOUT_MS};
-    enum status st = client_insist(job->client, &spec, to, "?relay");
+    enum status st = client_send_retrying(job->client, &spec, to, "?relay");
     if (!st && client_status(job->client) == 200)
         return BATCH_DONE;
     return batch_explain(job, st, "read the existing destination", to);
@@ -183,14 +183,14 @@ static enum batch_result delete_source(struct batch_job *job, const char *condit
      * copy and then changed back, so also check that it is the MD5 of the copy. */
     if (!strchr(condition + strlen("If-Match"), '-') && !strstr(condition, md5))
         return batch_fail(job, "move", replaced);
-    const struct key *key = &job->value->key;
+    const struct key *key = &job->object->key;
     const char *headers[] = {condition, NULL};
     const struct http_call_spec spec = {
-        .method = "DELETE", .fields = headers, .timeout_ms = TIMEOUT_MS};
-    struct listed current;
-    enum status st = client_insist(job->client, &spec, key, "");
+        .method = "DELETE", .headers = headers, .timeout_ms = TIMEOUT_MS};
+    struct listed_object current;
+    enum status st = client_send_retrying(job->client, &spec, key, "");
     int http = st ? 0 : client_status(job->client);
-    if (http == 412 && values_find(job->client, key, &current, &st) != VALUES_ABSENT)
+    if (http == 412 && object_list_find(job->client, key, &current, &st) != OBJECT_ABSENT)
         return batch_fail(job, "move", replaced);
     if (http == 204 || http == 404 || http == 412)
         return BATCH_DONE;
@@ -204,7 +204,7 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
     char condition[CONDITION_SIZE] = "";
     char md5[MD5_HEX + 1] = "";
     const char *doing = copy->moves ? "move" : "copy";
-    const char *why = new_key(copy, &job->value->key, &to);
+    const char *why = new_key(copy, &job->object->key, &to);
     if (why)
         return batch_fail(job, doing, why);
     enum batch_result result = copy->moves ? read_etag(job, condition) : BATCH_DONE;
@@ -225,7 +225,7 @@ static bool read_arguments(struct copy *copy, const char *last)
 {
     bool raw = copy->options.raw;
     struct key key;
-    if (!arguments_target(last, raw))
+    if (!arguments_check_destination(last, raw))
         return false;
     copy->to_folder = arguments_is_folder(last);
     if (copy->count > 1 && (copy->recursive || !copy->to_folder)) {

@@ -38,13 +38,13 @@ static void print_sum(const struct du *du, const struct sum *sum)
 
 static bool sum_folders(const struct du *du, struct client *client, struct sum *total)
 {
-    struct values list = {.client = client, .prefix = &total->prefix};
+    struct object_list list = {.client = client, .prefix = &total->prefix};
     struct progress_share share = {
         .progress = output_is_terminal() ? progress_new("counting", "keys", 0) : NULL};
     struct sum folder = {0};
-    struct listed object;
+    struct listed_object object;
     enum status st;
-    while (!(st = values_next(&list, &object))) {
+    while (!(st = object_list_next(&list, &object))) {
         const char *key = object.key.bytes;
         const char *slash = strchr(key + total->prefix.len, '/');
         if (folder.keys && strncmp(key, buf_text(&folder.prefix), folder.prefix.len) != 0) {
@@ -58,7 +58,7 @@ static bool sum_folders(const struct du *du, struct client *client, struct sum *
             folder.bytes += object.size;
         }
         total->bytes += object.size;
-        progress_reach(&share, ++total->keys);
+        progress_share_update(&share, ++total->keys);
     }
     progress_free(share.progress);
     if (st == ST_NOT_FOUND && folder.keys)
@@ -66,7 +66,7 @@ static bool sum_folders(const struct du *du, struct client *client, struct sum *
     if (st == ST_NOT_FOUND)
         print_sum(du, total);
     buf_free(&folder.prefix);
-    values_free(&list);
+    object_list_free(&list);
     return output_flush() && st == ST_NOT_FOUND;
 }
 

@@ -35,13 +35,13 @@ struct get {
  * to the terminal or to a pipe, whose reader may write to the terminal. */
 static struct progress *progress_for(const struct download *download)
 {
-    struct listed object;
+    struct listed_object object;
     enum status st;
     if (!output_is_terminal() ||
         (strcmp(download->file, "-") == 0 && lseek(STDOUT_FILENO, 0, SEEK_CUR) < 0))
         return NULL;
-    bool sized = values_find(download->client, download->key, &object, &st) == VALUES_FOUND;
-    return progress_of_bytes("reading", sized ? object.size : 0);
+    bool sized = object_list_find(download->client, download->key, &object, &st) == OBJECT_FOUND;
+    return progress_new_bytes("reading", sized ? object.size : 0);
 }
 
 /* Downloads one object and returns the exit status. `file` is NULL if the FILE argument was
@@ -85,7 +85,7 @@ static bool has_md5(int dir, const char *name, const char *md5)
 
 static enum batch_result get_file(struct get *get, struct batch_job *job, int dir, const char *name)
 {
-    const struct listed *object = job->value;
+    const struct listed_object *object = job->object;
     struct stat file;
     if (fstatat(dir, name, &file, AT_SYMLINK_NOFOLLOW) != 0) {
         if (errno != ENOENT)
@@ -105,7 +105,7 @@ static enum batch_result get_file(struct get *get, struct batch_job *job, int di
                                       .file = buf_text(&path),
                                       .name = name,
                                       .dir = dir,
-                                      .hurried = get->gave_up_waiting,
+                                      .no_busy_retry = get->gave_up_waiting,
                                       .share = &job->share};
     enum download_result got = download_run(&download);
     buf_free(&path);
@@ -115,7 +115,7 @@ static enum batch_result get_file(struct get *get, struct batch_job *job, int di
     int http = client_status(job->client);
     if (http == 503)
         get->gave_up_waiting = true;
-    return http && got != DOWNLOAD_NO_ROOM ? BATCH_FAILED : BATCH_TROUBLE;
+    return http && got != DOWNLOAD_DISK_FULL ? BATCH_FAILED : BATCH_STORE_ERROR;
 }
 
 /* Downloads one object of the folder. An empty object whose key ends in '/' becomes a directory,
@@ -125,9 +125,9 @@ static enum batch_result get_item(void *arg, struct batch_job *job)
     static const char no_path[] = "the key is not a valid path, because it contains '.', '..' or "
                                   "'//' or ends in '/'; download it with 'larder get KEY FILE'";
     struct get *get = arg;
-    const struct key *key = &job->value->key;
+    const struct key *key = &job->object->key;
     const char *name;
-    if (key->bytes[key->len - 1] == '/' && job->value->size)
+    if (key->bytes[key->len - 1] == '/' && job->object->size)
         return batch_fail(job, "create a file for", no_path);
     int dir = tree_enter(get->dir_fd, key->bytes + get->prefix.len, &name);
     if (dir < 0)
@@ -145,7 +145,7 @@ static int get_objects(void *arg, char *const *args, int count)
     struct get *get = arg;
     if (!get->recursive)
         return get_one(get, args[0], count == 2 ? args[1] : NULL);
-    if (!arguments_fit("larder get", count, 2, 2) ||
+    if (!arguments_check_count("larder get", count, 2, 2) ||
         !arguments_folder(args[0], get->options.raw, &get->prefix))
         return EXIT_TROUBLE;
     if (strcmp(args[1], "-") == 0) {

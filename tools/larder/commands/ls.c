@@ -33,9 +33,9 @@ struct ls {
     bool raw;       /* Keys in the output and in PREFIX are not percent-encoded. */
     bool null;      /* Like `raw`, but each key is followed by a NUL. */
     uint64_t count; /* The number of keys printed so far. */
-    struct values objects;
+    struct object_list objects;
     enum status objects_st;
-    struct listed object;
+    struct listed_object object;
     bool sized; /* Whether `object` describes the key that is being printed. */
 };
 
@@ -51,7 +51,8 @@ static void add_json(const struct ls *ls, const struct info *info, struct buf *o
         buf_adds(out, i ? "," : "");
         json_add_string(out, record->places[i], strlen(record->places[i]));
     }
-    buf_addf(out, "],\"few\":%s", record->few_copies || info->under_replicated ? "true" : "false");
+    buf_addf(out, "],\"few\":%s",
+             record->under_replicated || info->under_replicated ? "true" : "false");
     if (ls->sized)
         buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64, ls->object.size,
                  ls->object.time_ms);
@@ -77,7 +78,7 @@ static void add_line(const struct ls *ls, const struct info *info, struct buf *o
         buf_addf(out, "%-8s %13" PRIu64 " %-32s %2zu%s ", key_state_text(record->state),
                  record->generation, record->md5[0] ? record->md5 : "-",
                  info->under_replicated ? info->available : record->place_count,
-                 record->few_copies || info->under_replicated ? "!" : " ");
+                 record->under_replicated || info->under_replicated ? "!" : " ");
     if (ls->sizes)
         add_size(ls, out);
     if (ls->raw || ls->null)
@@ -109,7 +110,7 @@ static enum status print_key(struct ls *ls, const struct info *info)
 static void find_size(struct ls *ls, const struct key *key)
 {
     while (!ls->objects_st && strcmp(ls->object.key.bytes, key->bytes) < 0)
-        ls->objects_st = values_next(&ls->objects, &ls->object);
+        ls->objects_st = object_list_next(&ls->objects, &ls->object);
     ls->sized = !ls->objects_st && !strcmp(ls->object.key.bytes, key->bytes);
 }
 
@@ -144,7 +145,7 @@ static enum status print_objects(struct ls *ls)
     info.record.state = KEY_LIVE;
     ls->objects.quiet = false;
     ls->sized = true;
-    while (!st && !(st = values_next(&ls->objects, &ls->object))) {
+    while (!st && !(st = object_list_next(&ls->objects, &ls->object))) {
         info.key = ls->object.key;
         memcpy(info.record.md5, ls->object.md5, MD5_HEX);
         st = print_key(ls, &info);
@@ -186,7 +187,8 @@ static int list_keys(void *arg, char *const *args, int count)
     int result = EXIT_TROUBLE;
     if (arguments_prefix(count ? args[0] : "", ls->raw || ls->null, &prefix) &&
         (client = client_new(ls->master))) {
-        ls->objects = (struct values){.client = client, .prefix = &prefix, .quiet = !ls->sizes};
+        ls->objects =
+            (struct object_list){.client = client, .prefix = &prefix, .quiet = !ls->sizes};
         if (ls->json)
             say("{\"keys\": [");
         enum status st = ST_UNAVAILABLE;
@@ -198,7 +200,7 @@ static int list_keys(void *arg, char *const *args, int count)
             say("\n]}\n");
         result = output_flush() && (!st || st == ST_NOT_FOUND) ? EXIT_OK : EXIT_FAILED;
     }
-    values_free(&ls->objects);
+    object_list_free(&ls->objects);
     client_free(client);
     buf_free(&prefix);
     return result;

@@ -83,7 +83,7 @@ static bool find_members(struct members *members, struct client *client, const c
      * registered as a member yet. */
     bool explicit_list = masters || getenv("LARDER_MASTER");
     for (const char *const *url = client_masters(client); explicit_list && *url && ok; url++)
-        ok = add_member(members, *url + url_scheme_in(*url));
+        ok = add_member(members, *url + url_scheme_length(*url));
     json_free(json);
     return ok && members->count;
 }

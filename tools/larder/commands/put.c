@@ -42,7 +42,7 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
         return false;
     }
     uint64_t total = upload->length > 0 ? (uint64_t)upload->length : 0;
-    struct progress_share share = {.progress = progress_of_bytes("computing the MD5", total)};
+    struct progress_share share = {.progress = progress_new_bytes("computing the MD5", total)};
     bool ok = !put->with_md5 || upload_digest(upload, &share);
     progress_free(share.progress);
     if (!ok)
@@ -54,13 +54,13 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
             "reading the object from the keyboard; press Ctrl-D to finish or Ctrl-C to cancel.\n"
             "To store a file, use 'larder put KEY FILE' or 'larder put FILE PREFIX/'.");
     share = (struct progress_share){.progress =
-                                        interactive ? NULL : progress_of_bytes("storing", total)};
+                                        interactive ? NULL : progress_new_bytes("storing", total)};
     enum status st;
     unsigned tries = 0;
     do /* Retry if the key has just moved to another shard. */
         st = upload_send(upload, client, key, type_of(put, key, upload->file), &share);
     while (!st && client_status(client) == 307 && upload->length > 0 &&
-           client_again(client, st, &tries));
+           client_should_retry(client, st, &tries));
     progress_free(share.progress);
     ok = !st && client_status(client) == 201;
     if (!ok && !upload->failed)
@@ -91,18 +91,17 @@ static int put_one(const struct put *put, const char *text, const char *file)
 static bool add_file(void *arg, const struct tree_entry *entry)
 {
     const struct put *put = arg;
-    mode_t mode = entry->is.st_mode;
+    mode_t mode = entry->stat.st_mode;
     if (entry->error)
-        return batch_leave_out(put->batch, BATCH_FAILED, entry->path, strerror(entry->error));
+        return batch_omit(put->batch, BATCH_FAILED, entry->path, strerror(entry->error));
     if (!S_ISREG(mode))
-        return batch_leave_out(put->batch, put->recursive ? BATCH_SKIPPED : BATCH_FAILED,
-                               entry->path,
-                               S_ISDIR(mode) ? "it is a directory; use 'larder put -r DIR PREFIX/'"
-                               : S_ISLNK(mode) ? "it is a symbolic link"
-                                               : "it is a socket, a pipe or a device");
-    struct listed object = {.size = (uint64_t)entry->is.st_size};
-    const char *why = arguments_join(&put->prefix, entry->below, &object.key);
-    return why ? batch_leave_out(put->batch, BATCH_FAILED, entry->path, why)
+        return batch_omit(put->batch, put->recursive ? BATCH_SKIPPED : BATCH_FAILED, entry->path,
+                          S_ISDIR(mode)   ? "it is a directory; use 'larder put -r DIR PREFIX/'"
+                          : S_ISLNK(mode) ? "it is a symbolic link"
+                                          : "it is a socket, a pipe or a device");
+    struct listed_object object = {.size = (uint64_t)entry->stat.st_size};
+    const char *why = arguments_join(&put->prefix, entry->relative, &object.key);
+    return why ? batch_omit(put->batch, BATCH_FAILED, entry->path, why)
                : batch_add(put->batch, &object, entry->path);
 }
 
@@ -115,8 +114,8 @@ static void list_files(void *arg, struct batch *batch)
         return;
     }
     for (size_t i = 0; i < put->count; i++) {
-        struct tree_entry entry = {.path = put->paths[i], .below = tree_name(put->paths[i])};
-        entry.error = stat(entry.path, &entry.is) == 0 ? 0 : errno;
+        struct tree_entry entry = {.path = put->paths[i], .relative = tree_name(put->paths[i])};
+        entry.error = stat(entry.path, &entry.stat) == 0 ? 0 : errno;
         if (!add_file(put, &entry))
             break;
     }
@@ -127,16 +126,16 @@ static void list_files(void *arg, struct batch *batch)
  * object. */
 static enum batch_result compare(struct batch_job *job, struct upload *upload)
 {
-    struct listed stored;
-    enum values_found found;
+    struct listed_object stored;
+    enum object_lookup found;
     enum status st;
     unsigned tries = 0;
     do
-        found = values_find(job->client, &job->value->key, &stored, &st);
-    while (client_again(job->client, st, &tries));
-    if (found == VALUES_UNKNOWN)
-        return batch_explain(job, st, "look up", &job->value->key);
-    if (found == VALUES_ABSENT || stored.size != (uint64_t)upload->length)
+        found = object_list_find(job->client, &job->object->key, &stored, &st);
+    while (client_should_retry(job->client, st, &tries));
+    if (found == OBJECT_UNKNOWN)
+        return batch_explain(job, st, "look up", &job->object->key);
+    if (found == OBJECT_ABSENT || stored.size != (uint64_t)upload->length)
         return BATCH_DONE;
     if (!stored.md5[0])
         return upload->modified_ms < stored.time_ms ? BATCH_SAME : BATCH_DONE;
@@ -149,9 +148,9 @@ static enum batch_result compare(struct batch_job *job, struct upload *upload)
  * does not count as stored, even though its content matches. */
 static enum batch_result compare_type(struct batch_job *job, const char *wanted)
 {
-    enum status st = client_key_request(job->client, "HEAD", &job->value->key, "?relay");
+    enum status st = client_key_request(job->client, "HEAD", &job->object->key, "?relay");
     if (st || client_status(job->client) != 200)
-        return batch_explain(job, st, "read the headers of", &job->value->key);
+        return batch_explain(job, st, "read the headers of", &job->object->key);
     const char *type = client_header(job->client, "Content-Type");
     if (type && strcmp(type, wanted) == 0)
         return BATCH_SAME;
@@ -162,7 +161,7 @@ static enum batch_result compare_type(struct batch_job *job, const char *wanted)
 
 static enum batch_result store(const struct put *put, struct batch_job *job, struct upload *upload)
 {
-    const struct key *key = &job->value->key;
+    const struct key *key = &job->object->key;
     enum status st;
     unsigned tries = 0;
     if (put->with_md5 && !upload_digest(upload, NULL))
@@ -171,7 +170,7 @@ static enum batch_result store(const struct put *put, struct batch_job *job, str
         if (tries)
             client_find_leader(job->client);
         st = upload_send(upload, job->client, key, type_of(put, key, ""), &job->share);
-    } while (client_again(job->client, st, &tries));
+    } while (client_should_retry(job->client, st, &tries));
     if (!st && client_status(job->client) == 201)
         return BATCH_DONE;
     if (upload->failed || !upload_digest(upload, NULL))
@@ -194,7 +193,7 @@ static enum batch_result put_item(void *arg, struct batch_job *job)
     else if (put->syncs)
         result = compare(job, &upload);
     if (result == BATCH_SAME)
-        result = batch_check_readable(job, &job->value->key);
+        result = batch_check_readable(job, &job->object->key);
     if (result == BATCH_DONE && !put->dry_run)
         result = store(put, job, &upload);
     if (result == BATCH_DONE && put->syncs)
@@ -216,7 +215,7 @@ static int put_many(void *arg, char *const *args, int count)
                                     .arg = put};
     put->paths = args;
     put->count = (size_t)count - 1;
-    bool ok = arguments_target(args[count - 1], put->options.raw) &&
+    bool ok = arguments_check_destination(args[count - 1], put->options.raw) &&
               arguments_folder(args[count - 1], put->options.raw, &put->prefix) &&
               arguments_names_differ(args, put->count, true);
     int result = ok ? batch_run(&plan) : EXIT_TROUBLE;
@@ -242,7 +241,8 @@ static bool check_type(const char *type)
 static int put_objects(void *arg, char *const *args, int count)
 {
     struct put *put = arg;
-    if (!check_type(put->type) || (put->recursive && !arguments_fit("larder put", count, 2, 2)))
+    if (!check_type(put->type) ||
+        (put->recursive && !arguments_check_count("larder put", count, 2, 2)))
         return EXIT_TROUBLE;
     if (put->recursive || (count > 1 && arguments_is_folder(args[count - 1])))
         return put_many(put, args, count);

@@ -216,7 +216,7 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
                         (info.under_replicated && !rebalance->dry_run) ||
                         (rebalance->all && info_is_visible(&info.record));
         if (workers) {
-            st = selected ? workers_give_copy(workers, &info.key, sizeof info.key) : ST_OK;
+            st = selected ? workers_submit_copy(workers, &info.key, sizeof info.key) : ST_OK;
             continue;
         }
         rebalance->checked++;
@@ -240,7 +240,7 @@ static enum status count_keys(struct rebalance *rebalance, struct client *client
 
 static enum status move_keys(struct rebalance *rebalance, struct client *client)
 {
-    const struct workers_work work = {mover_begin, move_key, mover_end, rebalance};
+    const struct workers_callbacks work = {mover_begin, move_key, mover_end, rebalance};
     rebalance->progress = progress_new("moving", "keys", rebalance->selected);
     struct workers *workers = rebalance->progress ? workers_new(rebalance->jobs, &work) : NULL;
     enum status st = workers ? scan_keys(rebalance, client, workers) : ST_NO_MEMORY;
@@ -350,7 +350,7 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
         print_summary(rebalance);
     /* Old replicas stay for a while, for readers that were redirected to them. */
     if (rebalance->bytes && rebalance->waits && !must_stop(rebalance))
-        (void)!watch_settle(client, SETTLE_MS);
+        (void)!wait_until_idle(client, SETTLE_MS);
     int result = counted ? rebalance_result(rebalance, st) : EXIT_TROUBLE;
     if (!output_flush())
         result = EXIT_FAILED;

@@ -172,7 +172,7 @@ static enum status rebuild_join(struct rebuild *rebuild)
 /* Returns whether the new index can be filled now; see rebuild_join(). */
 static bool gets_keys(const struct rebuild *rebuild)
 {
-    return !rebuild->topology.map || rebuild->topology.map->standing == SHARD_WHOLE;
+    return !rebuild->topology.map || rebuild->topology.map->state == SHARD_NORMAL;
 }
 
 /* --- Scanning the volumes --- */
@@ -207,16 +207,16 @@ static void count_key(struct rebuild *rebuild, const struct key *key,
     rebuild->live += record->state == KEY_LIVE;
     rebuild->unlinked += record->state == KEY_UNLINKED;
     rebuild->deleted += record->state == KEY_DELETED;
-    rebuild->under_replicated += record->few_copies;
+    rebuild->under_replicated += record->under_replicated;
     rebuild->garbage += record->garbage.count;
-    rebuild->corrupt += resolution->damaged;
+    rebuild->corrupt += resolution->corrupt;
     rebuild->conflicts += resolution->conflict;
     rebuild->fell_back += resolution->fell_back;
-    rebuild->lost += resolution->none_is_sound;
-    rebuild->quarantined += resolution->laid_aside;
+    rebuild->lost += resolution->none_intact;
+    rebuild->quarantined += resolution->quarantined;
     const char *note =
-        resolution->laid_aside ? "its newest version is corrupt and in quarantine, or was deleted"
-        : resolution->none_is_sound ? "all replicas are corrupt; they were left unchanged"
+        resolution->quarantined ? "its newest version is corrupt and in quarantine, or was deleted"
+        : resolution->none_intact ? "all replicas are corrupt; they were left unchanged"
         : resolution->fell_back
             ? "all replicas of the newest version are corrupt; using an older version"
         : resolution->conflict ? "its replicas differ; using the content that most of them have"
@@ -439,7 +439,7 @@ int rebuild_run(int argc, char **argv)
          "skip volumes or disks (VOLUME/svXX) that are lost or offline"},
         {"subvolumes", 's', OPTION_UNSIGNED, &rebuild.subvolumes, 1, PLACEMENT_SUBVOLUMES_MAX, NULL,
          "N", "the master's --subvolumes (default: 10)"},
-        {"replicas", 'r', OPTION_UNSIGNED, &rebuild.replicas, 1, RECORD_COPIES_MAX, NULL, "N",
+        {"replicas", 'r', OPTION_UNSIGNED, &rebuild.replicas, 1, RECORD_REPLICAS_MAX, NULL, "N",
          "the master's --replicas (default: 3)"},
         {"threads", 't', OPTION_UNSIGNED, &rebuild.threads, 1, WALK_THREADS_MAX, NULL, "N",
          "directories to list at a time (default: 16)"},

@@ -68,15 +68,15 @@ static bool start_job(const struct repair_task *task, const char *path, const ch
 
 /* Waits for a job that start_job() has started. The job is started again if keys moved between
  * shards or a shard restarted in the meantime, because it may then have missed keys. */
-static enum watch_end wait_for_all_keys(struct repair_task *task, const char *path,
-                                        const struct watch_job *job, struct watch_state *state)
+static enum wait_result wait_for_all_keys(struct repair_task *task, const char *path,
+                                          const struct wait_job *job, struct wait_state *state)
 {
-    enum watch_end end;
-    while ((end = watch_wait(task->client, job, state)) == WATCH_DONE && state->disturbed) {
+    enum wait_result end;
+    while ((end = wait_for_job(task->client, job, state)) == WAIT_DONE && state->disturbed) {
         task->corrupt += state->audit_suspects;
         interrupt_sleep(RESTART_PAUSE_MS);
         if (!start_job(task, path, "restart the check"))
-            return interrupt_seen() ? WATCH_INTERRUPTED : WATCH_FAILED;
+            return interrupt_seen() ? WAIT_INTERRUPTED : WAIT_FAILED;
     }
     return end;
 }
@@ -84,7 +84,7 @@ static enum watch_end wait_for_all_keys(struct repair_task *task, const char *pa
 /* --- Repair --- */
 
 /* Returns nonzero while the sweep is in progress or keys are moving between shards. */
-static int64_t left_to_sweep(void *arg UNUSED, const struct watch_state *state,
+static int64_t left_to_sweep(void *arg UNUSED, const struct wait_state *state,
                              struct progress *progress)
 {
     progress_set(progress, state->sweep_keys, 0);
@@ -100,7 +100,7 @@ struct recount {
 
 /* Returns 1 while the count is not final, 0 when it is, and -1 if it has restarted too often. A
  * count that finds under-replicated keys is final only if it began after the repairs ended. */
-static int64_t left_to_count(void *arg, const struct watch_state *state, struct progress *progress)
+static int64_t left_to_count(void *arg, const struct wait_state *state, struct progress *progress)
 {
     struct recount *recount = arg;
     recount->restarts += state->counting && state->counted < recount->counted;
@@ -113,7 +113,7 @@ static int64_t left_to_count(void *arg, const struct watch_state *state, struct 
         return -1;
     }
     bool current = (state->count_age + 1) * 1000 <= loop_now_ms() - recount->began_ms;
-    return !state->sweeping && (state->counting || (state->below && !current));
+    return !state->sweeping && (state->counting || (state->under_replicated && !current));
 }
 
 /* Prints the problems that the master reports, so that the numbers and the advice match those of
@@ -121,7 +121,7 @@ static int64_t left_to_count(void *arg, const struct watch_state *state, struct 
 static void explain_problems(struct client *client)
 {
     struct json *status;
-    if (watch_fetch(client, "/admin/status", &status))
+    if (wait_fetch_json(client, "/admin/status", &status))
         return;
     const struct json *problems = json_member(status, "problems");
     for (size_t i = 0; i < json_count(problems); i++) {
@@ -136,64 +136,66 @@ static void explain_problems(struct client *client)
 /* Checks that no key is under-replicated. An empty queue does not prove that, because replicas on a
  * disk that is down are not queued until --down-after has passed. Sets `*again` if another sweep
  * has started since `swept`, which happens when the master detects a replaced disk. */
-static enum watch_end confirm_repaired(struct repair_task *task, const struct watch_state *swept,
-                                       bool *again)
+static enum wait_result confirm_repaired(struct repair_task *task, const struct wait_state *swept,
+                                         bool *again)
 {
-    struct watch_state state;
+    struct wait_state state;
     struct recount recount = {.began_ms = loop_now_ms()};
-    const struct watch_job job = {
+    const struct wait_job job = {
         .label = "counting", .unit = "keys", .left = left_to_count, .arg = &recount};
-    enum watch_end end = watch_wait(task->client, &job, &state);
-    *again = end == WATCH_DONE && (state.sweeping || state.sweep_finished != swept->sweep_finished);
-    if (end != WATCH_DONE || *again || !state.below)
+    enum wait_result end = wait_for_job(task->client, &job, &state);
+    *again = end == WAIT_DONE && (state.sweeping || state.sweep_finished != swept->sweep_finished);
+    if (end != WAIT_DONE || *again || !state.under_replicated)
         return end;
-    output_error("%" PRIu64 " keys are under-replicated, and cannot be repaired now", state.below);
+    output_error("%" PRIu64 " keys are under-replicated, and cannot be repaired now",
+                 state.under_replicated);
     explain_problems(task->client);
-    return WATCH_STUCK;
+    return WAIT_STUCK;
 }
 
 /* Waits until the repair queue is empty. If the queue stops shrinking, it prints the problems that
  * the master reports. */
-static enum watch_end wait_for_queue(const struct repair_task *task)
+static enum wait_result wait_for_queue(const struct repair_task *task)
 {
-    enum watch_end end = watch_repairs(task->client, task->patience_ms);
-    if (end == WATCH_STUCK)
+    enum wait_result end = wait_until_repaired(task->client, task->patience_ms);
+    if (end == WAIT_STUCK)
         explain_problems(task->client);
     return end;
 }
 
 /* Runs `larder repair`. It waits for the sweep first and then for the queue, because the queue is
  * complete only after the sweep. */
-static enum watch_end repair(struct repair_task *task)
+static enum wait_result repair(struct repair_task *task)
 {
-    struct watch_state state;
-    const struct watch_job sweep = {.label = "checking", .unit = "keys", .left = left_to_sweep};
+    struct wait_state state;
+    const struct wait_job sweep = {.label = "checking", .unit = "keys", .left = left_to_sweep};
     if (!start_job(task, "/admin/repair", "start the repair"))
-        return WATCH_FAILED;
+        return WAIT_FAILED;
     if (!task->waits) {
         say("the repair has started; 'larder status' shows its progress\n");
-        return WATCH_DONE;
+        return WAIT_DONE;
     }
-    enum watch_end end = WATCH_DONE;
-    for (bool again = true; again && end == WATCH_DONE;) {
+    enum wait_result end = WAIT_DONE;
+    for (bool again = true; again && end == WAIT_DONE;) {
         end = wait_for_all_keys(task, "/admin/repair", &sweep, &state);
-        if (end != WATCH_DONE)
+        if (end != WAIT_DONE)
             break;
         if (!state.sweep_keys && !info_confirm_empty(task->client, "repair"))
-            return WATCH_STUCK;
+            return WAIT_STUCK;
         /* The sweep does not flag keys with a replica on a disk that is down, but `below` includes
          * them. */
-        uint64_t under_replicated =
-            state.below > state.sweep_flagged ? state.below : state.sweep_flagged;
-        progress_say("checked # key~; # under-replicated",
-                     (uint64_t[]){state.sweep_keys, under_replicated});
+        uint64_t under_replicated = state.under_replicated > state.sweep_flagged
+                                        ? state.under_replicated
+                                        : state.sweep_flagged;
+        progress_print("checked # key~; # under-replicated",
+                       (uint64_t[]){state.sweep_keys, under_replicated});
         end = wait_for_queue(task);
-        if (end == WATCH_DONE)
+        if (end == WAIT_DONE)
             end = confirm_repaired(task, &state, &again);
     }
-    if (end == WATCH_DONE)
+    if (end == WAIT_DONE)
         say("no key needs repair any more\n");
-    if (end == WATCH_INTERRUPTED)
+    if (end == WAIT_INTERRUPTED)
         output_error("interrupted; the master continues the repair");
     return end;
 }
@@ -314,11 +316,11 @@ static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
 
 static void update_scan(struct volume_scan *scan, const struct json *json)
 {
-    scan->totals = (struct scan_totals){.replicas = watch_number(json, "values"),
-                                        .bytes = watch_number(json, "bytes"),
-                                        .corrupt = watch_number(json, "damaged"),
-                                        .total = watch_number(json, "total_bytes_estimate"),
-                                        .unreported = watch_number(json, "untold")};
+    scan->totals = (struct scan_totals){.replicas = json_unsigned(json, "values"),
+                                        .bytes = json_unsigned(json, "bytes"),
+                                        .corrupt = json_unsigned(json, "damaged"),
+                                        .total = json_unsigned(json, "total_bytes_estimate"),
+                                        .unreported = json_unsigned(json, "untold")};
     /* The volume's slow background scrub also sets `running`, but not `forced`. */
     bool running = json_bool(json_member(json, "running"), false);
     bool forced = json_bool(json_member(json, "forced"), running);
@@ -340,7 +342,7 @@ static void poll_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
     enum status st = volume_scrub(fetcher, scan->volume->address, false, &json, why);
     if (!st && json) {
         update_scan(scan, json);
-        uint64_t skipped = watch_number(json, "skipped");
+        uint64_t skipped = json_unsigned(json, "skipped");
         if (scan->finished && skipped) {
             output_error("%s could not verify %" PRIu64 " of its files; its log names them. Check "
                          "that it can reach the master, and run the scrub again",
@@ -367,7 +369,7 @@ struct volume_scans {
 
 /* Polls the volumes, and returns how many are still scrubbing. The progress shows a total only if
  * each of those has an estimate of its size. */
-static int64_t left_to_read(void *arg, const struct watch_state *state UNUSED,
+static int64_t left_to_read(void *arg, const struct wait_state *state UNUSED,
                             struct progress *progress)
 {
     struct volume_scans *scans = arg;
@@ -394,38 +396,38 @@ static int64_t left_to_read(void *arg, const struct watch_state *state UNUSED,
 
 /* Waits for the volumes, and prints how much they have read. It prints that after an interruption
  * too; the volumes continue to scrub. */
-static enum watch_end wait_for_volumes(struct repair_task *scrub, struct volume_scans *scans)
+static enum wait_result wait_for_volumes(struct repair_task *scrub, struct volume_scans *scans)
 {
     const struct scan_totals *sum = &scans->sum;
-    const struct watch_job job = {
+    const struct wait_job job = {
         .label = "reading", .unit = "bytes", .left = left_to_read, .arg = scans};
-    struct watch_state none;
-    enum watch_end end = watch_wait(NULL, &job, &none);
+    struct wait_state none;
+    enum wait_result end = wait_for_job(NULL, &job, &none);
     /* An object with three replicas is counted three times. */
-    if (end != WATCH_FAILED)
-        progress_say("volumes: # replica~ read (# bytes), # corrupt",
-                     (uint64_t[]){sum->replicas, sum->bytes, sum->corrupt});
+    if (end != WAIT_FAILED)
+        progress_print("volumes: # replica~ read (# bytes), # corrupt",
+                       (uint64_t[]){sum->replicas, sum->bytes, sum->corrupt});
     scrub->corrupt += sum->corrupt;
     scrub->unreported = sum->unreported;
     return end;
 }
 
-/* Runs the first phase of a scrub. It returns WATCH_DONE even if no volume could be scrubbed,
+/* Runs the first phase of a scrub. It returns WAIT_DONE even if no volume could be scrubbed,
  * because each failure has been printed and the audit is still useful. */
-static enum watch_end scrub_volumes(struct repair_task *scrub)
+static enum wait_result scrub_volumes(struct repair_task *scrub)
 {
     struct inventory *volumes;
     size_t count;
     if (inventory_fetch(&volumes, scrub->client, NULL))
-        return WATCH_FAILED;
+        return WAIT_FAILED;
     (void)inventory_volumes(volumes, &count);
     struct volume_scans scans = {.scrub = scrub,
                                  .fetcher = http_fetcher_new(),
                                  .list = calloc(count + 1, sizeof *scans.list)};
-    enum watch_end end = scans.fetcher && scans.list ? WATCH_DONE : WATCH_FAILED;
-    if (end == WATCH_FAILED)
+    enum wait_result end = scans.fetcher && scans.list ? WAIT_DONE : WAIT_FAILED;
+    if (end == WAIT_FAILED)
         output_error("%s", status_text(ST_NO_MEMORY));
-    for (size_t i = 0; i < count && end == WATCH_DONE; i++)
+    for (size_t i = 0; i < count && end == WAIT_DONE; i++)
         if (start_scan(scrub, scans.fetcher, inventory_volume(volumes, i)))
             scans.list[scans.count++].volume = inventory_volume(volumes, i);
     if (!scans.count && scrub->only_volumes)
@@ -442,28 +444,29 @@ static enum watch_end scrub_volumes(struct repair_task *scrub)
 
 /* Returns nonzero while the audit is in progress or keys are moving between shards. The progress
  * has no total, because the number of keys and files is not known in advance. */
-static int64_t left_to_compare(void *arg UNUSED, const struct watch_state *state,
+static int64_t left_to_compare(void *arg UNUSED, const struct wait_state *state,
                                struct progress *progress)
 {
     progress_set(progress, state->audit_keys + state->audit_files, 0);
     return state->auditing || state->moving;
 }
 
-static enum watch_end scrub_master(struct repair_task *scrub)
+static enum wait_result scrub_master(struct repair_task *scrub)
 {
-    struct watch_state state;
-    const struct watch_job audit = {
+    struct wait_state state;
+    const struct wait_job audit = {
         .label = "comparing", .unit = "keys and files", .left = left_to_compare};
     if (!start_job(scrub, "/admin/scrub", "start the comparison of the index with the volumes"))
-        return WATCH_FAILED;
+        return WAIT_FAILED;
     if (!scrub->waits)
-        return WATCH_DONE;
-    enum watch_end end = wait_for_all_keys(scrub, "/admin/scrub", &audit, &state);
-    if (end == WATCH_DONE) {
-        progress_say("index: # keys compared, # with a missing or wrong replica; # files checked, "
-                     "# unreferenced and removed",
-                     (uint64_t[]){state.audit_keys, state.audit_suspects, state.audit_files,
-                                  state.audit_orphans});
+        return WAIT_DONE;
+    enum wait_result end = wait_for_all_keys(scrub, "/admin/scrub", &audit, &state);
+    if (end == WAIT_DONE) {
+        progress_print(
+            "index: # keys compared, # with a missing or wrong replica; # files checked, "
+            "# unreferenced and removed",
+            (uint64_t[]){state.audit_keys, state.audit_suspects, state.audit_files,
+                         state.audit_orphans});
         scrub->corrupt += state.audit_suspects;
     }
     return end;
@@ -473,45 +476,45 @@ static enum watch_end scrub_master(struct repair_task *scrub)
 
 /* Waits for the repairs, if the scrub found any problems. A corrupt replica that could not be
  * reported to the master is found only by the audit, so --volumes-only leaves it unrepaired. */
-static enum watch_end wait_for_repairs(const struct repair_task *scrub)
+static enum wait_result wait_for_repairs(const struct repair_task *scrub)
 {
     if (!scrub->corrupt)
-        return WATCH_DONE;
-    enum watch_end end = wait_for_queue(scrub);
-    if (end == WATCH_DONE && scrub->only_volumes && scrub->unreported) {
+        return WAIT_DONE;
+    enum wait_result end = wait_for_queue(scrub);
+    if (end == WAIT_DONE && scrub->only_volumes && scrub->unreported) {
         output_error("%" PRIu64 " corrupt replicas could not be reported to the master; run "
                      "'larder scrub --master-only' to repair them",
                      scrub->unreported);
-        return WATCH_STUCK;
+        return WAIT_STUCK;
     }
-    if (end == WATCH_DONE)
+    if (end == WAIT_DONE)
         say("all problems that were found have been repaired\n");
     return end;
 }
 
 /* Runs `larder scrub`. The audit must run after the volumes have finished, so that it finds the
  * replicas that they have quarantined. */
-static enum watch_end scrub(struct repair_task *scrub)
+static enum wait_result scrub(struct repair_task *scrub)
 {
-    enum watch_end end = report_unavailable(scrub) ? WATCH_DONE : WATCH_FAILED;
-    if (end == WATCH_DONE && !scrub->only_master)
+    enum wait_result end = report_unavailable(scrub) ? WAIT_DONE : WAIT_FAILED;
+    if (end == WAIT_DONE && !scrub->only_master)
         end = scrub_volumes(scrub);
-    if (end == WATCH_DONE && !scrub->only_volumes)
+    if (end == WAIT_DONE && !scrub->only_volumes)
         end = scrub_master(scrub);
-    if (end == WATCH_DONE)
+    if (end == WAIT_DONE)
         end = wait_for_repairs(scrub);
-    if (end == WATCH_INTERRUPTED)
+    if (end == WAIT_INTERRUPTED)
         output_error("interrupted; the servers continue the work that has already started");
-    if (end == WATCH_DONE && !scrub->waits)
+    if (end == WAIT_DONE && !scrub->waits)
         say("the scrub has started\n");
     /* A disk may have failed in the meantime. */
-    if (end == WATCH_DONE && scrub->waits && !scrub->incomplete && !report_unavailable(scrub))
-        return WATCH_FAILED;
-    if (end != WATCH_DONE || !scrub->incomplete)
+    if (end == WAIT_DONE && scrub->waits && !scrub->incomplete && !report_unavailable(scrub))
+        return WAIT_FAILED;
+    if (end != WAIT_DONE || !scrub->incomplete)
         return end;
     output_error(
         "the scrub is incomplete, because it skips the volumes, disks or files named above");
-    return WATCH_FAILED;
+    return WAIT_FAILED;
 }
 
 /* --- The commands --- */
@@ -528,11 +531,11 @@ static int run_work(void *arg, char *const *none UNUSED, int count UNUSED)
         return EXIT_TROUBLE;
 
     interrupt_watch();
-    enum watch_end end = task->scrubs ? scrub(task) : repair(task);
+    enum wait_result end = task->scrubs ? scrub(task) : repair(task);
     client_free(task->client);
-    if (end == WATCH_FAILED)
+    if (end == WAIT_FAILED)
         return task->scrubs ? EXIT_TROUBLE : EXIT_FAILED;
-    return output_flush() && end == WATCH_DONE ? EXIT_OK : EXIT_FAILED;
+    return output_flush() && end == WAIT_DONE ? EXIT_OK : EXIT_FAILED;
 }
 
 static int run(bool scrubs, const char *summary, int argc, char **argv)

@@ -64,10 +64,10 @@ static enum batch_result delete_item(void *arg, struct batch_job *job)
         return BATCH_DONE;
     }
     const struct http_call_spec spec = {.method = deletion->verb->method, .timeout_ms = TIMEOUT_MS};
-    enum status st = client_insist(job->client, &spec, &job->value->key, "");
+    enum status st = client_send_retrying(job->client, &spec, &job->object->key, "");
     if (!st && (client_status(job->client) == 204 || client_status(job->client) == 404))
         return BATCH_DONE;
-    return batch_explain(job, st, deletion->verb->action, &job->value->key);
+    return batch_explain(job, st, deletion->verb->action, &job->object->key);
 }
 
 /* Parses a prefix, or prints an error and returns false. Deleting the whole store requires --all,

@@ -121,8 +121,8 @@ static bool start_removal(struct removal *removal)
     struct json *report = http == 200 ? client_json(client) : NULL;
     const struct json *map = json_member(report, "map");
     removal->final_version =
-        map ? watch_number(map, "number") + (watch_number(map, "leaves") == removal->name)
-            : client_list(client);
+        map ? json_unsigned(map, "number") + (json_unsigned(map, "leaves") == removal->name)
+            : client_map_number(client);
     json_free(report);
     return http == 200 || http == 404;
 }
@@ -134,8 +134,8 @@ static bool has_ended(const struct removal *removal, const struct json *shards)
 {
     for (size_t i = 0; i < json_count(shards); i++) {
         const struct json *shard = json_item(shards, i);
-        if (watch_number(shard, "name") == removal->name ||
-            watch_number(shard, "list") < removal->final_version)
+        if (json_unsigned(shard, "name") == removal->name ||
+            json_unsigned(shard, "list") < removal->final_version)
             return false;
     }
     return json_count(shards) > 0;
@@ -146,15 +146,15 @@ static bool wait_for_end(struct removal *removal)
     struct progress *progress = progress_new("moving", "keys", 0);
     struct json *status;
     bool ended = false;
-    while (!ended && !watch_fetch(removal->client, "/admin/status", &status)) {
+    while (!ended && !wait_fetch_json(removal->client, "/admin/status", &status)) {
         const struct json *move = json_member(status, "move");
         bool waits =
-            watch_number(move, "awaited") || json_bool(json_member(status, "partial"), false);
+            json_unsigned(move, "awaited") || json_bool(json_member(status, "partial"), false);
         ended = has_ended(removal, json_member(status, "shards"));
-        if (progress && watch_number(move, "leaves") == removal->name)
-            progress_set(progress, watch_number(move, "passed"), watch_number(move, "total"));
+        if (progress && json_unsigned(move, "leaves") == removal->name)
+            progress_set(progress, json_unsigned(move, "passed"), json_unsigned(move, "total"));
         if (!ended)
-            pause_for(removal, waits ? watch_problem(status) : NULL);
+            pause_for(removal, waits ? report_worst_problem(status) : NULL);
         json_free(status);
     }
     progress_free(progress);
@@ -188,7 +188,7 @@ static int run(void *arg, char *const *args, int count UNUSED)
     return output_flush() && ended ? EXIT_OK : EXIT_FAILED;
 }
 
-int removeshard_run(int argc, char **argv)
+int remove_shard_run(int argc, char **argv)
 {
     struct removal removal = {0};
     const struct option_spec options[] = {

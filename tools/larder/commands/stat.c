@@ -40,7 +40,7 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
 {
     const struct record *record = &info->record;
     replica->corrupt = record->bad.corrupt & record_place_bit(record, location);
-    inventory_reach(volumes, location, replica->address);
+    inventory_address(volumes, location, replica->address);
     replica->responded =
         volume_head_promptly(fetcher, replica->address, &info->key, record->generation,
                              record->naming, &replica->copy, replica->why) == ST_OK;
@@ -49,17 +49,17 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
 /* Returns the size that the index has for this version, or -1 if it is not known. */
 static int64_t find_size(struct client *client, const struct info *info)
 {
-    struct listed object;
+    struct listed_object object;
     enum status st;
     bool known = info->record.state == KEY_LIVE &&
-                 values_find(client, &info->key, &object, &st) == VALUES_FOUND &&
+                 object_list_find(client, &info->key, &object, &st) == OBJECT_FOUND &&
                  strcmp(object.md5, info->record.md5) == 0;
     return known ? (int64_t)object.size : -1;
 }
 
 static bool has_wrong_size(const struct replica *replica, int64_t size)
 {
-    return replica->copy.there && size >= 0 && replica->copy.size != (uint64_t)size;
+    return replica->copy.exists && size >= 0 && replica->copy.size != (uint64_t)size;
 }
 
 /* Returns the word that describes a replica's state. "there" means that no problem was found. */
@@ -67,7 +67,7 @@ static const char *replica_state(const struct replica *replica, const char *md5,
 {
     if (!replica->responded)
         return "unreachable";
-    if (!replica->copy.there)
+    if (!replica->copy.exists)
         return "MISSING";
     if (replica->corrupt || has_wrong_size(replica, size) ||
         (md5[0] && replica->copy.md5[0] && strcmp(md5, replica->copy.md5) != 0))
@@ -80,7 +80,7 @@ static bool print_replica(const struct replica *replica, const char *location, c
                           int64_t size)
 {
     say("  %-40s %s", location, replica_state(replica, md5, size));
-    if (replica->copy.there)
+    if (replica->copy.exists)
         say(", %" PRIu64 " bytes", replica->copy.size);
     if (has_wrong_size(replica, size))
         say(" instead of %" PRId64, size);
@@ -96,7 +96,7 @@ static bool sizes_differ(const struct replica *replicas, size_t count)
 {
     const struct volume_copy *previous = NULL;
     for (size_t i = 0; i < count; i++) {
-        if (!replicas[i].copy.there)
+        if (!replicas[i].copy.exists)
             continue;
         if (previous && previous->size != replicas[i].copy.size)
             return true;
@@ -117,7 +117,7 @@ static bool print_replicas(struct http_fetcher *fetcher, const struct inventory 
         return false;
     }
     say("copies:     %zu%s\n", info->record.place_count,
-        info->record.few_copies ? " (fewer than wanted)" : "");
+        info->record.under_replicated ? " (fewer than wanted)" : "");
     (void)fflush(stdout); /* A volume server may take seconds to respond. */
     for (size_t i = 0; i < record->place_count; i++)
         probe_replica(fetcher, volumes, info, record->places[i], &replicas[i]);
@@ -154,7 +154,7 @@ static void print_record(const struct info *info)
     if (info_is_visible(record)) {
         say("generation: %" PRIu64 "\nmd5:        %s\n", record->generation,
             record->md5[0] ? record->md5 : "not known");
-        if (record->naming == NAMING_MKV && !name_same(&info->key))
+        if (record->naming == NAMING_MKV && !name_is_same_in_both(&info->key))
             say("naming:     minikeyvalue's\n");
     }
 }

@@ -67,7 +67,7 @@ static bool print_health(const struct json *master)
             "  To keep more, add volumes, raise the master's --replicas (as a service: in\n"
             "  /etc/larder/master.conf), and run 'larder repair'; see larder-install(7).\n");
     say("\n");
-    return good && !watch_below(master);
+    return good && !report_under_replicated(master);
 }
 
 /* --- The master's figures --- */
@@ -99,8 +99,8 @@ static void print_scalar(void *arg, const char *name, const struct json *value)
  * larder-protocol(7)). */
 static void add_repair(struct buf *out, const struct json *repair)
 {
-    uint64_t oldest = watch_number(repair, "oldest_seconds");
-    progress_counts(out, "# key~ waiting", (uint64_t[]){watch_number(repair, "queue")});
+    uint64_t oldest = json_unsigned(repair, "oldest_seconds");
+    progress_counts(out, "# key~ waiting", (uint64_t[]){json_unsigned(repair, "queue")});
     if (oldest) {
         buf_adds(out, ", the oldest for ");
         progress_duration(out, oldest * 1000);
@@ -113,11 +113,11 @@ static void add_repair(struct buf *out, const struct json *repair)
 static void add_census(struct buf *out, const struct json *census)
 {
     const struct json *copies = json_member(census, "copies");
-    uint64_t age = watch_number(census, "age_seconds");
-    progress_number(out, watch_number(census, "keys"));
+    uint64_t age = json_unsigned(census, "age_seconds");
+    progress_number(out, json_unsigned(census, "keys"));
     if (!flag(census, "whole")) {
         progress_counts(out, ", being counted; so far #",
-                        (uint64_t[]){watch_number(census, "counted")});
+                        (uint64_t[]){json_unsigned(census, "counted")});
     } else if (age) {
         buf_adds(out, ", counted ");
         progress_duration(out, age * 1000);
@@ -129,17 +129,17 @@ static void add_census(struct buf *out, const struct json *census)
             continue;
         buf_addf(out, "\n  %zu %-16s ", i, i == 1 ? "replica" : "replicas");
         progress_counts(out, "# key~", (uint64_t[]){(uint64_t)keys});
-        buf_adds(out, i < watch_number(census, "wanted") ? "   <- TOO FEW" : "");
+        buf_adds(out, i < json_unsigned(census, "wanted") ? "   <- TOO FEW" : "");
     }
 }
 
 /* Appends text such as "1.2T of 3.0T free; one replica of every object takes about 560G". */
 static void add_space(struct buf *out, const struct json *room)
 {
-    uint64_t total = watch_number(room, "total");
-    uint64_t object_bytes = watch_number(room, "values_estimate");
+    uint64_t total = json_unsigned(room, "total");
+    uint64_t object_bytes = json_unsigned(room, "values_estimate");
     if (total) {
-        add_bytes_of(out, watch_number(room, "free"), total);
+        add_bytes_of(out, json_unsigned(room, "free"), total);
         buf_adds(out, object_bytes ? " free; " : " free");
     }
     if (object_bytes) {
@@ -175,8 +175,9 @@ static bool add_run_state(struct buf *out, const struct json *object)
 static void add_sweep(struct buf *out, const struct json *sweep)
 {
     if (add_run_state(out, sweep))
-        progress_counts(out, "# key~ checked, # to be repaired",
-                        (uint64_t[]){watch_number(sweep, "keys"), watch_number(sweep, "flagged")});
+        progress_counts(
+            out, "# key~ checked, # to be repaired",
+            (uint64_t[]){json_unsigned(sweep, "keys"), json_unsigned(sweep, "flagged")});
 }
 
 /* Appends the results of the audit in progress, or of the last one. */
@@ -184,8 +185,9 @@ static void add_audit(struct buf *out, const struct json *audit)
 {
     if (add_run_state(out, audit))
         progress_counts(out, "# key~ compared, # to be repaired, # file~, # orphaned",
-                        (uint64_t[]){watch_number(audit, "keys"), watch_number(audit, "suspects"),
-                                     watch_number(audit, "files"), watch_number(audit, "orphans")});
+                        (uint64_t[]){json_unsigned(audit, "keys"), json_unsigned(audit, "suspects"),
+                                     json_unsigned(audit, "files"),
+                                     json_unsigned(audit, "orphans")});
 }
 
 static const struct {
@@ -236,8 +238,8 @@ static void print_member(void *arg, const char *name, const struct json *value)
 static void print_space(const struct json *object)
 {
     struct buf text = BUF_INIT;
-    if (watch_number(object, "total"))
-        add_bytes_of(&text, watch_number(object, "free"), watch_number(object, "total"));
+    if (json_unsigned(object, "total"))
+        add_bytes_of(&text, json_unsigned(object, "free"), json_unsigned(object, "total"));
     else
         buf_addc(&text, '-');
     say(" %-16s %" PRId64 "\n", buf_text(&text), json_int(json_member(object, "errors"), 0));
@@ -292,9 +294,9 @@ static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
     if (!can_scrub || volume_scrub(fetcher, address_of(volume), false, &scrub, why))
         return;
     if (scrub && add_run_state(&text, scrub)) {
-        add_bytes_of(&text, watch_number(scrub, "bytes"),
-                     watch_number(scrub, "total_bytes_estimate"));
-        progress_counts(&text, " read, # corrupt", (uint64_t[]){watch_number(scrub, "damaged")});
+        add_bytes_of(&text, json_unsigned(scrub, "bytes"),
+                     json_unsigned(scrub, "total_bytes_estimate"));
+        progress_counts(&text, " read, # corrupt", (uint64_t[]){json_unsigned(scrub, "damaged")});
     }
     if (text.len)
         say("  scrub: %s\n", buf_text(&text));
@@ -343,8 +345,8 @@ static void print_shards(const struct json *master)
         const struct json *shard = json_item(shards, i);
         const char *address;
         progress_counts(&text, json_member(shard, "keys") ? "#" : "-",
-                        (uint64_t[]){watch_number(shard, "keys")});
-        say("%-6" PRIu64 " %-10s %15s ", watch_number(shard, "name"), text_of(shard, "state"),
+                        (uint64_t[]){json_unsigned(shard, "keys")});
+        say("%-6" PRIu64 " %-10s %15s ", json_unsigned(shard, "name"), text_of(shard, "state"),
             buf_text(&text));
         for (size_t n = 0; (address = json_text(json_item(json_member(shard, "masters"), n))); n++)
             say(" %s", address);
@@ -352,7 +354,7 @@ static void print_shards(const struct json *master)
         buf_clear(&text);
     }
     if (move) {
-        watch_tell_move(&text, move);
+        report_describe_move(&text, move);
         buf_addc(&text, '\n');
     }
     say("%s\n", buf_text(&text));
@@ -384,7 +386,7 @@ static bool fetch_when_counted(struct client *client, struct buf *body)
     enum { TRIES = 15, PAUSE_MS = 100 };
     for (unsigned tries = 1; fetch(client, "/admin/status", body); tries++) {
         struct json *status = json_parse(buf_text(body), body->len, NULL);
-        bool waits = watch_is_counting(status) && flag(status, "ready") &&
+        bool waits = report_is_counting(status) && flag(status, "ready") &&
                      !flag(status, "partial") && !json_member(status, "move");
         json_free(status);
         if (!waits || tries == TRIES)

@@ -95,7 +95,7 @@ static void add_json(struct buf *out, const struct key *key, const struct findin
 {
     buf_adds(out, "{\"key\":\"");
     key_encode(out, key->bytes, key->len);
-    buf_addf(out, "\",\"problem\":\"%s\",\"volume\":", problem_word(finding->problem));
+    buf_addf(out, "\",\"problem\":\"%s\",\"volume\":", problem_name(finding->problem));
     json_add_string(out, finding->place, strlen(finding->place));
     buf_addf(out, ",\"generation\":%" PRIu64 ",\"detail\":", finding->generation);
     json_add_string(out, finding->detail, strlen(finding->detail));
@@ -106,7 +106,7 @@ static void add_json(struct buf *out, const struct key *key, const struct findin
  * and search. */
 static void add_line(struct buf *out, const struct key *key, const struct finding *finding)
 {
-    buf_addf(out, "%-9s ", problem_word(finding->problem));
+    buf_addf(out, "%-9s ", problem_name(finding->problem));
     key_encode(out, key->bytes, key->len);
     if (finding->place[0])
         buf_addf(out, " on %s", finding->place);
@@ -145,7 +145,7 @@ static void finish_json(const struct verify *verify, bool complete)
 {
     say("],\n\"problems\":{");
     for (int i = 0; i < PROBLEM_COUNT; i++)
-        say("%s\"%s\":%" PRIu64, i ? "," : "", problem_word((enum problem)i),
+        say("%s\"%s\":%" PRIu64, i ? "," : "", problem_name((enum problem)i),
             verify->by_problem[i]);
     say("},\n\"keys\":%" PRIu64 ",\"files\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"strays\":%" PRIu64
         ",\"unchecked\":%" PRIu64 ",\"repaired\":%" PRIu64
@@ -178,7 +178,7 @@ static void finish_text(const struct verify *verify, bool complete)
     for (int i = 0, shown = 0; i < PROBLEM_COUNT; i++)
         if (verify->by_problem[i]) {
             progress_counts(&text, shown++ ? ", # " : " # ", &verify->by_problem[i]);
-            buf_adds(&text, problem_word((enum problem)i));
+            buf_adds(&text, problem_name((enum problem)i));
         }
     say("%s%s\n", buf_text(&text), complete ? "" : " (the check is not complete)");
     buf_free(&text);
@@ -194,7 +194,7 @@ static void finish_reports(struct verify *verify)
             "the master did not accept all findings, so 'larder status' and 'larder repair' may "
             "miss bad replicas. To repair them, run 'larder verify%s --repair'",
             verify->deep ? " --deep" : "");
-    if (verify->reports_accepted && !watch_count(verify->client, COUNT_MS) && !interrupt_seen())
+    if (verify->reports_accepted && !wait_for_count(verify->client, COUNT_MS) && !interrupt_seen())
         output_error("'larder status' will show the findings when the master has finished counting "
                      "the replicas");
 }
@@ -337,7 +337,7 @@ static enum status compare_key(void *arg, const struct info *info, struct scan_g
     if (!st && (verify->findings.count || verify->findings.differs_from_record))
         st = add_suspect(verify, &group->key);
     else if (!st && verify->deep && visible)
-        st = workers_give_copy(verify->workers, &group->key, sizeof group->key);
+        st = workers_submit_copy(verify->workers, &group->key, sizeof group->key);
     verify->keys += visible;
     progress_add(verify->progress, group->files.count);
     return st ? st : record_failure(verify, ST_OK);
@@ -347,7 +347,7 @@ static enum status compare_key(void *arg, const struct info *info, struct scan_g
  * scan is flushed. */
 static enum status verify_compare(struct verify *verify)
 {
-    const struct workers_work work = {checker_begin, check_first, checker_end, verify};
+    const struct workers_callbacks work = {checker_begin, check_first, checker_end, verify};
     verify->workers = verify->deep ? workers_new(verify->threads, &work) : NULL;
     verify->progress =
         progress_new(verify->deep ? "reading" : "comparing", "files", verify->found.files + 1);
@@ -370,7 +370,7 @@ static enum status verify_compare(struct verify *verify)
  * progress during the first check can finish. */
 static enum status verify_suspects(struct verify *verify)
 {
-    const struct workers_work work = {checker_begin, check_again, checker_end, verify};
+    const struct workers_callbacks work = {checker_begin, check_again, checker_end, verify};
     struct scan_reader *reader = scan_reader_new(verify->scan);
     struct key key;
     enum status st = reader ? scan_next_suspect(reader, &key) : ST_NO_MEMORY;
@@ -379,7 +379,7 @@ static enum status verify_suspects(struct verify *verify)
         interrupt_sleep(verify->settle_ms);
         struct workers *workers = verify->progress ? workers_new(verify->threads, &work) : NULL;
         st = workers ? record_failure(verify, ST_OK) : ST_NO_MEMORY;
-        while (!st && !(st = workers_give_copy(workers, &key, sizeof key)) &&
+        while (!st && !(st = workers_submit_copy(workers, &key, sizeof key)) &&
                !(st = record_failure(verify, ST_OK)))
             st = scan_next_suspect(reader, &key);
         workers_finish(workers);

@@ -115,7 +115,8 @@ static int64_t count_keys(struct change *change)
         uint64_t began = loop_now_ms();
         st = buf_ok(&path) ? client_request(change->client, "GET", buf_text(&path)) : ST_NO_MEMORY;
         change->count_ms = loop_now_ms() - began;
-    } while (!st && client_list(change->client) && client_again(change->client, st, &tries));
+    } while (!st && client_map_number(change->client) &&
+             client_should_retry(change->client, st, &tries));
     buf_free(&path);
 
     struct json *json =
@@ -130,7 +131,7 @@ static int64_t count_keys(struct change *change)
 /* Returns the number of keys left on the volume, or -1 on failure. The master's sweep skips keys
  * that are being written, so another sweep is requested if the count has stopped falling while the
  * master is idle. */
-static int64_t keys_left(void *arg, const struct watch_state *state, struct progress *progress)
+static int64_t keys_left(void *arg, const struct wait_state *state, struct progress *progress)
 {
     struct change *drain = arg;
     interrupt_sleep(drain->count_ms * COUNT_PAUSE_FACTOR);
@@ -162,23 +163,23 @@ static int64_t keys_left(void *arg, const struct watch_state *state, struct prog
 static bool wait_until_empty(struct change *drain)
 {
     char what[VOLUME_NAME_MAX + 40];
-    struct watch_state state;
-    const struct watch_job job = {.label = "draining",
-                                  .unit = "keys",
-                                  .left = keys_left,
-                                  .arg = drain,
-                                  .what = what,
-                                  .patience_ms = drain->patience_ms};
+    struct wait_state state;
+    const struct wait_job job = {.label = "draining",
+                                 .unit = "keys",
+                                 .left = keys_left,
+                                 .arg = drain,
+                                 .what = what,
+                                 .stall_limit_ms = drain->patience_ms};
     (void)snprintf(what, sizeof what, "keys cannot be moved away from %s", drain->name);
     interrupt_watch();
-    enum watch_end end = watch_wait(drain->client, &job, &state);
-    if (end == WATCH_DONE)
-        end = watch_settle(drain->client, SETTLE_MS);
-    if (end == WATCH_INTERRUPTED)
+    enum wait_result end = wait_for_job(drain->client, &job, &state);
+    if (end == WAIT_DONE)
+        end = wait_until_idle(drain->client, SETTLE_MS);
+    if (end == WAIT_INTERRUPTED)
         output_error("interrupted; the master continues the drain. Run 'larder drain %s' to wait "
                      "again, or add --stop to cancel it",
                      drain->name);
-    if ((end != WATCH_DONE && end != WATCH_STUCK) || count_keys(drain) != 0)
+    if ((end != WAIT_DONE && end != WAIT_STUCK) || count_keys(drain) != 0)
         return false; /* The reason has already been printed. */
     say("no key has a replica on %s any more; remove it with 'larder remove-volume %s'\n",
         drain->name, drain->name);
@@ -215,7 +216,7 @@ static int run(void *arg, char *const *args, int count UNUSED)
     return output_flush() && ok ? EXIT_OK : EXIT_FAILED;
 }
 
-int addvolume_run(int argc, char **argv)
+int add_volume_run(int argc, char **argv)
 {
     struct change change = {.run = add_volume};
     const struct option_spec options[] = {
@@ -235,7 +236,7 @@ int addvolume_run(int argc, char **argv)
     return arguments_run(&program, argc, argv, 1, 1, run, &change);
 }
 
-int removevolume_run(int argc, char **argv)
+int remove_volume_run(int argc, char **argv)
 {
     struct change change = {.run = remove_volume};
     const struct option_spec options[] = {

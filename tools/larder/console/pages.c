@@ -41,7 +41,7 @@ static void begin_health(struct page *page, const char *tone, const char *title)
     html(&page->out, "<section id=verdict class=$t><h1 aria-live=polite>$t</h1>", tone, title);
 }
 
-void page_trouble(struct page *page, const char *title, const char *text)
+void page_error(struct page *page, const char *title, const char *text)
 {
     begin_health(page, "bad", title);
     html(&page->out, "<p>$s</p></section></main>\n", text);
@@ -70,7 +70,7 @@ static void add_health(struct page *page, const struct json *status)
     const struct json *problems = json_member(status, "problems");
     const struct json *census = json_member(status, "census");
     const char *refuses = survey_text(json_item(problems, 0), "refuses");
-    uint64_t replicas = watch_number(status, "replicas");
+    uint64_t replicas = json_unsigned(status, "replicas");
     char title[80];
     if (strcmp(refuses, "nothing") == 0) {
         begin_health(page, "care", "The store works, but needs attention");
@@ -82,11 +82,11 @@ static void add_health(struct page *page, const struct json *status)
         begin_health(page, "care", "The store works, with one replica of each object");
         html(out, "<p>A failed disk loses data. To keep more replicas, add volumes and start the "
                   "master with <code>--replicas 3</code>.</p>");
-    } else if (!flag(census, "whole") || watch_number(json_member(status, "repair"), "queue")) {
+    } else if (!flag(census, "whole") || json_unsigned(json_member(status, "repair"), "queue")) {
         begin_health(page, "busy", "The store works");
         html(out, "<p>Replicas are being $t.</p>",
              flag(census, "whole") ? "created or moved" : "counted");
-    } else if (!watch_number(census, "keys")) {
+    } else if (!json_unsigned(census, "keys")) {
         begin_health(page, "good", "The store is ready");
         html(out,
              "<p>Store your first object with <code>larder put KEY FILE</code>. "
@@ -108,7 +108,7 @@ static void add_health(struct page *page, const struct json *status)
 /* Appends a bar that shows the used space of the store, a volume or a disk. */
 static void add_space(struct buf *out, const struct json *object)
 {
-    uint64_t total = watch_number(object, "total"), left = watch_number(object, "free");
+    uint64_t total = json_unsigned(object, "total"), left = json_unsigned(object, "free");
     uint64_t used = total > left ? total - left : 0;
     if (total)
         html(out,
@@ -124,24 +124,24 @@ static void add_figures(struct buf *out, const struct json *status)
     const struct json *census = json_member(status, "census");
     const struct json *room = json_member(status, "room");
     const struct json *requests = json_member(status, "requests");
-    uint64_t total = watch_number(room, "total"), bytes = watch_number(room, "values_estimate");
+    uint64_t total = json_unsigned(room, "total"), bytes = json_unsigned(room, "values_estimate");
     html(out, "<section id=figures><div><h2>Keys</h2><strong>$n</strong>",
-         watch_number(census, "keys"));
+         json_unsigned(census, "keys"));
     if (flag(status, "partial"))
         html(out, "<small>some shards are missing</small>");
     else if (!flag(census, "whole"))
         html(out, "<small>being counted</small>");
-    else if (bytes && watch_number(census, "keys"))
+    else if (bytes && json_unsigned(census, "keys"))
         html(out, "<small>$t $b of objects</small>", flag(room, "at_most") ? "at most" : "about",
              bytes);
     html(out, "</div><div><h2>Space</h2>");
     if (total)
-        html(out, "<strong>$n% used</strong>", 100 - watch_number(room, "free") * 100 / total);
+        html(out, "<strong>$n% used</strong>", 100 - json_unsigned(room, "free") * 100 / total);
     add_space(out, room);
     html(out,
          "</div><div><h2>Requests</h2><strong>$n</strong>"
          "<small>since the master started</small></div></section>\n",
-         watch_number(requests, "total"));
+         json_unsigned(requests, "total"));
 }
 
 /* Appends a progress bar, which is indeterminate if `total` is 0. */
@@ -157,22 +157,22 @@ static void add_repair(struct page *page, const struct json *status)
 {
     struct buf *out = &page->out;
     const struct json *sweep = json_member(status, "sweep");
-    uint64_t queue = watch_number(json_member(status, "repair"), "queue");
+    uint64_t queue = json_unsigned(json_member(status, "repair"), "queue");
     const struct json *census = json_member(status, "census");
-    uint64_t counted = watch_number(census, "counted"), below = watch_number(census, "below");
+    uint64_t counted = json_unsigned(census, "counted"), below = json_unsigned(census, "below");
     html(out, "<div id=repair class=work><h3>Repair</h3><p>");
     if (flag(sweep, "running")) {
-        html(out, "Checking for missing replicas: $n key$p so far.", watch_number(sweep, "keys"));
-        add_progress(out, watch_number(sweep, "keys"), watch_number(census, "keys"));
+        html(out, "Checking for missing replicas: $n key$p so far.", json_unsigned(sweep, "keys"));
+        add_progress(out, json_unsigned(sweep, "keys"), json_unsigned(census, "keys"));
     } else if (queue) {
         html(out, "$n key$p waiting for repair.", queue);
         /* Progress is the share of fully replicated keys. */
         add_progress(out, counted - below, below ? counted : 0);
     } else {
         html(out,
-             watch_number(sweep, "finished") ? "No key is waiting. Last checked $d."
-                                             : "No key is waiting.",
-             watch_number(sweep, "finished"));
+             json_unsigned(sweep, "finished") ? "No key is waiting. Last checked $d."
+                                              : "No key is waiting.",
+             json_unsigned(sweep, "finished"));
     }
     html(out, "</p>");
     add_button(page, "repair", "", "Repair now");
@@ -190,11 +190,11 @@ static void add_scrub(struct page *page, const struct survey *survey)
         const struct json *scrub = survey->volumes[i].scrub;
         unreported += !scrub;
         reading += flag(scrub, "running") && flag(scrub, "forced");
-        bytes += watch_number(scrub, "bytes");
-        total += watch_number(scrub, flag(scrub, "running") ? "total_bytes_estimate" : "bytes");
-        damaged += watch_number(scrub, "damaged");
-        if (scrub && watch_number(scrub, "finished") < oldest)
-            oldest = watch_number(scrub, "finished");
+        bytes += json_unsigned(scrub, "bytes");
+        total += json_unsigned(scrub, flag(scrub, "running") ? "total_bytes_estimate" : "bytes");
+        damaged += json_unsigned(scrub, "damaged");
+        if (scrub && json_unsigned(scrub, "finished") < oldest)
+            oldest = json_unsigned(scrub, "finished");
     }
     html(out, "<div id=scrub class=work><h3>Scrub</h3><p>");
     if (reading) {
@@ -202,7 +202,7 @@ static void add_scrub(struct page *page, const struct survey *survey)
         add_progress(out, bytes, total);
     } else if (flag(audit, "running") && flag(audit, "forced")) {
         html(out, "Comparing index and volumes: $n key$p and $n file$p so far.",
-             watch_number(audit, "keys"), watch_number(audit, "files"));
+             json_unsigned(audit, "keys"), json_unsigned(audit, "files"));
         add_progress(out, 0, 0);
     } else if (oldest && oldest != UINT64_MAX) {
         html(out, "Objects last checked $d; $n corrupt.", oldest, damaged);
@@ -226,8 +226,8 @@ static void add_drain(struct page *page, const char *name, struct drain_count co
         html(out, "$n key$p left on $t.", (uint64_t)count.left, name);
     else
         html(out, "No keys are left. Run <code>larder remove-volume $t</code>.", name);
-    add_progress(out, count.left ? (uint64_t)(count.most - count.left) : 1,
-                 count.left > 0 ? (uint64_t)count.most : count.left == 0);
+    add_progress(out, count.left ? (uint64_t)(count.peak - count.left) : 1,
+                 count.left > 0 ? (uint64_t)count.peak : count.left == 0);
     html(out, "</p>");
     add_button(page, "stop-drain", name, "Stop draining");
     html(out, "</div>\n");
@@ -268,7 +268,7 @@ static void add_volume(struct page *page, const struct json *volume)
          "</ul><div class=work><p>A $t volume at $t; $n error$p. $s"
          "<small>A drain moves all its replicas to other volumes.</small></p>",
          survey_text(volume, "kind"), survey_text(volume, "address"),
-         watch_number(volume, "errors"), why);
+         json_unsigned(volume, "errors"), why);
     if (!survey_is(volume, "draining"))
         add_button(page, "drain", name, "Drain");
     html(out, "</div></details>\n");
@@ -282,19 +282,19 @@ static void add_shards(struct buf *out, const struct json *shards, const struct 
         const char *address, *tone = survey_is(shard, "up") ? "good" : "busy";
         if (survey_is(shard, "down") || survey_is(shard, "restored"))
             tone = "bad";
-        html(out, "<div class=work><h3>Shard $i</h3><p>", watch_number(shard, "name"));
+        html(out, "<div class=work><h3>Shard $i</h3><p>", json_unsigned(shard, "name"));
         for (size_t n = 0; (address = json_text(json_item(json_member(shard, "masters"), n))); n++)
             html(out, n ? ", $t" : "$t", address);
         if (json_member(shard, "keys"))
-            html(out, "<small>$n key$p</small>", watch_number(shard, "keys"));
+            html(out, "<small>$n key$p</small>", json_unsigned(shard, "keys"));
         html(out, "</p><span class='state $t'>$t</span></div>\n", tone,
              survey_text(shard, "state"));
     }
     if (move) {
         struct buf text = BUF_INIT;
-        watch_tell_move(&text, move);
+        report_describe_move(&text, move);
         html(out, "<div id=move class=work><h3>Move</h3><p>$s.", buf_text(&text));
-        add_progress(out, watch_number(move, "passed"), watch_number(move, "total"));
+        add_progress(out, json_unsigned(move, "passed"), json_unsigned(move, "total"));
         html(out, "</p></div>\n");
         buf_free(&text);
     }
@@ -306,8 +306,8 @@ void page_overview(struct page *page, const struct survey *survey)
     add_health(page, survey->status);
     add_figures(out, survey->status);
     html(out, "<section id=upkeep><h2>Maintenance</h2><div class=card>");
-    for (const struct surveyed *entry = survey->volumes; entry < survey->volumes + survey->count;
-         entry++)
+    for (const struct survey_volume *entry = survey->volumes;
+         entry < survey->volumes + survey->count; entry++)
         if (survey_is(entry->volume, "draining"))
             add_drain(page, survey_text(entry->volume, "name"), entry->drain);
     add_repair(page, survey->status);
@@ -374,7 +374,7 @@ void page_keys(struct page *page, const char *prefix, const struct json *list)
         if (read_key(json_member(value, "key"), prefix, &key))
             html(out, "<tr id='key:$u'><td><a href='/download?key=$u'>$t</a><td>$b<td>$d\n",
                  key.bytes, key.bytes, key.bytes[above] ? key.bytes + above : key.bytes,
-                 watch_number(value, "size"), watch_number(value, "time"));
+                 json_unsigned(value, "size"), json_unsigned(value, "time"));
     }
     html(out, "</table>");
     if (read_key(json_member(list, "next"), "/", &key))

@@ -22,6 +22,6 @@ struct page {
 void page_overview(struct page *page, const struct survey *survey);
 /* Renders one page of a folder. `list` is the response to ?list&sizes&delimiter=/. */
 void page_keys(struct page *page, const char *prefix, const struct json *list);
-void page_trouble(struct page *page, const char *title, const char *text);
+void page_error(struct page *page, const char *title, const char *text);
 
 #endif

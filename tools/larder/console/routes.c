@@ -58,7 +58,7 @@ struct visit {
 static void refuse(struct visit *visit, int status, const char *title, const char *text)
 {
     visit->request->status = status;
-    page_trouble(&visit->page, title, text);
+    page_error(&visit->page, title, text);
 }
 
 /* Renders an error page that explains why the session's last request failed. */
@@ -162,7 +162,7 @@ static void stream(struct visit *visit, atomic_uint *count, const char *header, 
     struct session *session = &visit->session;
     const char *fields[] = {header, NULL};
     const struct http_call_spec spec = {.method = "GET",
-                                        .fields = fields,
+                                        .headers = fields,
                                         .write = forward_chunk,
                                         .arg = visit,
                                         .stall_ms = STALL_MS};
@@ -188,7 +188,7 @@ static void download(struct visit *visit)
     struct buf condition = BUF_INIT;
     if (!parse_key(visit, "key", "?relay"))
         return;
-    if (!store_ask(&visit->session, "HEAD", visit->path.data, NULL) ||
+    if (!store_request(&visit->session, "HEAD", visit->path.data, NULL) ||
         !client_header(client, "Content-Length")) {
         fail(visit, "read the object");
         return;
@@ -221,8 +221,8 @@ static void apply_change(struct visit *visit, const struct change *change)
         !parameter(visit, "volume", volume, sizeof volume)) {
         refuse(visit, 403, "Nothing was changed",
                "The form is not from this run of the console. Open the overview and try again.");
-    } else if (change->master_path ? store_ask(&visit->session, "POST", change->master_path,
-                                               *volume ? volume : NULL)
+    } else if (change->master_path ? store_request(&visit->session, "POST", change->master_path,
+                                                   *volume ? volume : NULL)
                                    : store_scrub(&visit->session)) {
         visit->request->status = 303;
         visit->request->location = change->location;
@@ -262,7 +262,7 @@ static void reply(struct web_request *request, const char *type, const char *tex
     (void)web_send(request, text, (size_t)request->length);
 }
 
-void routes_answer(void *arg, struct web_request *request)
+void routes_respond(void *arg, struct web_request *request)
 {
     struct console *console = arg;
     struct visit visit = {.console = console, .request = request, .page.token = console->token};
@@ -271,11 +271,11 @@ void routes_answer(void *arg, struct web_request *request)
         reply(request, asset->type, asset->text);
         return;
     }
-    if (store_enter(console->store, &visit.session))
+    if (session_begin(console->store, &visit.session))
         route(&visit);
     else
         fail(&visit, "contact the master");
-    store_leave(&visit.session);
+    session_end(&visit.session);
     if (!buf_ok(&visit.page.out)) {
         request->status = 500;
         reply(request, "text/plain", "The console is out of memory.\n");

@@ -14,6 +14,6 @@ struct console {
 };
 
 /* Handles one request. This is a web_handler whose `arg` is the struct console. */
-void routes_answer(void *arg, struct web_request *request);
+void routes_respond(void *arg, struct web_request *request);
 
 #endif

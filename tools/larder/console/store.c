@@ -79,7 +79,7 @@ void store_free(struct store *store)
 
 /* --- Requests to the master --- */
 
-bool store_enter(struct store *store, struct session *session)
+bool session_begin(struct store *store, struct session *session)
 {
     *session = (struct session){.store = store};
     (void)pthread_mutex_lock(&store->lock);
@@ -91,7 +91,7 @@ bool store_enter(struct store *store, struct session *session)
     return session->client != NULL;
 }
 
-void store_leave(struct session *session)
+void session_end(struct session *session)
 {
     struct store *store = session->store;
     (void)pthread_mutex_lock(&store->lock);
@@ -103,7 +103,7 @@ void store_leave(struct session *session)
     buf_free(&session->why);
 }
 
-bool store_ask(struct session *session, const char *method, const char *path, const char *body)
+bool store_request(struct session *session, const char *method, const char *path, const char *body)
 {
     const struct http_call_spec spec = {.method = method,
                                         .has_body = body != NULL,
@@ -120,7 +120,7 @@ bool store_ask(struct session *session, const char *method, const char *path, co
 
 struct json *store_json(struct session *session, const char *path)
 {
-    if (!store_ask(session, "GET", path, NULL))
+    if (!store_request(session, "GET", path, NULL))
         return NULL;
     struct json *json = client_json(session->client);
     if (!json)
@@ -170,7 +170,7 @@ bool store_scrub(struct session *session)
     struct json *page = store_json(session, "/admin/volumes");
     const struct json *volumes = json_member(page, "volumes");
     struct http_fetcher *fetcher = http_fetcher_new();
-    bool begun = page && fetcher && store_ask(session, "POST", "/admin/scrub", NULL);
+    bool begun = page && fetcher && store_request(session, "POST", "/admin/scrub", NULL);
     for (size_t i = 0; begun && i < json_count(volumes); i++) {
         const struct json *volume = json_item(volumes, i);
         if (!can_scrub(volume))
@@ -199,14 +199,14 @@ static void count_keys(void *arg)
     uint64_t began = loop_now_ms();
     buf_adds(&path, "/admin/volume-keys?volume=");
     key_encode(&path, drain->volume, strlen(drain->volume));
-    if (store_enter(drain->store, &session) && buf_ok(&path) && !interrupt_seen() &&
+    if (session_begin(drain->store, &session) && buf_ok(&path) && !interrupt_seen() &&
         !client_request(session.client, "GET", path.data))
         json = client_json(session.client);
-    store_leave(&session);
+    session_end(&session);
     (void)pthread_mutex_lock(&drain->store->lock);
     drain->count.left = json_int(json_member(json, "keys"), -1);
-    if (drain->count.most < drain->count.left)
-        drain->count.most = drain->count.left;
+    if (drain->count.peak < drain->count.left)
+        drain->count.peak = drain->count.left;
     drain->due_ms = began + (loop_now_ms() - began) * COUNT_SHARE;
     (void)pthread_mutex_unlock(&drain->store->lock);
     json_free(json);
@@ -255,7 +255,7 @@ static struct json *leader_status(struct session *session)
     if (client_is_leader(status) || !json_bool(json_member(status, "ready"), false))
         return status;
     json_free(status);
-    (void)store_ask(session, "POST", "/admin/health", NULL);
+    (void)store_request(session, "POST", "/admin/health", NULL);
     return store_json(session, "/admin/status");
 }
 
@@ -271,7 +271,7 @@ bool store_survey(struct session *session, struct survey *survey)
     struct http_fetcher *fetcher = http_fetcher_new();
     uint64_t until = loop_now_ms() + SCRUB_QUERY_MS;
     for (size_t i = 0; i < survey->count; i++) {
-        struct surveyed *entry = &survey->volumes[i];
+        struct survey_volume *entry = &survey->volumes[i];
         entry->volume = json_item(volumes, i);
         entry->drain = poll_drain(session->store, entry->volume);
         if (fetcher && can_scrub(entry->volume) && loop_now_ms() < until)

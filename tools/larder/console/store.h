@@ -25,12 +25,12 @@ struct session {
     struct buf why; /* The reason for a failure, worded to follow "Could not …". */
 };
 
-/* Starts a session. The caller must call store_leave() even if this returns false. */
-bool store_enter(struct store *store, struct session *session) MUST_CHECK;
-void store_leave(struct session *session);
+/* Starts a session. The caller must call session_end() even if this returns false. */
+bool session_begin(struct store *store, struct session *session) MUST_CHECK;
+void session_end(struct session *session);
 
 /* Sends a request to the master, and returns true if the status is 2xx. `body` may be NULL. */
-bool store_ask(struct session *session, const char *method, const char *path, const char *body);
+bool store_request(struct session *session, const char *method, const char *path, const char *body);
 /* Sends a GET and returns the parsed response, or NULL on failure. Free it with json_free(). */
 struct json *store_json(struct session *session, const char *path) MUST_CHECK;
 /* Starts the master's audit and a scrub on each available volume server. Returns false if any of
@@ -39,10 +39,10 @@ bool store_scrub(struct session *session) MUST_CHECK;
 
 struct drain_count {
     int64_t left; /* The number of keys on the volume, or -1 if unknown. */
-    int64_t most; /* The highest count seen during this drain. */
+    int64_t peak; /* The highest count seen during this drain. */
 };
 
-struct surveyed {
+struct survey_volume {
     const struct json *volume;
     struct json *scrub; /* The volume's scrub status, or NULL if it is unavailable. */
     struct drain_count drain;
@@ -52,7 +52,7 @@ struct surveyed {
 struct survey {
     struct json *status, *page; /* The leader's /admin/status and /admin/volumes. */
     size_t count;
-    struct surveyed *volumes;
+    struct survey_volume *volumes;
 };
 
 /* Fills in `survey`. The caller must call survey_free() even if this returns false. */

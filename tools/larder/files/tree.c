@@ -42,8 +42,8 @@ static bool walk_directory(struct walk *walk)
     char *name = strchr(walk->path, 0);
     if (name[-1] != '/')
         *name++ = '/';
-    if (!walk->entry.below)
-        walk->entry.below = name;
+    if (!walk->entry.relative)
+        walk->entry.relative = name;
     bool more = true;
     while (more) {
         errno = 0;
@@ -57,10 +57,10 @@ static bool walk_directory(struct walk *walk)
             continue;
         if (snprintf(name, NAME_MAX + 1, "%s", found->d_name) > NAME_MAX)
             more = report(walk, ENAMETOOLONG);
-        else if (lstat(walk->path, &walk->entry.is) != 0)
+        else if (lstat(walk->path, &walk->entry.stat) != 0)
             more = report(walk, errno);
         else
-            more = S_ISDIR(walk->entry.is.st_mode) ? walk_directory(walk) : report(walk, 0);
+            more = S_ISDIR(walk->entry.stat.st_mode) ? walk_directory(walk) : report(walk, 0);
     }
     (void)closedir(dir);
     return more;
@@ -108,7 +108,7 @@ int tree_make(const char *path)
     return *path ? descend(AT_FDCWD, path, strchr(path, 0), 0) : -1;
 }
 
-bool tree_is_plain(const char *path)
+bool tree_is_normalized(const char *path)
 {
     while (*path) {
         size_t len = strcspn(path, "/");
@@ -123,7 +123,7 @@ int tree_enter(int top, const char *path, const char **name)
 {
     *name = tree_name(path);
     errno = EINVAL;
-    return tree_is_plain(path) ? descend(top, path, *name, O_NOFOLLOW) : -1;
+    return tree_is_normalized(path) ? descend(top, path, *name, O_NOFOLLOW) : -1;
 }
 
 const char *tree_name(const char *path)

@@ -11,10 +11,10 @@
 #include "common/base/attr.h"
 
 struct tree_entry {
-    const char *path;  /* The entry's path, which begins with the directory being walked. */
-    const char *below; /* The part of `path` after that directory. */
-    int error;         /* An errno value if the file or directory at `path` cannot be read, or 0. */
-    struct stat is;
+    const char *path;     /* The entry's path, which begins with the directory being walked. */
+    const char *relative; /* The part of `path` after that directory. */
+    int error; /* An errno value if the file or directory at `path` cannot be read, or 0. */
+    struct stat stat;
 };
 
 /* Called for each entry. Returns false to end the walk. */
@@ -32,8 +32,8 @@ int tree_make(const char *path) MUST_CHECK;
  * Opens the parent directory of `path`, relative to `top`, and creates any missing directories.
  * Sets *name to the last component, which is "" if the path ends in '/'.
  *
- * Returns a descriptor, or -1 with errno set. The error is EINVAL if tree_is_plain() rejects the
- * path, and ENOTDIR if a file or a symbolic link is in the way.
+ * Returns a descriptor, or -1 with errno set. The error is EINVAL if tree_is_normalized() rejects
+ * the path, and ENOTDIR if a file or a symbolic link is in the way.
  */
 int tree_enter(int top, const char *path, const char **name) MUST_CHECK;
 
@@ -41,6 +41,6 @@ int tree_enter(int top, const char *path, const char **name) MUST_CHECK;
 const char *tree_name(const char *path);
 
 /* Returns whether the path is relative and has no ".", ".." or empty components. */
-bool tree_is_plain(const char *path);
+bool tree_is_normalized(const char *path);
 
 #endif

@@ -34,7 +34,7 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/workers.h"
 
-const char *problem_word(enum problem problem)
+const char *problem_name(enum problem problem)
 {
     static const char *const words[PROBLEM_COUNT] = {"missing", "extra", "size",
                                                      "md5",     "few",   "tombstone"};
@@ -47,7 +47,7 @@ static bool is_version(const struct key *key, const struct scan_file *file, uint
                        enum naming naming)
 {
     return file->generation == generation &&
-           (file->naming == naming || (generation == 0 && name_same(key)));
+           (file->naming == naming || (generation == 0 && name_is_same_in_both(key)));
 }
 
 /* Returns the file that holds the record's version at `place`, or NULL if there is none. */
@@ -104,7 +104,7 @@ static bool check_replica(struct comparison *comparison, const struct scan_file 
     if (file->has_expected && file->expected != file->size)
         add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
                     "%" PRIu64 " bytes, but should have %" PRIu64, file->size, file->expected);
-    else if (file->size == 0 && !file->has_expected && strcmp(md5, MD5_OF_NOTHING) != 0)
+    else if (file->size == 0 && !file->has_expected && strcmp(md5, MD5_OF_EMPTY) != 0)
         add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
                     "empty, but the object is not");
     else if (md5[0] && file->md5[0] && strcmp(md5, file->md5) != 0)
@@ -189,9 +189,9 @@ static void check_replicas(struct comparison *comparison)
         comparison->findings->fingerprint[0] = '\0'; /* The master will refuse the report. */
     comparison->findings->differs_from_record =
         !bad_replicas_equal(comparison->findings->bad, record->bad);
-    if (record->few_copies)
-        add_finding(comparison, PROBLEM_FEW, "", record->generation, "too few replicas (%zu)",
-                    record->place_count);
+    if (record->under_replicated)
+        add_finding(comparison, PROBLEM_UNDER_REPLICATED, "", record->generation,
+                    "too few replicas (%zu)", record->place_count);
 }
 
 /* Adds a finding for each tombstone that covers the record's version. A new version always gets a
@@ -218,7 +218,7 @@ static bool is_accounted_for(const struct comparison *comparison, const struct s
         record_has_place(record, file->place))
         return true;
     for (size_t i = 0; record && i < record->garbage.count; i++) {
-        const struct copy *copy = &record->garbage.list[i];
+        const struct garbage_entry *copy = &record->garbage.list[i];
         if (strcmp(copy->place, file->place) == 0 &&
             is_version(key, file, copy->generation, copy->naming))
             return true;
@@ -306,7 +306,7 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     char why[VOLUME_WHY];
     char address[INVENTORY_PLACE];
     const struct key *key = &examiner->fresh.key;
-    inventory_reach(examiner->options.inventory, file->place, address);
+    inventory_address(examiner->options.inventory, file->place, address);
     enum status st =
         deep ? volume_read(examiner->fetcher, address, key, file->generation, file->naming, &copy,
                            throttle_read, examiner->options.throttle, why)
@@ -316,8 +316,8 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
         output_error("could not check a replica: %s", why);
     if (st)
         return st;
-    *exists = copy.there || (file->has_expected && file->expected != file->size);
-    if (copy.there) {
+    *exists = copy.exists || (file->has_expected && file->expected != file->size);
+    if (copy.exists) {
         file->size = copy.size;
         file->has_expected = false;
         memcpy(file->md5, copy.md5, sizeof file->md5);

@@ -24,17 +24,17 @@ struct scan_group;
 struct throttle;
 
 enum problem {
-    PROBLEM_MISSING,   /* A replica that the index lists does not exist. */
-    PROBLEM_EXTRA,     /* The index does not refer to a file. */
-    PROBLEM_SIZE,      /* A replica has the wrong size. */
-    PROBLEM_MD5,       /* A replica's MD5 differs from the index or from the other replicas. */
-    PROBLEM_FEW,       /* The object is under-replicated. */
-    PROBLEM_TOMBSTONE, /* A tombstone on a volume marks the current version as deleted. */
+    PROBLEM_MISSING, /* A replica that the index lists does not exist. */
+    PROBLEM_EXTRA,   /* The index does not refer to a file. */
+    PROBLEM_SIZE,    /* A replica has the wrong size. */
+    PROBLEM_MD5,     /* A replica's MD5 differs from the index or from the other replicas. */
+    PROBLEM_UNDER_REPLICATED, /* The object is under-replicated. */
+    PROBLEM_TOMBSTONE,        /* A tombstone on a volume marks the current version as deleted. */
     PROBLEM_COUNT
 };
 
 /* Returns the name of a problem in the command's output, such as "missing". */
-const char *problem_word(enum problem problem);
+const char *problem_name(enum problem problem);
 
 struct finding {
     enum problem problem;

@@ -96,15 +96,15 @@ bool inventory_excludes(const struct inventory *inventory, const char *place)
     char resolved[INVENTORY_PLACE];
     if (!inventory->excluded_count)
         return false;
-    inventory_reach(inventory, place, resolved);
+    inventory_address(inventory, place, resolved);
     return is_among(inventory->excluded, inventory->excluded_count, place) ||
            is_among(inventory->excluded, inventory->excluded_count, resolved);
 }
 
 /* One volume's name may be a prefix of another's, as with "host:1" and "host:1/path". The longest
  * match wins. */
-void inventory_reach(const struct inventory *inventory, const char *place,
-                     char resolved[INVENTORY_PLACE])
+void inventory_address(const struct inventory *inventory, const char *place,
+                       char resolved[INVENTORY_PLACE])
 {
     const char *address = "";
     size_t best = 0;
@@ -213,7 +213,7 @@ static struct inventory_volume *find_volume(const struct inventory *inventory, c
     return NULL;
 }
 
-enum status inventory_moved(struct inventory *inventory, const char *name, const char *address)
+enum status inventory_add_known(struct inventory *inventory, const char *name, const char *address)
 {
     struct inventory_volume *volume = find_volume(inventory, name, address);
     if (strlen(name) > VOLUME_NAME_MAX || strlen(address) > VOLUME_NAME_MAX)
@@ -430,7 +430,7 @@ static void add_owner(struct probe *probe, const char *text, bool active)
     if (!store[0])
         memcpy(store, owner.store, sizeof owner.store);
     if (strcmp(store, owner.store) == 0) {
-        probe->st = add_epoch(probe->inventory, &owner.turn);
+        probe->st = add_epoch(probe->inventory, &owner.epoch);
         return;
     }
     output_error("%s belongs to store %s, but other volumes belong to store %s; list the volumes "

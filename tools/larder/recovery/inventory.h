@@ -60,8 +60,8 @@ void inventory_free(struct inventory *inventory);
 /* Records that the store has a volume with this name and address. If the inventory lists the volume
  * by either of them, its entry is updated. Otherwise, inventory_probe() fails unless the volume is
  * excluded. */
-enum status inventory_moved(struct inventory *inventory, const char *name,
-                            const char *address) MUST_CHECK;
+enum status inventory_add_known(struct inventory *inventory, const char *name,
+                                const char *address) MUST_CHECK;
 
 /* Prepares for the rebuild of one shard. inventory_probe() then ignores the masters of other
  * shards, which may keep running. */
@@ -107,8 +107,8 @@ const struct owner_list *inventory_shards(const struct inventory *inventory);
 
 /* Converts the name of a location or volume to its address. An unknown name is copied unchanged,
  * and is truncated if it does not fit. */
-void inventory_reach(const struct inventory *inventory, const char *place,
-                     char resolved[INVENTORY_PLACE]);
+void inventory_address(const struct inventory *inventory, const char *place,
+                       char resolved[INVENTORY_PLACE]);
 
 /* Returns whether --without excludes this location or its volume. */
 bool inventory_excludes(const struct inventory *inventory, const char *place);

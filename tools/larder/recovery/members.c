@@ -45,7 +45,7 @@ static struct json *read_list(struct http_fetcher *fetcher, const char *address)
         size_t len;
         (void)snprintf(url, sizeof url, "%s%s/%s", url_scheme(), address, paths[i]);
         const struct http_call_spec spec = {
-            .method = "GET", .url = url, .fields = headers, .timeout_ms = TIMEOUT_MS};
+            .method = "GET", .url = url, .headers = headers, .timeout_ms = TIMEOUT_MS};
         if (http_fetch(fetcher, &spec))
             return NULL;
         const char *body = http_fetch_body(fetcher, &len);
@@ -145,7 +145,7 @@ enum status members_require(struct inventory *inventory)
         const char *name = string_member(member, "name"),
                    *address = string_member(member, "address");
         if (!is_present(&lists, member) && !has_no_files(lists.fetcher, address, "", NULL, 0))
-            st = inventory_moved(inventory, name, address);
+            st = inventory_add_known(inventory, name, address);
     }
     lists_free(&lists);
     return st;

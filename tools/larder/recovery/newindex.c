@@ -303,7 +303,7 @@ static enum status read_volumes(struct ldb_iter *iter, void *to)
         const char *value = ldb_iter_value(iter, &len);
         struct json *json = json_parse(value, len, NULL);
         const char *address = json_text(json_member(json, "address"));
-        st = inventory_moved(to, name, address ? address : name);
+        st = inventory_add_known(to, name, address ? address : name);
         json_free(json);
     }
     return st;
@@ -495,8 +495,8 @@ enum status newindex_add_map(struct newindex *index, const struct shard_map *map
     shard_map_write(map, &value);
     enum status st = put(index, SHARD_MAP_ENTRY, "", 0, &value);
     buf_free(&value);
-    return st || map->standing == SHARD_WHOLE ? st
-                                              : put_text(index, INDEX_RESTORED, "", INDEX_OUTDATED);
+    return st || map->state == SHARD_NORMAL ? st
+                                            : put_text(index, INDEX_RESTORED, "", INDEX_OUTDATED);
 }
 
 const char *newindex_id(const struct newindex *index)

@@ -51,7 +51,7 @@ enum status newindex_add_owners(struct newindex *index, const char *store,
                                 const struct epoch *epochs, size_t count) MUST_CHECK;
 /* Adds volumes from the list that shards exchange, which has the form [[NAME,FACTS],...]. */
 enum status newindex_add_volume_list(struct newindex *index, const struct json *volumes) MUST_CHECK;
-/* Adds the shard map. Unless the map's standing is SHARD_WHOLE, also marks the index as
+/* Adds the shard map. Unless the map's standing is SHARD_NORMAL, also marks the index as
  * restored. */
 enum status newindex_add_map(struct newindex *index, const struct shard_map *map) MUST_CHECK;
 /* Returns the ID of a rebuilt index. It is not valid for a restore. */

@@ -70,7 +70,7 @@ struct reconciler {
     enum status work_st;   /* The result of the last read from `work`. */
 
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
-    uint64_t counts[RESOLVE_ENDS];
+    uint64_t counts[RESOLVE_CHANGES];
     uint64_t corrupt, conflicts, quarantined;
 };
 
@@ -123,7 +123,7 @@ static void post_lease(const struct reconciler *reconciler, const char *path)
 {
     const char *const headers[] = {reconciler->header, NULL};
     const struct http_call_spec spec = {
-        .method = "POST", .fields = headers, .timeout_ms = TIMEOUT_MS};
+        .method = "POST", .headers = headers, .timeout_ms = TIMEOUT_MS};
     for (size_t i = 0; i < reconciler->count; i++)
         (void)!client_send(reconciler->targets[i].lease_client, &spec, path);
 }
@@ -165,7 +165,7 @@ static enum status add_target(struct reconciler *reconciler, unsigned shard, con
     *target = (struct target){shard, client_new(masters), client_new(masters)};
     if (!target->client || !target->lease_client)
         return ST_NO_MEMORY;
-    client_post_with(target->client, reconciler->header);
+    client_set_post_header(target->client, reconciler->header);
     return ST_OK;
 }
 
@@ -193,7 +193,7 @@ static enum status prepare(struct reconciler *reconciler)
         if (reconciler->options.all || !topology_is_current(&topology->reports[i]))
             st = add_target(reconciler, topology->map->shards[i].name,
                             topology->map->shards[i].masters);
-    return st || thread_begin(&reconciler->thread, renew, reconciler) ? st : ST_NO_MEMORY;
+    return st || thread_spawn(&reconciler->thread, renew, reconciler) ? st : ST_NO_MEMORY;
 }
 
 static enum status stop_writes(struct client *client)
@@ -209,8 +209,8 @@ static unsigned find_unready(const struct reconciler *reconciler)
     const struct shard_report *first = topology_report(topology, shard_map_first(topology->map));
     for (size_t i = 0; i < reconciler->count; i++) {
         const struct shard_report *report = topology_report(topology, reconciler->targets[i].shard);
-        if (!first || !report || report->astray || report->map->standing != SHARD_PLACED ||
-            report->roll != first->roll)
+        if (!first || !report || report->stale || report->map->state != SHARD_PLACED ||
+            report->volumes_digest != first->volumes_digest)
             return reconciler->targets[i].shard;
     }
     return 0;
@@ -274,7 +274,7 @@ void reconcile_end(struct reconciler *reconciler)
 {
     if (!reconciler)
         return;
-    thread_end(&reconciler->thread);
+    thread_stop(&reconciler->thread);
     post_lease(reconciler, "/admin/reconcile?leave");
     thread_release(&reconciler->thread);
     reconciler_free(reconciler);
@@ -356,14 +356,14 @@ static enum status visit(struct reconciler *reconciler, const struct record *kno
     if (reconciler->map && !shard_map_holds(reconciler->map, group->key.bytes, group->key.len))
         return interrupt_seen() ? ST_CLOSED : ST_OK;
     enum status st = resolve(reconciler->resolver, group, known, &resolution);
-    if (!st && (resolution.end != RESOLVE_SAME || resolution.reread) &&
-        resolution.end != RESOLVE_KEPT)
+    if (!st && (resolution.change != RESOLVE_SAME || resolution.reread) &&
+        resolution.change != RESOLVE_KEPT)
         st = add_record(reconciler, &group->key, &resolution);
-    if (!st && resolution.laid_aside)
+    if (!st && resolution.quarantined)
         count_quarantined(reconciler, group);
     else if (!st)
-        reconciler->counts[resolution.end]++;
-    reconciler->corrupt += resolution.damaged;
+        reconciler->counts[resolution.change]++;
+    reconciler->corrupt += resolution.corrupt;
     reconciler->conflicts += resolution.conflict;
     record_free(&resolution.record);
     return interrupt_seen() && !st ? ST_CLOSED : st;
@@ -451,8 +451,8 @@ static void report(const struct reconciler *reconciler, bool writes)
     say("The index is reconciled with the volumes; %s.\n",
         writes ? "writes are accepted" : "'larder status' shows why writes are not accepted yet");
     progress_row(12, "new", counts[RESOLVE_NEW], "keys written after the backup");
-    progress_row(12, "overwritten", counts[RESOLVE_VERSION], "keys that have a newer version");
-    progress_row(12, "unlinked", counts[RESOLVE_HIDDEN], "keys unlinked after the backup");
+    progress_row(12, "overwritten", counts[RESOLVE_OVERWRITTEN], "keys that have a newer version");
+    progress_row(12, "unlinked", counts[RESOLVE_UNLINKED], "keys unlinked after the backup");
     progress_row(12, "deleted", counts[RESOLVE_DELETED],
                  "keys that no longer have a file on any volume");
     progress_row(12, "moved", counts[RESOLVE_MOVED], "keys whose replicas have changed");
@@ -475,7 +475,7 @@ static enum status make_resolver(struct reconciler *reconciler)
         .inventory = reconciler->options.inventory,
         .subvolumes = (unsigned)json_int(json_member(status, "subvolumes"), 0),
         .replicas = (unsigned)json_int(json_member(status, "replicas"), 0),
-        .made_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0)};
+        .index_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0)};
     json_free(status);
     reconciler->resolver = st ? NULL : resolver_new(&options);
     return st || reconciler->resolver ? st : ST_NO_MEMORY;

@@ -190,7 +190,7 @@ static bool is_newer(const struct scan_file *file, uint64_t made_ms)
  * removed. */
 static bool was_recreated(const struct resolver *resolver, const struct scan_group *group)
 {
-    uint64_t made_ms = resolver->options.made_ms;
+    uint64_t made_ms = resolver->options.index_ms;
     if (!resolver->known || !made_ms || group->tombstones.count)
         return false;
     for (size_t i = 0; i < group->files.count; i++)
@@ -208,7 +208,7 @@ static bool is_known(const struct resolver *resolver, const struct version *vers
     if (!info_is_visible(resolver->known) || resolver->known->generation != generation)
         return false;
     for (size_t i = 0; i < version->count && resolver->recreated && generation == 0; i++)
-        if (!is_newer(&version->files[i], resolver->options.made_ms))
+        if (!is_newer(&version->files[i], resolver->options.index_ms))
             return true;
     return !resolver->recreated || generation > 0;
 }
@@ -253,7 +253,7 @@ static struct version choose_version(const struct resolver *resolver, const stru
         if (newest.count == 0)
             newest = version;
     }
-    resolution->none_is_sound = newest.count > 0;
+    resolution->none_intact = newest.count > 0;
     return newest;
 }
 
@@ -268,7 +268,7 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     const struct record *known = is_known(resolver, version) ? resolver->known : NULL;
     const struct scan_file *chosen = version->files;
     size_t mkv_names = 0, larder_names = 0;
-    if (!resolution->none_is_sound)
+    if (!resolution->none_intact)
         chosen = vote(version, known ? known->md5 : "");
     bool is_unlinked = known && known->state == KEY_UNLINKED;
     for (size_t i = 0; i < version->count; i++) {
@@ -280,14 +280,14 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     }
     record->state = is_unlinked ? KEY_UNLINKED : KEY_LIVE;
     record->generation = chosen->generation;
-    record->naming = resolution->none_is_sound  ? chosen->naming
+    record->naming = resolution->none_intact    ? chosen->naming
                      : mkv_names > larder_names ? NAMING_MKV
                                                 : NAMING_LARDER;
     /* A key that was deleted and written again can have the same generation and MD5 but different
      * stored headers. Only a replica that predates the earlier index rules that out. */
     resolution->reread = chosen->md5[0] && info_is_visible(resolver->known);
     for (size_t i = 0; i < version->count; i++)
-        resolution->reread &= is_newer(&version->files[i], resolver->options.made_ms);
+        resolution->reread &= is_newer(&version->files[i], resolver->options.index_ms);
     const char *md5 = chosen->md5[0] || !known ? chosen->md5 : known->md5;
     memcpy(record->md5, md5, strlen(md5) + 1);
     return chosen;
@@ -300,25 +300,25 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
                                 const struct scan_file *chosen, struct resolution *resolution)
 {
     struct record *record = &resolution->record;
-    bool none_is_sound = resolution->none_is_sound;
+    bool none_is_sound = resolution->none_intact;
     enum status st = ST_OK;
     size_t volumes = 0, last = SIZE_MAX;
     for (size_t i = 0; i < files->count && !st; i++) {
         const struct scan_file *file = &files->items[i];
         bool is_replica = chosen && file->generation == chosen->generation;
         bool is_good = is_replica && (none_is_sound || matches(file, chosen));
-        resolution->damaged += is_replica && (none_is_sound || !is_good);
+        resolution->corrupt += is_replica && (none_is_sound || !is_good);
         bool is_place = is_good && file->naming == record->naming;
         if (is_place) {
             volumes += file->volume != last; /* The files of one volume are adjacent. */
             last = file->volume;
         }
-        if (is_place && record->place_count < RECORD_COPIES_MAX)
+        if (is_place && record->place_count < RECORD_REPLICAS_MAX)
             st = record_add_place(record, file->place);
         else if (!none_is_sound || is_obsolete(resolver, record, file->generation))
             st = record_add_garbage(record, file->generation, file->naming, file->place);
     }
-    record->few_copies = chosen && (none_is_sound || volumes < resolver->options.replicas);
+    record->under_replicated = chosen && (none_is_sound || volumes < resolver->options.replicas);
     return st;
 }
 
@@ -400,7 +400,7 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
         st = record_add_garbage(record, record->tombstone, NAMING_LARDER, place);
         /* Only generation 0 can have a minikeyvalue name, and the garbage list has one entry per
          * location and generation. */
-        if (!st && record->tombstone > 0 && !name_same(key))
+        if (!st && record->tombstone > 0 && !name_is_same_in_both(key))
             st = record_add_garbage(record, 0, NAMING_MKV, place);
     }
     return st;
@@ -429,7 +429,7 @@ static enum status keep_excluded(const struct resolver *resolver, const struct r
             st = record_add_place(record, place);
     }
     for (size_t i = 0; i < known->garbage.count && !st; i++) {
-        const struct copy *copy = &known->garbage.list[i];
+        const struct garbage_entry *copy = &known->garbage.list[i];
         if (is_excluded(resolver, copy->place) &&
             !(visible && copy->generation == record->generation))
             st = record_add_garbage(record, copy->generation, copy->naming, copy->place);
@@ -460,24 +460,24 @@ static bool same_places(const struct record *a, const struct record *b)
 static bool has_work(const struct record *record)
 {
     return record->garbage.count || record->holder_count || record->maybe_count ||
-           record->has_tombstone || record->few_copies || record->suspect;
+           record->has_tombstone || record->under_replicated || record->suspect;
 }
 
 /* Returns the most significant difference between the earlier record and the new one. The naming
  * scheme is ignored if both schemes give the same path. */
-static enum resolve_end classify_change(const struct key *key, const struct record *known,
-                                        const struct record *record)
+static enum resolve_change classify_change(const struct key *key, const struct record *known,
+                                           const struct record *record)
 {
     bool same_names =
-        record->naming == known->naming || (record->generation == 0 && name_same(key));
+        record->naming == known->naming || (record->generation == 0 && name_is_same_in_both(key));
     if (info_is_visible(record) && !info_is_visible(known))
         return RESOLVE_NEW;
     if (!info_is_visible(record) && info_is_visible(known))
         return RESOLVE_DELETED;
     if (record->generation != known->generation)
-        return RESOLVE_VERSION;
+        return RESOLVE_OVERWRITTEN;
     if (record->state == KEY_UNLINKED && known->state == KEY_LIVE)
-        return RESOLVE_HIDDEN;
+        return RESOLVE_UNLINKED;
     if (!same_places(known, record) || !same_names || strcmp(record->md5, known->md5) != 0)
         return RESOLVE_MOVED;
     return has_work(known) || has_work(record) || known->state != record->state ? RESOLVE_WORK
@@ -498,14 +498,14 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
     bool is_gone = info_is_visible(known) && !info_is_visible(record);
     bool in_doubt = inventory_has_exclusions(resolver->options.inventory) &&
                     !is_deleted(group, known->generation);
-    resolution->end = RESOLVE_KEPT;
-    if (is_gone && (resolution->laid_aside || in_doubt))
+    resolution->change = RESOLVE_KEPT;
+    if (is_gone && (resolution->quarantined || in_doubt))
         return ST_OK;
     enum status st = keep_excluded(resolver, known, record);
     /* An absent record is not stored, so its pending work would be lost. */
     if (!st && record->state == KEY_ABSENT && has_work(record))
         record_move(record, KEY_PENDING);
-    resolution->end = classify_change(&group->key, known, record);
+    resolution->change = classify_change(&group->key, known, record);
     return st;
 }
 
@@ -537,6 +537,6 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         st = add_excluded_garbage(resolver, &group->key, record);
     if (!st && !chosen)
         set_absent(resolver, record);
-    resolution->laid_aside = is_quarantined(group, known, record);
+    resolution->quarantined = is_quarantined(group, known, record);
     return st || !known ? st : merge_known(resolver, group, known, resolution);
 }

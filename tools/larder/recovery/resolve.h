@@ -56,35 +56,35 @@ struct resolve_options {
     unsigned replicas; /* The number of replicas that each object should have. */
     /* The Unix time at which the earlier index was saved. If it is 0, generation 0 is never treated
      * as reused. */
-    uint64_t made_ms;
+    uint64_t index_ms;
 };
 
 /* How a key has changed since the earlier index. */
-enum resolve_end {
+enum resolve_change {
     RESOLVE_SAME,
-    RESOLVE_NEW,     /* The earlier index had no visible version. */
-    RESOLVE_VERSION, /* The key has a newer version. */
-    RESOLVE_HIDDEN,  /* The key was unlinked. */
+    RESOLVE_NEW,         /* The earlier index had no visible version. */
+    RESOLVE_OVERWRITTEN, /* The key has a newer version. */
+    RESOLVE_UNLINKED,    /* The key was unlinked. */
     RESOLVE_DELETED,
     RESOLVE_MOVED, /* The generation is the same, but the replicas have changed. */
     RESOLVE_WORK,  /* Only the janitor's pending work may differ. */
     /* The result is uncertain, because volumes were excluded or the last replicas are in
      * quarantine. Keep the earlier record, and ignore the new one. */
     RESOLVE_KEPT,
-    RESOLVE_ENDS
+    RESOLVE_CHANGES
 };
 
 struct resolution {
-    struct record record; /* The new record, which the caller must free. */
-    enum resolve_end end; /* The change. It is set only if there is an earlier index. */
-    unsigned damaged;     /* The number of corrupt replicas of the chosen version. */
-    bool conflict;        /* Whether replicas that appear intact differ in MD5 or size. */
+    struct record record;       /* The new record, which the caller must free. */
+    enum resolve_change change; /* The change. It is set only if there is an earlier index. */
+    unsigned corrupt;           /* The number of corrupt replicas of the chosen version. */
+    bool conflict;              /* Whether replicas that appear intact differ in MD5 or size. */
     bool reread; /* Whether the earlier index may have the stored headers of a different object. */
     bool fell_back; /* Whether a newer version was skipped because all its replicas are corrupt. */
-    bool none_is_sound; /* Whether even the chosen version has no intact replica. */
+    bool none_intact; /* Whether even the chosen version has no intact replica. */
     /* Whether the key's newest version is in quarantine. The key may have been deleted since, but
      * there is no evidence of that. */
-    bool laid_aside;
+    bool quarantined;
 };
 
 /* Creates a resolver for use by one thread. Returns NULL if memory runs out. */

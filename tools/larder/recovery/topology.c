@@ -71,7 +71,7 @@ static const char *fetch_report(struct topology *topology, struct http_fetcher *
     bool matches = shard_report_read(report, json) && report->map->number &&
                    report->map->self == topology->map->shards[i].name &&
                    !strcmp(report->store, topology->store);
-    if (!matches || !report->writes)
+    if (!matches || !report->is_leader)
         clear_report(report);
     if (report->map && json_member(json, "volumes")) {
         json_free(topology->volume_list);
@@ -112,11 +112,11 @@ static enum status fetch_reports(struct topology *topology, const struct buf *he
         if (!report->map)
             continue;
         const struct shard *itself = shard_map_find(report->map, shard->name);
-        report->astray |= itself && itself->life < shard->life;
-        if (itself && itself->life > shard->life)
+        report->stale |= itself && itself->incarnation < shard->incarnation;
+        if (itself && itself->incarnation > shard->incarnation)
             *shard = *itself;
         if (report->map->number > map->number) {
-            shard_map_follow(map, report->map);
+            shard_map_adopt(map, report->map);
             next = 0;
         }
     }
@@ -213,7 +213,7 @@ void topology_act_as(struct topology *topology, unsigned shard, const char *id)
 {
     struct shard_map *map = topology->map;
     map->self = shard;
-    map->standing = SHARD_STALE;
+    map->state = SHARD_STALE;
     shard_map_begin(map, map->number, map->joins, map->leaves);
     memcpy(shard_map_find(map, shard)->id, id, IDENTITY_SIZE + 1);
 }
@@ -222,7 +222,7 @@ void topology_act_as(struct topology *topology, unsigned shard, const char *id)
 static enum status send_heartbeats(struct topology *topology, const struct shard *self)
 {
     struct buf text = BUF_INIT;
-    struct shard_report report = {.map = topology->map, .writes = true, .astray = true};
+    struct shard_report report = {.map = topology->map, .is_leader = true, .stale = true};
     memcpy(report.store, topology->store, sizeof report.store);
     memcpy(report.id, self->id, sizeof report.id);
     buf_addc(&text, '{');
@@ -242,8 +242,8 @@ static uint64_t next_incarnation(const struct topology *topology)
         const struct shard_map *theirs = topology->reports[i].map;
         const struct shard *self =
             shard_map_find(theirs ? theirs : topology->map, topology->map->self);
-        if (self && self->life >= incarnation)
-            incarnation = self->life + 1;
+        if (self && self->incarnation >= incarnation)
+            incarnation = self->incarnation + 1;
     }
     return incarnation;
 }
@@ -252,24 +252,24 @@ enum status topology_announce(struct topology *topology)
 {
     struct shard_map *map = topology->map;
     struct shard *self = shard_map_find(map, map->self);
-    struct shard_news *peers = calloc(SHARDS_MAX, sizeof *peers);
+    struct peer_status *peers = calloc(SHARDS_MAX, sizeof *peers);
     enum status st = peers ? ST_OK : ST_NO_MEMORY;
     uint64_t until = loop_now_ms() + ANNOUNCE_MS;
-    self->life = next_incarnation(topology);
+    self->incarnation = next_incarnation(topology);
     while (!st && !(st = send_heartbeats(topology, self))) {
         shard_map_begin(map, map->number, map->joins, map->leaves);
         for (size_t i = 0; i < map->count; i++) {
             peers[i].number = 0;
             if (topology_is_current(&topology->reports[i]))
-                shard_news_of(&peers[i], &topology->reports[i], map->self);
+                peer_status_from_report(&peers[i], &topology->reports[i], map->self);
         }
-        unsigned awaited = shard_map_place(map, peers);
+        unsigned awaited = shard_map_recover_positions(map, peers);
         if (!(self = shard_map_find(map, map->self))) {
             output_error("shard %u has just left the store, so it no longer needs an index",
                          map->self);
             st = ST_GONE;
         } else if (!awaited) {
-            map->standing = SHARD_WHOLE;
+            map->state = SHARD_NORMAL;
             break;
         } else if (loop_now_ms() > until) {
             output_error("shard %u has not acknowledged the new index%s%s; check 'larder status', "

@@ -45,14 +45,14 @@ const struct shard_report *topology_best_source(const struct topology *topology)
 /* Returns whether the shard responded and its index is up to date. */
 static inline bool topology_is_current(const struct shard_report *report)
 {
-    return report->map && !report->astray && report->map->standing == SHARD_WHOLE;
+    return report->map && !report->stale && report->map->state == SHARD_NORMAL;
 }
 
 /* Turns topology->map into the map of `shard`, whose new index has the ID `id`. The map is
  * SHARD_STALE until topology_announce() succeeds. */
 void topology_act_as(struct topology *topology, unsigned shard, const char *id);
 /* Announces the shard's new incarnation to all other shards, which reject its old index from then
- * on. It recovers the shard's positions from their responses, and makes the map SHARD_WHOLE. Call
+ * on. It recovers the shard's positions from their responses, and makes the map SHARD_NORMAL. Call
  * topology_act_as() first. Prints an error on failure. */
 enum status topology_announce(struct topology *topology) MUST_CHECK;
 

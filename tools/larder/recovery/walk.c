@@ -110,7 +110,7 @@ static char *url_of(const struct walker *walker, const char *directory, const ch
 {
     char address[INVENTORY_PLACE];
     char *url;
-    inventory_reach(walker->walk->inventory, walker->walk->places[walker->place].name, address);
+    inventory_address(walker->walk->inventory, walker->walk->places[walker->place].name, address);
     return asprintf(&url, "%s%s/%s%s", url_scheme(), address, directory, name) < 0 ? NULL : url;
 }
 
@@ -237,7 +237,7 @@ static enum status walk_directory(struct walker *walker, const char *directory)
     enum status st = walk_status(walk);
     if (st)
         return st;
-    inventory_reach(walk->inventory, walk->places[walker->place].name, address);
+    inventory_address(walk->inventory, walk->places[walker->place].name, address);
     st =
         volume_list(walker->fetcher, address, directory, strlen(directory) == AT_AA, &listing, why);
     if (st == ST_NOT_FOUND && directory[0])
@@ -349,13 +349,13 @@ static int compare_starts(const void *a, const void *b)
 
 static enum status walk_starts(struct walk *walk, unsigned threads)
 {
-    const struct workers_work work = {walker_begin, walker_work, walker_end, walk};
+    const struct workers_callbacks work = {walker_begin, walker_work, walker_end, walk};
     if (!walk->start_count)
         return ST_OK;
     qsort(walk->starts, walk->start_count, sizeof *walk->starts, compare_starts);
     struct workers *workers = workers_new(threads, &work);
     for (size_t i = 0; workers && i < walk->start_count; i++)
-        workers_give(workers, &walk->starts[i]);
+        workers_submit(workers, &walk->starts[i]);
     workers_finish(workers);
     return workers ? walk_status(walk) : ST_NO_MEMORY;
 }

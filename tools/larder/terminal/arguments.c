@@ -23,7 +23,7 @@
 #include "tools/larder/terminal/proxy.h"
 
 /* The message omits "larder " from the command's name, because output_error() adds "larder: ". */
-bool arguments_fit(const char *command, int count, int min, int max)
+bool arguments_check_count(const char *command, int count, int min, int max)
 {
     if (count >= min && count <= max)
         return true;
@@ -89,9 +89,9 @@ bool arguments_is_folder(const char *text)
     return *text && !*tree_name(text);
 }
 
-bool arguments_target(const char *text, bool raw)
+bool arguments_check_destination(const char *text, bool raw)
 {
-    if (raw || tree_is_plain(text + (*text == '/')))
+    if (raw || tree_is_normalized(text + (*text == '/')))
         return true;
     output_file_error(
         "cannot store objects at", text,
@@ -192,7 +192,7 @@ static const char *first_servers(const struct option_program *program)
  * false. */
 static bool set_up_tls(const struct option_program *program, char *option)
 {
-    char why[HTTP_TLS_WHY];
+    char why[HTTP_TLS_WHY_SIZE];
     char *ca = option ? option : getenv("LARDER_TLS_CA");
     has_ca = ca && *ca;
     arguments_scheme(first_servers(program));
@@ -247,12 +247,12 @@ enum options_result arguments_parse(const struct option_program *program, int ar
 }
 
 int arguments_run(const struct option_program *program, int argc, char **argv, int min, int max,
-                  arguments_work *run, void *arg)
+                  arguments_handler *run, void *arg)
 {
     int rest = 0;
     enum options_result parsed = arguments_parse(program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
-    if (parsed == OPTIONS_OK && arguments_fit(program->name, argc - rest, min, max))
+    if (parsed == OPTIONS_OK && arguments_check_count(program->name, argc - rest, min, max))
         result = run(arg, argv + rest, argc - rest);
     options_free(program);
     return result;

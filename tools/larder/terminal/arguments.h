@@ -28,15 +28,15 @@ void arguments_scheme(const char *servers);
 
 /* Checks that the number of arguments is between `min` and `max`. `command` is the full name, such
  * as "larder put". */
-bool arguments_fit(const char *command, int count, int min, int max) MUST_CHECK;
+bool arguments_check_count(const char *command, int count, int min, int max) MUST_CHECK;
 
 /* Runs a command with the arguments that remain after its options, and returns the exit status. */
-typedef int arguments_work(void *arg, char *const *args, int count);
+typedef int arguments_handler(void *arg, char *const *args, int count);
 
 /* Parses the command line and, if it is valid and has between `min` and `max` arguments, calls
  * `run`. Frees the options afterwards, and returns the exit status. */
 int arguments_run(const struct option_program *program, int argc, char **argv, int min, int max,
-                  arguments_work *run, void *arg);
+                  arguments_handler *run, void *arg);
 
 /* Parses a KEY. */
 bool arguments_key(const char *text, bool raw, struct key *key) MUST_CHECK;
@@ -51,7 +51,7 @@ bool arguments_is_folder(const char *text);
 
 /* Checks a destination in the store. Unless `raw` is set, it rejects one that looks like a local
  * path or a URL, because browsers, curl and `get -r` could not read the resulting keys. */
-bool arguments_target(const char *text, bool raw) MUST_CHECK;
+bool arguments_check_destination(const char *text, bool raw) MUST_CHECK;
 
 /* Joins `prefix` and `rest` into a key. Returns NULL on success, or the reason why no object can be
  * stored under that key. */

@@ -25,7 +25,7 @@ void interrupt_watch(void)
 {
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
     (void)sigemptyset(&action.sa_mask);
-    http_fetch_until(interrupt_seen); /* Let a signal abort requests to unresponsive servers. */
+    http_fetch_set_stop(interrupt_seen); /* Let a signal abort requests to unresponsive servers. */
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
 }

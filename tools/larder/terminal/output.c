@@ -179,7 +179,7 @@ struct progress *progress_new(const char *label, const char *unit, uint64_t tota
     return progress;
 }
 
-struct progress *progress_of_bytes(const char *label, uint64_t total)
+struct progress *progress_new_bytes(const char *label, uint64_t total)
 {
     return output_is_terminal() ? progress_new(label, NULL, total) : NULL;
 }
@@ -238,7 +238,7 @@ void progress_set(struct progress *progress, uint64_t done, uint64_t total)
     (void)pthread_mutex_unlock(&progress->lock);
 }
 
-void progress_reach(struct progress_share *share, uint64_t done)
+void progress_share_update(struct progress_share *share, uint64_t done)
 {
     if (share && share->progress && done > share->counted) {
         progress_add(share->progress, done - share->counted);
@@ -280,7 +280,7 @@ void progress_counts(struct buf *out, const char *text, const uint64_t *numbers)
             buf_addc(out, *text);
 }
 
-void progress_say(const char *text, const uint64_t *numbers)
+void progress_print(const char *text, const uint64_t *numbers)
 {
     struct buf out = BUF_INIT;
     progress_counts(&out, text, numbers);

@@ -52,7 +52,7 @@ struct buf;
 struct progress *progress_new(const char *label, const char *unit, uint64_t total) MUST_CHECK;
 
 /* Creates an indicator that counts bytes. Also returns NULL if standard error is not a terminal. */
-struct progress *progress_of_bytes(const char *label, uint64_t total) MUST_CHECK;
+struct progress *progress_new_bytes(const char *label, uint64_t total) MUST_CHECK;
 
 /* Erases the line and frees the indicator, which may be NULL. No other thread may still use it. */
 void progress_free(struct progress *progress);
@@ -73,12 +73,12 @@ struct progress_share {
 };
 
 /* Records that the task has completed `done` units in total. `share` may be NULL. */
-void progress_reach(struct progress_share *share, uint64_t done);
+void progress_share_update(struct progress_share *share, uint64_t done);
 
 /* --- Summaries, printed to standard output --- */
 
 /* Prints a line formatted by progress_counts(). */
-void progress_say(const char *text, const uint64_t *numbers);
+void progress_print(const char *text, const uint64_t *numbers);
 
 /* Prints a table row with a label, a number and an explanation. A row whose number is 0 is omitted,
  * unless `meaning` is "". */

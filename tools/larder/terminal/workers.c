@@ -27,7 +27,7 @@ struct worker {
 };
 
 struct workers {
-    struct workers_work work;
+    struct workers_callbacks work;
     unsigned prepared;    /* The number of workers that have a state. */
     unsigned started;     /* The number of workers that have a thread. */
     pthread_mutex_t lock; /* Protects the queue and `closed`. */
@@ -67,7 +67,7 @@ static void *worker_run(void *arg)
 
 /* It is enough if one thread starts. begin() must succeed for every worker, however, because its
  * failure indicates a problem that the user has to fix. */
-struct workers *workers_new(unsigned threads, const struct workers_work *work)
+struct workers *workers_new(unsigned threads, const struct workers_callbacks *work)
 {
     struct workers *workers = calloc(1, sizeof *workers + threads * sizeof(struct worker));
     if (!workers)
@@ -95,7 +95,7 @@ struct workers *workers_new(unsigned threads, const struct workers_work *work)
     return NULL;
 }
 
-void workers_give(struct workers *workers, void *item)
+void workers_submit(struct workers *workers, void *item)
 {
     (void)pthread_mutex_lock(&workers->lock);
     while (workers->count == QUEUE_SIZE)
@@ -105,13 +105,13 @@ void workers_give(struct workers *workers, void *item)
     (void)pthread_mutex_unlock(&workers->lock);
 }
 
-enum status workers_give_copy(struct workers *workers, const void *item, size_t size)
+enum status workers_submit_copy(struct workers *workers, const void *item, size_t size)
 {
     void *copy = malloc(size);
     if (!copy)
         return ST_NO_MEMORY;
     memcpy(copy, item, size);
-    workers_give(workers, copy);
+    workers_submit(workers, copy);
     return ST_OK;
 }
 

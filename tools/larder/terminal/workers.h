@@ -13,7 +13,7 @@
 
 struct workers;
 
-struct workers_work {
+struct workers_callbacks {
     void *(*begin)(void *arg); /* Creates the state of one worker, or returns NULL on failure. */
     /* Processes one item on a worker thread, and takes ownership of it. */
     void (*work)(void *state, void *item);
@@ -23,13 +23,13 @@ struct workers_work {
 
 /* Starts up to `threads` workers. Returns NULL if no thread could be started, or if begin()
  * failed. */
-struct workers *workers_new(unsigned threads, const struct workers_work *work) MUST_CHECK;
+struct workers *workers_new(unsigned threads, const struct workers_callbacks *work) MUST_CHECK;
 
 /* Adds an item, which must not be NULL. Blocks while the queue is full. */
-void workers_give(struct workers *workers, void *item);
+void workers_submit(struct workers *workers, void *item);
 
-/* Like workers_give(), but adds a copy of `size` bytes, which work() must free. */
-enum status workers_give_copy(struct workers *workers, const void *item, size_t size) MUST_CHECK;
+/* Like workers_submit(), but adds a copy of `size` bytes, which work() must free. */
+enum status workers_submit_copy(struct workers *workers, const void *item, size_t size) MUST_CHECK;
 
 /* Waits until all items are processed, then stops and frees the workers. `workers` may be NULL. */
 void workers_finish(struct workers *workers);

@@ -2,22 +2,22 @@
  * Counts the replicas of one key. The census and the key listings both use this, so that their
  * numbers agree.
  */
-#ifndef LARDER_MASTER_TALLY_H
-#define LARDER_MASTER_TALLY_H
+#ifndef LARDER_MASTER_REPLICA_COUNTS_H
+#define LARDER_MASTER_REPLICA_COUNTS_H
 
 #include <stddef.h>
 
 struct record;
 struct volumes;
 
-struct replica_tally {
+struct replica_counts {
     size_t reachable; /* Replicas on readable disks. */
     size_t intact;    /* Reachable replicas that are known to exist and were not reported as bad. */
 };
 
 /* Counts the replicas at the `count` locations in `places`. Reads only the flags and the bad
  * replicas from `work`, and sends no requests. May be called from any thread. */
-struct replica_tally tally_replicas(struct volumes *volumes, const char *const *places,
-                                    size_t count, const struct record *work);
+struct replica_counts count_replicas(struct volumes *volumes, const char *const *places,
+                                     size_t count, const struct record *work);
 
 #endif

@@ -1,5 +1,5 @@
-/* Parses the responses of etcd's JSON gateway. etcd_answer.h describes the format. */
-#include "common/format/etcd_answer.h"
+/* Parses the responses of etcd's JSON gateway. etcd_response.h describes the format. */
+#include "common/format/etcd_response.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -43,7 +43,7 @@ static enum status parse_bytes(const struct json *object, const char *name, char
     return text_len && !*len ? ST_PEER : ST_OK;
 }
 
-/* Parses a key-value pair. After a failure, *kv keeps what was parsed, so that etcd_answer_free()
+/* Parses a key-value pair. After a failure, *kv keeps what was parsed, so that etcd_response_free()
  * can free it. */
 static enum status parse_kv(struct etcd_kv *kv, const struct json *json)
 {
@@ -59,7 +59,7 @@ static enum status parse_kv(struct etcd_kv *kv, const struct json *json)
 }
 
 /* Appends the key-value pairs of a range to the response. */
-static enum status parse_range(struct etcd_answer *response, const struct json *range)
+static enum status parse_range(struct etcd_response *response, const struct json *range)
 {
     const struct json *kvs = json_member(range, "kvs");
     size_t count = json_count(kvs);
@@ -90,7 +90,7 @@ static bool is_error(const struct json *json)
            (json_member(json, "code") && !json_member(json, "header"));
 }
 
-static void parse_error(struct etcd_answer *response, const struct json *json)
+static void parse_error(struct etcd_response *response, const struct json *json)
 {
     const struct json *error = json_member(json, "error");
     const struct json *from = json_member(error, "message") ? error : json;
@@ -98,14 +98,14 @@ static void parse_error(struct etcd_answer *response, const struct json *json)
     if (!text)
         text = json_text(error);
     int64_t code = json_int(json_member(from, "code"), json_int(json_member(from, "grpc_code"), 0));
-    response->code = code > 0 && code <= ETCD_CODE_MAX ? (int)code : ETCD_UNSAID;
+    response->code = code > 0 && code <= ETCD_CODE_MAX ? (int)code : ETCD_UNKNOWN;
     (void)snprintf(response->message, sizeof response->message, "%s",
                    text && *text ? text : "no reason given");
 }
 
 /* Parses a successful response. Every such response has a "header" member, so JSON without one is
  * rejected as not coming from etcd. */
-static enum status parse_result(struct etcd_answer *response, const struct json *json)
+static enum status parse_result(struct etcd_response *response, const struct json *json)
 {
     const struct json *header = json_member(json, "header");
     const struct json *responses = json_member(json, "responses");
@@ -121,7 +121,7 @@ static enum status parse_result(struct etcd_answer *response, const struct json 
     return valid ? ST_OK : ST_PEER;
 }
 
-enum status etcd_answer_parse(struct etcd_answer *response, const char *text, size_t len)
+enum status etcd_response_parse(struct etcd_response *response, const char *text, size_t len)
 {
     memset(response, 0, sizeof *response);
     struct json *json = json_parse(text, len, NULL);
@@ -136,7 +136,7 @@ enum status etcd_answer_parse(struct etcd_answer *response, const char *text, si
     return st;
 }
 
-void etcd_answer_free(struct etcd_answer *response)
+void etcd_response_free(struct etcd_response *response)
 {
     for (size_t i = 0; i < response->count; i++) {
         free(response->kvs[i].key);
@@ -146,7 +146,7 @@ void etcd_answer_free(struct etcd_answer *response)
     memset(response, 0, sizeof *response);
 }
 
-const struct etcd_kv *etcd_answer_find(const struct etcd_answer *response, const char *key)
+const struct etcd_kv *etcd_response_find(const struct etcd_response *response, const char *key)
 {
     size_t len = strlen(key);
     for (size_t i = 0; i < response->count; i++)

@@ -3,8 +3,8 @@
  * leases. The gateway encodes numbers as strings and bytes as base64, and omits members that are
  * zero or empty. These functions do no I/O.
  */
-#ifndef LARDER_COMMON_ETCD_ANSWER_H
-#define LARDER_COMMON_ETCD_ANSWER_H
+#ifndef LARDER_COMMON_ETCD_RESPONSE_H
+#define LARDER_COMMON_ETCD_RESPONSE_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -23,7 +23,7 @@ struct etcd_kv {
 
 /* The gRPC status codes that larder distinguishes. */
 enum etcd_code {
-    ETCD_UNSAID = 2, /* gRPC's UNKNOWN; also used if the code is missing or invalid */
+    ETCD_UNKNOWN = 2, /* gRPC's UNKNOWN; also used if the code is missing or invalid */
     ETCD_INVALID = 3,
     ETCD_NOT_FOUND = 5,
     ETCD_EXHAUSTED = 8, /* out of space, or too many requests */
@@ -31,7 +31,7 @@ enum etcd_code {
     ETCD_CODE_MAX = 16
 };
 
-struct etcd_answer {
+struct etcd_response {
     int64_t revision;    /* etcd's revision at the time of the response */
     bool succeeded;      /* true if all comparisons of a transaction held */
     struct etcd_kv *kvs; /* the pairs of the range, or of all ranges in a transaction */
@@ -43,15 +43,15 @@ struct etcd_answer {
     char message[240]; /* the text of an error; "" on success */
 };
 
-/* Parses `text` into *response, which the caller must free with etcd_answer_free() even after a
+/* Parses `text` into *response, which the caller must free with etcd_response_free() even after a
  * failure. Returns ST_PEER if the text is not a response from etcd, or ST_NO_MEMORY. An error that
  * etcd reports is returned as ST_OK with `code` set. */
-enum status etcd_answer_parse(struct etcd_answer *response, const char *text,
-                              size_t len) MUST_CHECK;
+enum status etcd_response_parse(struct etcd_response *response, const char *text,
+                                size_t len) MUST_CHECK;
 /* Frees the contents of the response and leaves it empty, so that freeing it again is safe. */
-void etcd_answer_free(struct etcd_answer *response);
+void etcd_response_free(struct etcd_response *response);
 
 /* Returns the pair that has this key, or NULL if there is none. */
-const struct etcd_kv *etcd_answer_find(const struct etcd_answer *response, const char *key);
+const struct etcd_kv *etcd_response_find(const struct etcd_response *response, const char *key);
 
 #endif

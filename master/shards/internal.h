@@ -2,8 +2,8 @@
  * Declarations shared by the files in master/shards. Code outside this directory must not include
  * this header.
  */
-#ifndef LARDER_MASTER_PARTS_H
-#define LARDER_MASTER_PARTS_H
+#ifndef LARDER_MASTER_INTERNAL_H
+#define LARDER_MASTER_INTERNAL_H
 
 #include "master/index/index.h"
 #include "master/shards/map/state.h"
