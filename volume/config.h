@@ -5,8 +5,6 @@
 #ifndef LARDER_VOLUME_CONFIG_H
 #define LARDER_VOLUME_CONFIG_H
 
-#include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

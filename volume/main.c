@@ -5,11 +5,8 @@
  * The main thread only waits for signals. server.c starts the threads that do the work. The signals
  * are blocked before the first of those threads is created, so all of them inherit that mask.
  */
-#include <errno.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>

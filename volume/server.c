@@ -31,7 +31,6 @@
 #include "volume/disk/buffer_pool.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/owner.h"
-#include "volume/disk/path.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/access_list.h"
 #include "volume/masters/lookup.h"

@@ -7,7 +7,6 @@
 #include "common/checkpoint/checkpoint_fetch.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 

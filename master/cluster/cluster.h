@@ -10,7 +10,6 @@
 #define LARDER_MASTER_CLUSTER_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"
@@ -20,7 +19,6 @@
 struct buf;
 struct cluster;
 struct config;
-struct index;
 struct index_log;
 struct master;
 

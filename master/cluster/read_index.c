@@ -10,7 +10,6 @@
  * a change on a follower while the leader is still waiting for etcd's response to that change.
  */
 #include "common/base/loop.h"
-#include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 
 enum {

@@ -16,7 +16,6 @@
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
-#include "common/base/md5.h"
 #include "common/base/planted.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"

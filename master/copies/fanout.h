@@ -6,7 +6,6 @@
 #ifndef LARDER_MASTER_FANOUT_H
 #define LARDER_MASTER_FANOUT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

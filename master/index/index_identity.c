@@ -11,7 +11,6 @@
  * changes, is an outdated copy, and volumes refuse its changes.
  */
 #include <inttypes.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

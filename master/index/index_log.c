@@ -4,7 +4,6 @@
  * appends each entry and then applies it. Followers apply the entries that they fetch. An entry
  * that has already been applied is ignored.
  */
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -13,7 +13,6 @@
  * without.
  */
 #include <pthread.h>
-#include <stdatomic.h>
 
 #include "common/base/log.h"
 #include "common/base/loop.h"

@@ -5,8 +5,6 @@
 #ifndef LARDER_MASTER_FLUSH_LOOPS_H
 #define LARDER_MASTER_FLUSH_LOOPS_H
 
-#include <stdbool.h>
-
 #include "common/base/status.h"
 #include "master/context.h"
 #include "master/index/index.h"

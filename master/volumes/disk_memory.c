@@ -5,7 +5,6 @@
 #include "master/volumes/disk_memory.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "common/base/buf.h"
 #include "master/context.h"

@@ -6,7 +6,6 @@
 #ifndef LARDER_MASTER_PLAIN_SHARDS_H
 #define LARDER_MASTER_PLAIN_SHARDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/buf.h"

@@ -5,8 +5,6 @@
 #ifndef LARDER_MASTER_REACH_H
 #define LARDER_MASTER_REACH_H
 
-#include <stddef.h>
-
 #include "common/base/attr.h"
 #include "common/format/stored_headers.h"
 #include "master/context.h"

@@ -17,7 +17,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/http/http_signing.h"

@@ -12,7 +12,6 @@
 #define LARDER_VOLUME_SUBVOLUME_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -11,7 +11,6 @@
 #ifndef LARDER_VOLUME_WRITE_STAMP_H
 #define LARDER_VOLUME_WRITE_STAMP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

@@ -9,7 +9,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/buf.h"
 #include "common/base/planted.h"
 #include "volume/objects/backfill.h"
 #include "volume/objects/checksum_file.h"

@@ -15,7 +15,6 @@
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/base/version.h"
-#include "common/format/key.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "volume/disk/owner.h"

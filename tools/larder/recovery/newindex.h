@@ -6,7 +6,6 @@
 #ifndef LARDER_TOOLS_NEWINDEX_H
 #define LARDER_TOOLS_NEWINDEX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"
