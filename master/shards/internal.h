@@ -8,6 +8,8 @@
 #include "master/index/index.h"
 #include "master/shards/map/state.h"
 
+struct http_request;
+
 /* --- change.c: all changes to the map, one at a time --- */
 
 /* A request to change the map. The caller owns the struct, and must not touch it until `done` is

@@ -74,7 +74,7 @@ class ReplacedTest(ClusterTest):
         count_below(c, missing)
         self.assertEqual(replicas.metric(c.master, "larder_keys_below"), missing)
         with Console(c) as console:
-            console.shows("%d of %d keys have fewer than 3 copies" % (missing, len(objects)))
+            console.shows("%d of %d keys have fewer than 3 available replicas" % (missing, len(objects)))
             self.assertNotIn("is safe", console.text())
         volume.stop()
         del volume.argv[-2:]
@@ -217,7 +217,7 @@ class DownTest(ClusterTest):
         os.rename(volume.dir + "/sv01", c.path("failed"))
         missing = len(replicas.short(c, objects))
         count_below(c, missing)
-        sentence = "%d of %d keys have fewer than 3 copies" % (missing, len(objects))
+        sentence = "%d of %d keys have fewer than 3 available replicas" % (missing, len(objects))
         repair, status = c.larder("repair", "--wait"), c.larder("status")
         self.assertEqual((repair.returncode, status.returncode), (1, 1))
         self.assertIn("; %d under-replicated" % missing, repair.stdout.decode())

@@ -101,7 +101,7 @@ class PlayedMastersTest(ClusterTest):
         self.assertEqual(two.tell("4 3 2= 3="), 200)
         other = Turn(v, None, OTHER)
         poll("values are in the way", 20 * SLOW,
-             lambda: other.claim(Saw=two.turn, Empty=1) == 409 and b"values" in other.body)
+             lambda: other.claim(Saw=two.turn, Empty=1) == 409 and b"holds objects" in other.body)
         os.remove(v.dir + "/sv00/aa/bb/x")
         self.assertEqual(other.claim(Saw=two.turn, Empty=1), 200)
         self.assertEqual(owner_files(v), ["owner"])
