@@ -114,7 +114,7 @@ static bool output_open(struct output *output, const struct download *download)
     if (!output->file)
         output->file = strdup(file);
     if (!output->file)
-        return false;
+        return output_fail(output, "could not write");
     if (stat(output->file, &info) != 0 || S_ISREG(info.st_mode))
         return open_temp(output);
     output->fd = open(output->file, O_WRONLY | O_CLOEXEC);
@@ -251,7 +251,7 @@ static bool discard(struct get *get)
     get->joined = false;
     md5_free(get->md5);
     get->md5 = md5_new();
-    return get->md5 && output_rewind(&get->output);
+    return get->md5 ? output_rewind(&get->output) : output_fail(&get->output, "could not verify");
 }
 
 /* Returns true if the key's record marks every replica as missing or corrupt. */

@@ -102,6 +102,8 @@ static bool read_digest(struct member *member)
     member->keys = (uint64_t)json_int(json_member(json, "keys"), 0);
     (void)snprintf(member->digest, sizeof member->digest, "%s", string_member(json, "digest"));
     json_free(json);
+    if (!member->digest[0])
+        output_error("%s sent no digest; check that the versions match", member->address);
     return member->digest[0] != 0;
 }
 
