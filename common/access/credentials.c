@@ -146,7 +146,7 @@ static const char *parse_account(struct account *a)
     a->secret = next_word(&at);
     char *permissions = next_word(&at);
     if (!*permissions)
-        return "expected ACCESS-KEY SECRET RIGHTS [PREFIX...]";
+        return "expected ACCESS-KEY SECRET PERMISSIONS [PREFIX...]";
     if (strpbrk(a->name, "/:,\""))
         return "an access key cannot contain '/', ':', ',' or quotes";
     if (strchr("\"'", *a->secret) && a->secret[strlen(a->secret) - 1] == *a->secret)
@@ -213,7 +213,7 @@ static enum status parse(void **accounts, struct buf *text, const char *path, st
     }
     if (*accounts)
         return ST_OK;
-    buf_addf(why, "%s has no accounts; add a line ACCESS-KEY SECRET RIGHTS [PREFIX...]", path);
+    buf_addf(why, "%s has no accounts; add a line ACCESS-KEY SECRET PERMISSIONS [PREFIX...]", path);
     return ST_BAD_REQUEST;
 }
 

@@ -2,7 +2,7 @@
  * The accounts in the --credentials file. Each line gives an access key, its secret key, its
  * permissions, and optionally the key prefixes to which those are limited:
  *
- *   # ACCESS-KEY SECRET RIGHTS [PREFIX...]
+ *   # ACCESS-KEY SECRET PERMISSIONS [PREFIX...]
  *   backup    s3cr3t read,write /backups/ /my%20files/
  *   anonymous -      read       /public/
  *

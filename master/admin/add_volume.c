@@ -396,7 +396,9 @@ static void join_settle(struct join *join)
         join_finish(join, ST_OK, "the replacement volume is accepted");
     else
         join_finish(join, ST_OK, "the volume is added%s",
-                    join->responds ? "" : ", but does not respond yet");
+                    join->responds ? ""
+                                   : ", but does not respond yet. If the address is wrong, run "
+                                     "'larder remove-volume --lost HOST:PORT'");
 }
 
 /* Sends the response and frees `join`. If `format` is NULL, the default text for `st` is sent. */

@@ -221,19 +221,19 @@ static void member_counted(struct member *member)
     else if (member->action == ACTION_COUNT)
         reply_count(member);
     else if (member->keys)
-        member_finish(
-            member, ST_CONFLICT,
-            "%" PRIu64
-            " keys still have a replica on the volume. Drain it first, or remove it with ?lost",
-            member->keys);
+        member_finish(member, ST_CONFLICT,
+                      "%" PRIu64 " keys still have a replica on the volume. Drain it first, or "
+                                 "remove it with --lost (?lost in the API)",
+                      member->keys);
     else if (!member->draining)
         member_finish(member, ST_CONFLICT,
-                      "the volume still accepts writes. Drain it first, or remove it with ?lost");
+                      "the volume has not been drained. Drain it first, or remove it with --lost "
+                      "(?lost in the API)");
     else if (member->work)
         member_finish(member, ST_CONFLICT,
                       "replicas of %" PRIu64
                       " keys are still being written or removed on the volume. Try again in a few "
-                      "seconds, or remove it with ?lost",
+                      "seconds, or remove it with --lost (?lost in the API)",
                       member->work);
     else
         submit(member);

@@ -39,7 +39,7 @@ static const char *missing_permission(const struct account *account, const struc
                    : "this access key may not read that key or that entire prefix (see "
                      "--credentials)";
     if (!account_may(account, RIGHT_WRITE, path, len))
-        return "this access key may not write that key (see --credentials)";
+        return "this access key may not write that key; see the master's credentials file";
     if (http_request_method(req) == HTTP_PUT && input_key(req, "from", &from) &&
         !account_may(account, RIGHT_READ, from.bytes, from.len))
         return "this access key may not read the source key in from= (see --credentials)";

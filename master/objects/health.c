@@ -294,11 +294,11 @@ static const struct {
     const char *disk_advice; /* If not NULL, replaces `advice` when only disks are affected. */
 } reasons[] = {
     {VOLUME_DOWN, "down",
-     "Start the volume server. If it is permanently lost, run 'larder remove-volume --lost "
+     "Start the volume server on each machine that is down. If one is permanently lost, run "
+     "'larder remove-volume --lost "
      "HOST:PORT' to re-replicate its objects",
      "Mount the disk again, or follow 'Replace a failed disk' in larder-runbooks(7). To give up "
-     "only "
-     "that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
+     "only that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
      "HOST:PORT/svXX'"},
     {STALLED, "stalled because syncs do not complete",
      "Check the disk and the kernel log on that machine. The disk is used again automatically when "
@@ -617,9 +617,8 @@ static void report_replicas(const struct census_count *count, const char *what, 
                          "MD5 and its replicas differ, upload it again"
                    : count->doubtful >= below - none
                        ? REPAIR_ADVICE
-                       : "Replicas on a volume or disk that is down are copied to other volumes "
-                         "after --down-after, or when it is given up. Each replica of an object "
-                         "needs a different volume",
+                       : "If a volume or disk stays down for longer than --down-after, its "
+                         "replicas are recreated on volumes that do not have the object yet",
                    "%" PRIu64 " of %" PRIu64 " %s have fewer than %u available replicas",
                    below - none, count->keys, what, wanted);
 }

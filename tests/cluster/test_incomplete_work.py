@@ -109,7 +109,7 @@ class UnavailableTest(ClusterTest):
         self.assertRegex(run(self, c, 1, "stat", "key"), "DAMAGED, 500 bytes instead of 1000|MISSING")
         c.volumes[0].pause()
         self.addCleanup(c.volumes[0].resume)
-        self.assertRegex(run(self, c, 1, "stat", "key"), "unreachable .*no answer in time")
+        self.assertRegex(run(self, c, 1, "stat", "key"), "unreachable .*no response in time")
 
 
 class LostReplicasTest(S3Test):

@@ -36,7 +36,7 @@ class MasterTest(ClusterTest):
                 self.assertEqual((done.returncode, done.stderr), (0, b""), command)
         done = c.larder("status", "-m", frozen.url + "," + dead, timeout=SOON)
         self.assertEqual(done.returncode, 1)
-        self.assertIn(b"%s: no answer in time" % frozen.url.encode(), done.stderr)
+        self.assertIn(b"%s: no response in time" % frozen.url.encode(), done.stderr)
         self.assertIn(b"-m URL", done.stderr)
 
     def test_the_only_master_is_waited_for(self):

@@ -75,7 +75,7 @@ static int help(void)
         "  -m, --master URL        LARDER_MASTER       default: http://127.0.0.1:3000\n"
         "      --tls-ca FILE       LARDER_TLS_CA       CA certificates to trust\n"
         "      --credentials FILE  LARDER_CREDENTIALS  access key for signing requests\n"
-        "      --secret FILE       LARDER_SECRET_FILE  cluster secret, for volume servers\n"
+        "      --secret FILE       LARDER_SECRET_FILE  cluster secret; grants full access\n"
         "      --proxy URL         LARDER_PROXY        proxy (http_proxy is ignored)\n"
         "You can list several masters, separated by commas; the first that responds is used.\n"
         "Instead of --credentials, you can set LARDER_ACCESS_KEY and LARDER_SECRET_KEY.\n\n"

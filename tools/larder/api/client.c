@@ -629,7 +629,7 @@ static const char *advice_for(const char *why)
     if (strstr(why, "no connection"))
         return ". Check the address in -m URL or LARDER_MASTER, that its machine is up, and that "
                "no firewall blocks the port";
-    if (strstr(why, "no answer in time"))
+    if (strstr(why, "no response in time"))
         return ". It accepts connections but does not respond: check whether it is suspended or "
                "overloaded, or name another master with -m URL";
     return ". Check the address in -m URL or LARDER_MASTER, and the master's log";

@@ -598,7 +598,7 @@ static void connection_lost(struct benchclient *client)
     if (!response->truncated) {
         fail(client, BENCH_MALFORMED, "what came is no HTTP, or has a head of more than 16 KiB");
     } else if (!client->conn->used || response->begun) {
-        fail(client, BENCH_BROKEN, "the connection ended before the answer did");
+        fail(client, BENCH_BROKEN, "the connection closed before the response was complete");
     } else {
         client->thread->stats->reconnects++;
         client->sent = 0;
@@ -776,7 +776,7 @@ void benchthread_tick(struct benchthread *thread)
             finish(client);
         } else {
             conn_close(client->conn);
-            fail(client, BENCH_TIMEOUT, "no whole answer in time");
+            fail(client, BENCH_TIMEOUT, "no complete response in time");
         }
     }
 }

@@ -456,7 +456,8 @@ static void explain_restore_error(const struct backup *backup, enum status st)
         output_error("%s is corrupt or is not a backup: %s. Nothing was restored", backup->file,
                      checkpoint_reader_error(backup->reader));
     else if (!st)
-        output_error("%s is incomplete: it ends after %" PRIu64 " keys. Nothing was restored",
+        output_error("%s is incomplete or is not a backup: it ends after %" PRIu64
+                     " keys. Nothing was restored",
                      backup->file, backup->keys);
     else if (st != ST_CLOSED && !backup->reported &&
              checkpoint_load_explain(newindex_load(backup->index), st, &why))

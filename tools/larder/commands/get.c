@@ -64,7 +64,7 @@ static int get_one(const struct get *get, const char *text, const char *file)
         share.progress = progress_for(&download);
         result = download_run(&download) == DOWNLOAD_DONE ? EXIT_OK : EXIT_FAILED;
         if (client_status(download.client) == 404 && arguments_is_folder(key.bytes))
-            output_error("a folder needs -r");
+            output_error("downloading a folder needs -r");
     }
     progress_free(share.progress);
     http_fetcher_free(download.fetcher);

@@ -262,7 +262,7 @@ int put_run(int argc, char **argv)
         {"type", 't', OPTION_TEXT, &put.type, 0, 0, NULL, "TYPE",
          "Content-Type to store (default: from the extension)"},
         {"md5", 0, OPTION_FLAG, &put.with_md5, 0, 0, NULL, NULL,
-         "send each file's MD5 (default); --no-md5 reads the file only once"},
+         "read each file twice, to send its MD5 (default); --no-md5 skips that"},
     };
     const struct option_program program = {
         "larder put",

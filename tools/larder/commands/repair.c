@@ -194,7 +194,7 @@ static enum wait_result repair(struct repair_task *task)
             end = confirm_repaired(task, &state, &again);
     }
     if (end == WAIT_DONE)
-        say("no key needs repair any more\n");
+        say("the repair is finished: no key is waiting for a replica\n");
     if (end == WAIT_INTERRUPTED)
         output_error("interrupted; the master continues the repair");
     return end;

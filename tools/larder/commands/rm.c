@@ -46,7 +46,7 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
             continue;
         client_explain(client, st, deletion->verb->action, &key);
         if (client_status(client) == 404 && arguments_is_folder(key.bytes))
-            output_error("a folder needs -r");
+            output_error("removing a folder needs -r");
         if (result == EXIT_OK)
             result = EXIT_FAILED;
     }

@@ -229,8 +229,8 @@ static int stat_key(void *arg, char *const *args, int count UNUSED)
 static const char summary[] =
     "Prints the index's record of KEY as 'NAME: VALUE' lines, and then each replica's\n"
     "location and state: 'there', 'MISSING', 'DAMAGED' (wrong size or MD5, or reported as\n"
-    "corrupt) or 'unreachable'. The replicas' contents are not read. Any pending work comes\n"
-    "last: where the replicas belong, a tombstone, and old replicas that will be removed.\n"
+    "corrupt) or 'unreachable'. The replicas' contents are not read. The last lines show any\n"
+    "replicas that are still to be created or removed. This command needs admin permission.\n"
     "Exit status: 0 all replicas are 'there', 1 some are not or the key does not exist,\n"
     "2 usage error.";
 

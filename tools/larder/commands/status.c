@@ -176,7 +176,7 @@ static void add_sweep(struct buf *out, const struct json *sweep)
 {
     if (add_run_state(out, sweep))
         progress_counts(
-            out, "# key~ checked, # to be repaired",
+            out, "# key~ checked, # queued for repair",
             (uint64_t[]){json_unsigned(sweep, "keys"), json_unsigned(sweep, "flagged")});
 }
 
@@ -184,7 +184,7 @@ static void add_sweep(struct buf *out, const struct json *sweep)
 static void add_audit(struct buf *out, const struct json *audit)
 {
     if (add_run_state(out, audit))
-        progress_counts(out, "# key~ compared, # to be repaired, # file~, # orphaned",
+        progress_counts(out, "# key~ compared, # queued for repair, # file~, # orphaned",
                         (uint64_t[]){json_unsigned(audit, "keys"), json_unsigned(audit, "suspects"),
                                      json_unsigned(audit, "files"),
                                      json_unsigned(audit, "orphans")});
@@ -460,8 +460,8 @@ int status_run(int argc, char **argv)
         "larder status", "[OPTION]...",
         "Shows whether the store accepts writes and serves reads, any problems, and what to do.\n"
         "Then prints the master's figures, one 'NAME VALUE' per line, and tables of the shards\n"
-        "and volumes. KIND is larder, or plain for a WebDAV server. A disk is listed if it is\n"
-        "neither up nor in the same state as its volume.\n"
+        "and volumes. KIND is larder, or plain for a WebDAV server. A disk is listed only if it\n"
+        "has a problem of its own. larder(1) explains each line.\n"
         "States: up, draining, full, read-only, down, unknown (not checked yet), slow (missed a\n"
         "health check or has a stalled disk), lost (down for longer than --down-after), foreign\n"
         "(wrong identity, or a duplicate of another volume). Disks can be stalled or given-up.\n"
