@@ -41,9 +41,13 @@ bool canonical_list_has(const char *names, const char *name)
     return false;
 }
 
-/* Writes a name or value with canonical percent-encoding, followed by a NUL. Returns the position
- * after the NUL, or NULL if an escape is invalid. An unnecessary escape in a name counts as
- * invalid, because it would hide a signed parameter from key_query(). */
+/*
+ * Writes a name or value with canonical percent-encoding, followed by a NUL. Returns the position
+ * after the NUL, or NULL if an escape is invalid.
+ *
+ * An unnecessary escape in a name, such as %61 for 'a', counts as invalid too. The signature would
+ * still match, but the handler would miss the parameter, because key_query() does not decode names.
+ */
 static char *recode(char *to, const char *from, const char *end, bool is_name)
 {
     static const char digits[] = "0123456789ABCDEF";
@@ -166,8 +170,9 @@ static void add_decoded(struct buf *out, const char *value)
         buf_add(out, bytes, (size_t)len);
 }
 
-/* Returns the x-amz- entry of `headers` whose name sorts first among those greater than `after`.
- * Returns `first`, which may be NULL, if no such entry sorts before it. */
+/* Finds the next x-amz- header in sorted order, which is the one with the smallest name that is
+ * greater than `after`. The candidates are the entries of `headers`, and `first` unless it is NULL.
+ * `first` wins a tie. Returns NULL if there is no next header. */
 static const struct http_header *first_amz(const struct http_header *first,
                                            const struct http_header *headers, size_t count,
                                            const char *after)

@@ -19,9 +19,10 @@ struct buf;
 enum status canonical_v4(struct buf *out, const struct http_head *head, const char *names,
                          const char *body_hash, bool as_sent) MUST_CHECK;
 
-/* Appends the string to sign of version 2. `host_bucket` is the bucket in the host name, or NULL.
- * If `slash` is set, a path that names only a bucket gets a final '/', which is how botocore signs
- * it. Returns the same errors as canonical_v4(). */
+/* Appends the StringToSign of a version 2 signature. `host_bucket` is the bucket in the host name,
+ * or NULL. If `slash` is set, a path that names only a bucket gets a final '/', which is how
+ * botocore signs it. Returns ST_BAD_REQUEST if the query is invalid or has more than 100
+ * parameters. May also return ST_NO_MEMORY. */
 enum status canonical_v2(struct buf *out, const struct http_head *head, const char *date,
                          const char *host_bucket, bool slash) MUST_CHECK;
 

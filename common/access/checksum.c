@@ -169,7 +169,8 @@ enum status checksum_read_request(struct checksum_request *request, const struct
             st = read_value(request, suffix, text, why);
         }
     }
-    /* As in S3, the algorithm of an actual checksum takes precedence. */
+    /* As in S3, a header that only names an algorithm is ignored if the request has a checksum, in
+     * a header or in a trailer. */
     if (!request->value.algorithm)
         request->value.algorithm = preferred;
     if (!st)

@@ -22,9 +22,9 @@ enum right { RIGHT_READ = 1, RIGHT_WRITE = 2, RIGHT_ADMIN = 4 };
 
 struct buf;
 struct credentials;
-/* One line of the file. An account is immutable and reference-counted, so it stays valid after a
- * reload or credentials_free(). In a store without credentials, the account is NULL. That account
- * is named "larder" and has every permission. */
+/* An account is one line of the file. It is immutable and reference-counted, so it stays valid
+ * after a reload or credentials_free(). A store without credentials uses NULL as the account. The
+ * functions below treat NULL as an account that is named "larder" and has every permission. */
 struct account;
 
 /* Load or reload the file. Both block. On failure, they leave the accounts unchanged, and append

@@ -14,8 +14,10 @@
 #include "common/access/digests.h"
 #include "common/access/signature.h"
 
-/* How the running SHA-256 of the body will be verified. With signed chunks, the state changes to
- * TRAILER_SIGNATURE at the first trailer, and to ALL_SIGNED at the signature of the trailers. */
+/* How the SHA-256 in `hash` will be verified: not at all, against x-amz-content-sha256, or against
+ * the signature of each chunk. In the last case, the state advances from CHUNK_SIGNATURES to
+ * TRAILER_SIGNATURE at the first trailer, and to ALL_SIGNED when the trailers' signature
+ * arrives. */
 enum proof { NO_PROOF, BODY_HASH, CHUNK_SIGNATURES, TRAILER_SIGNATURE, ALL_SIGNED };
 
 struct payload {
@@ -230,9 +232,10 @@ static enum status read_length(struct payload *p, const struct http_head *head)
     return ST_OK;
 }
 
-/* Returns whether the body appears to be aws-chunked although x-amz-content-sha256 is not a
- * STREAMING- value. Content-Encoding alone is not enough if the body is signed with its hash,
- * because some clients repeat a stored "aws-chunked" encoding with an unframed body. */
+/* Returns whether the headers suggest an aws-chunked body, although x-amz-content-sha256 is not a
+ * STREAMING- value. If x-amz-content-sha256 is the hash of the body, "Content-Encoding:
+ * aws-chunked" alone does not count. Some clients copy that header from a stored object, and send
+ * it with a body that has no framing. */
 static bool has_unannounced_framing(const struct payload *p, const struct http_head *head)
 {
     const char *decoded = http_head_header(head, "x-amz-decoded-content-length");

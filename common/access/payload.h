@@ -26,7 +26,8 @@ struct signer;
 enum status payload_new(struct payload **out, struct http_request *req,
                         const struct http_head *head, const struct signer *signer, bool checksums,
                         const char **why) MUST_CHECK;
-/* Returns the source from which the body is read. It never delivers more bytes than its length. */
+/* Returns the source from which the body is read. If the source's `length` is known, the sink never
+ * receives more than that many bytes. */
 struct http_source *payload_source(struct payload *p);
 /* Returns whether reading has started. */
 bool payload_has_started(const struct payload *p) MUST_CHECK;
@@ -34,11 +35,11 @@ bool payload_has_started(const struct payload *p) MUST_CHECK;
  * is available immediately, although it is not yet verified. Otherwise `base64` is empty until the
  * body has ended. */
 const struct checksum_value *payload_checksum(const struct payload *p);
-/* Returns a static message that explains an ST_CHECKSUM at the end, or NULL. */
+/* If the sink's `end` has received ST_CHECKSUM, this may return a static message for the client
+ * that explains why. Otherwise it returns NULL. */
 const char *payload_why(const struct payload *p);
-/* Frees the payload, and accepts NULL. Once reading has started, call it only when the response is
- * sent, or later. A sink that responds from within its `data` callback may free the payload
- * there. */
+/* Frees the payload, and accepts NULL. Once reading has started, do not call it before responding
+ * to the request. A sink may respond and then free the payload from within its `data` callback. */
 void payload_free(struct payload *p);
 
 #endif

@@ -7,9 +7,9 @@
 #include "common/format/key.h"
 #include "common/http/allow_list.h"
 
-/* The parameters that belong to a signature, and never become headers. Content-Type is listed
- * because a version 2 signature covers the header but not the parameter. S3 requires the header, so
- * clients send it. */
+/* The parameters that belong to a signature, and never become headers. A Content-Type parameter
+ * must not become a header, because a version 2 signature does not cover it. Ignoring it loses
+ * nothing: S3 requires a real Content-Type header in that case, so clients send one too. */
 static const char signature_parameters[] =
     "X-Amz-Algorithm X-Amz-Credential X-Amz-Date X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature "
     "X-Amz-Security-Token AWSAccessKeyId Expires Signature Content-Type content-type "
@@ -74,9 +74,9 @@ static const char *trim(char *value)
     return value + strspn(value, " \t");
 }
 
-/* Adds a parameter to `head` as a header. A version 2 signature covers only one of several values
- * with the same name. Different values are therefore refused, so that an unsigned one cannot take
- * effect. */
+/* Adds a parameter to `head` as a header. If `head` already has that header with a different value,
+ * the request is refused, unless the name is in `defaults`. The reason is that a version 2
+ * signature covers only one of the two values, and the unsigned one must not take effect. */
 static enum status add_header(struct http_head *head, char **space,
                               const struct parameter *parameter)
 {

@@ -10,8 +10,8 @@
 #include "common/format/query.h"
 #include "common/http/http_head.h"
 
-/* Returns whether the parameter stands for a header or is a part of a signature, so that it is not
- * one of the operation's own parameters. */
+/* Returns whether the parameter stands for a header or belongs to a signature. Such a parameter is
+ * not one of the S3 operation's own parameters. */
 bool query_headers_covers(const struct parameter *parameter) MUST_CHECK;
 
 /*

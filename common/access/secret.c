@@ -67,8 +67,9 @@ static bool is_covered(const char *name)
 }
 
 /* Computes the proof, and returns false for an invalid path or if memory runs out. The path is
- * signed in decoded form, because clients re-encode a Location in different ways. It comes last in
- * the text because it may then contain newlines. */
+ * signed in decoded form, because clients re-encode a Location in different ways. A decoded path
+ * may contain newlines, so it comes last in the text, where it cannot be mistaken for other
+ * lines. */
 static bool prove(const struct subject *s, char proof[PROOF_SIZE])
 {
     char path[HTTP_URI_MAX], hex[SHA256_HEX + 1];
@@ -219,8 +220,9 @@ static const char *derive_key(const struct buf *raw, unsigned char derived[SHA25
     return good ? NULL : status_text(ST_NO_MEMORY);
 }
 
-/* Reads the file and derives the key. On failure, fills `why` and returns false. The advice never
- * includes a command that writes the file, which may be the only copy of the secret. */
+/* Reads the file and derives the key. On failure, fills `why` and returns false. The message
+ * deliberately suggests no command for creating the file, because that command could overwrite the
+ * only copy of the secret. */
 static bool read_key(const char *path, unsigned char derived[SHA256_SIZE], char why[SECRET_WHY])
 {
     struct buf raw = BUF_INIT;

@@ -34,8 +34,9 @@ bool secret_is_set(void) MUST_CHECK;
  * NULL. This function blocks. */
 void secret_check_file(const char *path, struct buf *failures);
 
-/* Appends a ticket to the URL to which `request` is redirected, if there is a secret. The new
- * ticket expires no later than a ticket in `request`. On failure, marks `url` as failed. */
+/* Appends a ticket to `url`, to which `request` is being redirected. Does nothing if there is no
+ * secret. If `request` has a ticket itself, the new ticket expires no later than that one. On
+ * failure, marks `url` as failed. */
 void secret_add_ticket(struct buf *url, enum ticket_for target, const struct http_head *request);
 
 /* Returns whether the request has a signature or a ticket, without checking it. */

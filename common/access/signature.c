@@ -3,7 +3,8 @@
  * Authorization header or the query. It checks the time, recomputes the signature with the
  * account's secret key, and compares the two signatures.
  *
- * An unknown access key takes the same computation as a wrong secret key.
+ * If the access key is unknown, the signature is still computed, with a dummy secret key. The check
+ * therefore takes as long as it does for a wrong secret key.
  */
 #include "common/access/signature.h"
 
@@ -177,7 +178,8 @@ static const char *find_unsigned(const struct http_head *head, const char *names
     return canonical_list_has(names, "host") ? NULL : "Host";
 }
 
-/* Names the first signed header that the request lacks, if there is one. Modifies `names`. */
+/* If a header that is listed in `names` is missing from the request, writes a message about the
+ * first such header to `why`. Modifies `names`. */
 static void explain_mismatch(const struct http_head *head, char *names, char why[SIGNATURE_WHY])
 {
     const char *name = strsep(&names, ";");
@@ -224,8 +226,10 @@ static enum status check_v4(struct check *c, const struct claim *claim)
 
 static enum status check_v4_header(struct check *c, char *rest)
 {
-    /* curl 7 sends no hash header. It signs the hash of an empty body, even for an upload. With
-     * --data, however, it signs the hash of the real body, which is reported as ST_BODY_SIGNED. */
+    /* curl 7 sends no x-amz-content-sha256 header, and normally signs the hash of an empty body,
+     * even for an upload. That hash is therefore assumed if the header is missing. With --data,
+     * curl signs the hash of the real body instead, so the check fails. It then returns
+     * ST_BODY_SIGNED, whose message explains the workaround. */
     const char *hash = http_head_header(c->head, HASH_HEADER);
     struct claim claim = {.body_hash = hash ? hash : EMPTY_HASH};
     while (rest) {

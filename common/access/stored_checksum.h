@@ -5,12 +5,14 @@
  *   Larder-Checksum: CRC32 Dd4Ywg==-2 y/Q5Jg== 4waSgw==   a composite checksum, then each part's
  *   Larder-Checksum: CRC32 FULL_OBJECT                    on an upload marker
  *
- * The checksums of the parts are omitted if they do not fit. The type on an upload marker is
- * omitted if the client stated none.
+ * The checksums of the parts are omitted if they do not fit. An upload marker is the empty object
+ * that represents a multipart upload in progress. Its line has the algorithm that the client chose,
+ * and the checksum type if the client stated one.
  *
  * Earlier releases stored "x-amz-checksum-crc32: y/Q5Jg==" in the index, and that form is still
- * read. The new name starts with "Larder-" because older volume servers include an unknown header
- * in a request's signature only if it has that prefix.
+ * read. The new name starts with "Larder-" so that older volume servers can still verify signed
+ * requests. When they compute the signature, they skip any header that they do not know, unless it
+ * has that prefix.
  */
 #ifndef LARDER_COMMON_STORED_CHECKSUM_H
 #define LARDER_COMMON_STORED_CHECKSUM_H

@@ -1,6 +1,7 @@
 /*
  * This file replaces small files and whole directories in such a way that a crash at any point
- * leaves either the old or the new version.
+ * leaves either the old or the new version. The exception is a directory on a file system that
+ * cannot exchange two names; see swap_exchange().
  *
  * The order of the system calls matters. The content is synced before the rename, because a power
  * loss could otherwise leave an empty file under the final name. The directory is synced after the
@@ -187,7 +188,8 @@ bool swap_exchange(const char *dir, const char *path, const char *old)
     if (exchanged && rename(path, old) == 0)
         return true;
     int err = errno;
-    /* If the exchange succeeded, undo it, so that `path` does not remain the old directory. */
+    /* If the exchange succeeded but the rename failed, the old directory is now at `path`. Exchange
+     * the two again to restore their names. */
     if (exchanged) {
         (void)renameat2(AT_FDCWD, path, AT_FDCWD, dir, RENAME_EXCHANGE);
     } else if (rename(dir, old) == 0) {

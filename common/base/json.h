@@ -28,9 +28,10 @@ void json_add_string(struct buf *out, const void *bytes, size_t len);
  * result, and must not be freed.
  */
 struct json *json_parse(const char *text, size_t len, char *error) MUST_CHECK;
-/* Parses a directory listing, whose file names need not be UTF-8. If the text does not parse, it is
- * parsed again with '?' in place of each non-ASCII byte (as nginx writes them) and each \udcXX (as
- * json_add_string() writes them). `error` describes the original text. */
+/* Parses a directory listing, whose file names need not be UTF-8. nginx writes the bytes of such a
+ * name unchanged, and json_add_string() writes them as \udcXX, but jansson rejects both. If the
+ * text does not parse, it is therefore parsed again with '?' in place of every non-ASCII byte and
+ * every escaped surrogate. `error` describes the first attempt. */
 struct json *json_parse_names(const char *text, size_t len, char *error) MUST_CHECK;
 void json_free(struct json *json);
 

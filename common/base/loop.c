@@ -118,10 +118,11 @@ static bool has_descriptors(int fd)
     return count == NEEDED;
 }
 
-/* Creates an event_base without locks. The changelist saves calls of epoll_ctl(), but it makes
- * libevent remove a descriptor from epoll after the descriptor has been closed. That is harmless,
- * because the kernel has already removed it. However, ThreadSanitizer reports a race if another
- * thread has reused the number, so such builds do not use the changelist. */
+/* Creates an event_base without locks. libevent's changelist option saves calls of epoll_ctl() by
+ * postponing them until the next wait. As a result, libevent may remove a descriptor from epoll
+ * after the descriptor has been closed. That is harmless, because the kernel has already removed
+ * it. However, ThreadSanitizer reports a race if another thread has reused the number, so
+ * ThreadSanitizer builds do not use the option. */
 static struct event_base *new_base(void)
 {
     struct event_config *config = event_config_new();

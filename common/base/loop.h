@@ -40,13 +40,15 @@ void loop_free(struct loop *loop);
 /* Returns the loop's event_base, for code that uses libevent directly. The loop still owns it. */
 struct event_base *loop_base(struct loop *loop);
 
-/* Runs the loop until loop_stop() is called and no messages are pending, including those that other
- * messages post. A loop_stop() before loop_run() counts too. A stopped loop can be run again. */
+/* Runs the loop until loop_stop() has been called and all messages have been delivered, including
+ * any that are posted during delivery. loop_stop() also takes effect if it is called before
+ * loop_run(). A stopped loop can be run again. */
 void loop_run(struct loop *loop);
 void loop_stop(struct loop *loop);
 /* Makes loop_run() return after this iteration, without waiting for messages. Call it only from one
- * of the loop's callbacks. Unlike loop_stop(), it works even if epoll has refused to watch the
- * descriptor that wakes the loop, which libevent does not report. */
+ * of the loop's callbacks. It is more reliable than loop_stop(), which has to wake the loop through
+ * a descriptor. If epoll has refused to watch that descriptor, libevent reports no error and
+ * loop_stop() has no effect. */
 void loop_quit(struct loop *loop);
 
 /* A message asks a loop to call fn(arg) on the loop's thread. Any thread may post one, and messages
@@ -60,9 +62,10 @@ struct loop_message {
 };
 void loop_post(struct loop *loop, struct loop_message *message);
 
-/* A group collects messages, so that each loop receives all of its messages in one iteration. If
- * they were posted one by one, a loop could wake for the first result and send it alone instead of
- * in a batch. A zeroed group is empty, and loop_group_post() empties it again. */
+/* A group collects messages and posts them together, so that each loop receives all of its messages
+ * in one iteration. If they were posted one by one, a loop could wake up for the first message and
+ * send its response alone, instead of batching it with the other responses. A zeroed group is
+ * empty, and loop_group_post() empties it again. */
 struct loop_group {
     struct loop_message *first, *last;
 };

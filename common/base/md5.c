@@ -25,11 +25,10 @@ static void log_failure(void)
 
 /* --- The algorithm --- */
 
-/*
- * A FIPS configuration removes MD5 from OpenSSL's default library context, so MD5 is fetched from a
- * private one, to which openssl.cnf does not apply. The provider and the property are named because
- * a distribution may change the defaults of every context in FIPS mode.
- */
+/* A FIPS configuration removes MD5 from OpenSSL's default library context, so MD5 is fetched from a
+ * private context, to which openssl.cnf does not apply. In FIPS mode, a Linux distribution may
+ * change the defaults of private contexts too, so the code asks explicitly for the "default"
+ * provider and the "-fips" property. */
 static EVP_MD *fetch_algorithm(void)
 {
     (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL); /* Threads may outlive main(). */

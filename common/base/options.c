@@ -256,10 +256,10 @@ static bool is_utf8(const char *text)
     return n > 0;
 }
 
-/* Checks an unquoted directory name. A name may legitimately contain " #" or bytes that are not
- * UTF-8, so such a name is accepted if it exists. Otherwise it is probably a mistake, and the
- * program would create an empty directory with that name. In that case, this prints an error and
- * returns false. */
+/* Checks an unquoted directory name. A name that contains " #" or bytes that are not UTF-8 is
+ * accepted only if it exists. If it does not exist, it is probably a mistake, and the program would
+ * create an empty directory with that name. This function then prints an error and returns
+ * false. */
 static bool check_directory(const struct option_program *program, const char *where, char *value)
 {
     const char *problem = NULL;
@@ -306,7 +306,8 @@ static bool config_line(const struct option_program *program, char *line, const 
     char *name = text_trim(line);
     char *value = equals ? text_trim(equals + 1) : NULL;
     char where[300];
-    /* If the '=' was forgotten, the rest of the line may be a URL with a password. */
+    /* Error messages quote `name`. If the '=' was forgotten, that is the whole line, which may
+     * contain a URL with a password. So if `name` contains an '@', only its first word is shown. */
     int shown = strchr(name, '@') ? (int)strcspn(name, " \t:") : 100;
     (void)snprintf(where, sizeof where, "%.150s:%u: %.*s", origin, number,
                    shown < 100 ? shown : 100, name);

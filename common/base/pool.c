@@ -4,9 +4,9 @@
  * fail.
  *
  * Only one thread is woken at a time. When that thread takes a job, it wakes the next thread if
- * more jobs are waiting. While the cores are busy, the running threads therefore take several jobs
- * in a row. That saves two context switches per job, which would be a third of the cost of a small
- * PUT. A new thread is started only if none is idle.
+ * more jobs are waiting. If the cores are busy, a woken thread has to wait for one, and meanwhile
+ * the running threads take several jobs in a row. That avoids two context switches per job, which
+ * would make up a third of the cost of a small PUT. A new thread is started only if none is idle.
  *
  * A job belongs to the pool from its submission until loop_post(), and to the caller before and
  * after that. Both handovers go through a mutex, which makes each side's writes visible to the

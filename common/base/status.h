@@ -10,12 +10,13 @@
 /*
  * Each entry has the form X(name, HTTP status code, default message).
  *
- * The names must not change, because shards send them to each other. The message of ST_EXISTS must
- * not change either, because the CLI searches responses for it.
+ * Shards send the names to each other. If you rename a status, add its old name to
+ * shard_client_status_name(), so that the protocol stays the same. The message of ST_EXISTS must
+ * not change, because the CLI searches responses for it.
  *
  * ST_OK must come first. The other entries are sorted by HTTP status code, except for the last
- * three, which clients rarely see. ST_CLOSED reaches only a client that has closed just its sending
- * side. ST_LOCKED and ST_FOREIGN occur mainly at startup.
+ * three, which clients rarely see. A client can receive ST_CLOSED only if it has half-closed the
+ * connection and is still reading. ST_LOCKED and ST_FOREIGN occur mainly at startup.
  */
 #define STATUS_LIST(X)                                                                             \
     X(ST_OK, 200, "ok")                                                                            \

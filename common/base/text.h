@@ -93,9 +93,10 @@ void base64_add(struct buf *out, const void *bytes, size_t len);
  * longer than `max`. */
 long base64_decode(char *to, size_t max, const char *text, size_t len) MUST_CHECK;
 
-/* Appends the text to `out` as UTF-8 without a byte order mark. UTF-16 is recognized by its byte
- * order mark, or by an ASCII first character. Text in any other encoding is copied unchanged.
- * Returns false if there is not enough memory. */
+/* Appends the text to `out` as UTF-8 without a byte order mark. The text is taken to be UTF-16 if
+ * it has a UTF-16 byte order mark, or if exactly one of its first two bytes is zero, as in an ASCII
+ * character in UTF-16. Text in any other encoding is copied unchanged. Returns false if there is
+ * not enough memory. */
 bool text_decode(struct buf *out, const char *text, size_t len) MUST_CHECK;
 /* Returns the length of the UTF-8 character at `bytes`, or 0 if it is invalid. `len` must not be
  * 0. */
