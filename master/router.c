@@ -55,7 +55,8 @@ struct route {
     void (*start)(struct worker *worker, struct http_request *req);
     const char *parameters; /* the allow list of query parameters, or NULL to allow all */
     route_server *on_key;   /* the handler of a route for one key; it runs on the key's shard */
-    bool reads_index;       /* This /admin/ route waits for an up-to-date index, as keys do. */
+    /* This /admin/ route waits until the index is up to date, like a read of a key. */
+    bool reads_index;
 };
 
 static void list_keys(struct worker *worker, struct http_request *req)
@@ -132,9 +133,10 @@ static const struct route routes[] = {
     {POST, "/admin/reconcile", PERMIT_ADMIN, reconcile_start,
      ON_ADMIN("begin? end? renew? leave? ")},
     {POST, "/admin/take", PERMIT_ADMIN, .start = admin_take},
-    /* Volume servers cannot sign requests without a cluster secret, and these two are harmless. A
-     * report of corruption only triggers a check. A query about a replica needs the identity of its
-     * volume server, and a client that can get the identity can also read the replica there. */
+    /* These two routes are open to anyone if there is no cluster secret, because volume servers
+     * then cannot sign their requests. That is harmless. /admin/damaged only triggers a check.
+     * /admin/replica-info requires the identity of the replica's volume server, and any client that
+     * can get that identity can also read the replica from that server. */
     {POST, "/admin/damaged", PERMIT_VOLUME, .start = admin_damaged},
     {POST, "/admin/replica-info", PERMIT_VOLUME, .start = replica_info_start},
     {ANY, SHARD_RPC_PATH "/", PERMIT_ADMIN, .start = shard_rpc_handle},
@@ -145,9 +147,12 @@ static bool has_method(const struct http_head *head, unsigned methods)
     return methods >> head->method & 1;
 }
 
-/* Returns whether the request is for an /admin/ route rather than for a key or a prefix. Internal
- * keys also start with /admin/. The commands that check or move all keys may read the records of
- * internal keys and rebalance them. */
+/*
+ * Returns whether the request is for an /admin/ route rather than for a key or a prefix.
+ *
+ * Internal keys also start with /admin/. For them, GET ?record and REBALANCE count as requests for
+ * a key, because the commands that check or move all keys need those two.
+ */
 static bool is_admin(const struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);

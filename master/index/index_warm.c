@@ -46,8 +46,8 @@ static void *warm(void *arg)
     uint64_t began = loop_now_ms();
     index_cursor_begin(&cursor, index, "/", 1, NULL);
     while (!index->stop_warming) {
-        /* Take the time before each page is read, so that the cache rejects records that change
-         * later. */
+        /* Read the cache's logical clock before the cursor reads its next page. The cache can then
+         * reject any record of that page that has changed in the meantime. */
         if (index->fills_cache && index_cursor_reads(&cursor))
             time = record_cache_now(index->record_cache);
         if (!index_cursor_next(&cursor))

@@ -27,9 +27,10 @@ struct record_cache;
 
 /* State that a reader carries from record_cache_find() to record_cache_put(). */
 struct record_cache_ticket {
-    uint64_t time;  /* The value of record_cache_now() before the index was read. */
-    uint64_t stamp; /* A value that the caller caches along with the record, or 0. */
-    bool found;     /* The key was found in the cache. */
+    uint64_t time; /* The value of record_cache_now() before the index was read. */
+    /* A value to cache with the record, or 0. A GET keeps the stamp of volumes_lookup() here. */
+    uint64_t stamp;
+    bool found; /* The key was found in the cache. */
 };
 
 /* Creates a cache of the given size, but at least 2 MiB. Returns NULL if out of memory. */

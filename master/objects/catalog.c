@@ -197,7 +197,7 @@ static void prepare_merge(void *arg, struct buf *path)
     buf_addf(path, "/admin/catalog?tail=%zu%s%s", page->tail, page->names_only ? "&names" : "",
              page->internal ? "&hidden" : "");
     merge_add_key(path, "prefix", &page->prefix);
-    /* A longer delimiter cannot occur in any key. */
+    /* Omit a delimiter that is too long to occur in any key after the prefix. */
     if (page->prefix.len + page->delimiter.len <= KEY_CAPACITY)
         merge_add_key(path, "delimiter", &page->delimiter);
     clear(page);
@@ -206,7 +206,7 @@ static void prepare_merge(void *arg, struct buf *path)
 /* --- On the event loop --- */
 
 /* Looks up an entry whose metadata is not in the index. An index from minikeyvalue may contain
- * invalid keys. Those are skipped, because no client can request them. */
+ * invalid keys, which no client can request. Such a key stays in the page without metadata. */
 static bool find_object(void *arg, size_t i)
 {
     struct catalog *page = arg;
@@ -225,7 +225,9 @@ static void object_found(void *arg, size_t i, const struct stored *object)
 static void lookups_done(void *arg, enum status st)
 {
     struct catalog *page = arg;
-    if (pager_merge(&page->pager)) /* A second shard may have joined during the lookups. */
+    /* If the store has gained a second shard during the lookups, read the page again from all
+     * shards. */
+    if (pager_merge(&page->pager))
         return;
     if (st == ST_LAGGING) {
         char text[SHARDS_WHY];
@@ -253,7 +255,8 @@ static void page_read(void *arg, enum status st, const char *why)
     for (size_t i = 0; i < page->count && !st; name += page->entries[i++].len + 1)
         page->entries[i].key = name;
 
-    /* If there is nothing to look up, an empty window delivers the result through the loop. */
+    /* If there is nothing to look up, start a window with no objects anyway. It calls `done` later,
+     * from the event loop. */
     struct worker *worker = page->pager.merge.worker;
     if (st || page->names_only || page->pager.merged)
         page->lookups =

@@ -21,8 +21,8 @@
 enum catalog_kind {
     CATALOG_OBJECT,
     CATALOG_FOLDER, /* A folder, which represents all keys that begin with its name. */
-    /* A key without metadata. Either `names_only` is set, or the object was deleted while the page
-     * was being read. */
+    /* A key without metadata. This occurs if `names_only` is set, if the object was deleted while
+     * the page was being read, or if the key is an invalid one from minikeyvalue. */
     CATALOG_NAME
 };
 
@@ -40,8 +40,8 @@ struct catalog {
     struct buf prefix;    /* The prefix of the keys to list. It begins with "/". */
     struct buf start;     /* The lowest key to list. Append a NUL to exclude that key itself. */
     struct buf delimiter; /* A folder's name ends with the first delimiter after the prefix. */
-    /* The number of bytes at the end of each key that match neither the prefix nor the
-     * delimiter. */
+    /* The number of bytes at the end of each key to ignore when matching the prefix and the
+     * delimiter. S3 uses this to ignore the upload ID when it lists multipart uploads. */
     size_t tail;
     size_t limit;    /* The maximum number of entries. */
     bool names_only; /* Omits sizes, times and ETags. */

@@ -3,8 +3,10 @@
  *
  * The directory of each replica is listed in turn. A HEAD would not be enough, because the file of
  * a replaced object stays for a while next to the newer version, and the file of an unlinked object
- * stays permanently. If the key has a long or unusual name, a newer version would be in a different
- * directory, which is listed first. A HEAD is used only if a server cannot list directories.
+ * stays permanently. A HEAD is used only if a server cannot list directories.
+ *
+ * Some file names are split into directories (name.h), so a newer version may be in a different
+ * directory from the current one. That directory is then listed first.
  *
  * A volume server cannot be queried for the tombstone of one key, so the disk's entire list of
  * tombstones is read. That is done only if some replicas are missing and others remain.
@@ -84,7 +86,9 @@ static void read_entry(struct confirmation *check, const struct json *entry)
     enum naming naming;
     buf_truncate(&check->path, check->directory_len);
     buf_adds(&check->path, name ? name : "");
-    /* A long name may be split into directories in the middle of its generation number. */
+    /* A long file name is split into directories that end in '-', possibly in the middle of its
+     * generation number. Such a directory holds a newer version if it sorts after the current
+     * file's path. */
     if (strncmp(buf_text(&check->path), check->newer.data, check->newer.len) == 0 &&
         check->path.data[check->path.len - 1] == '-' &&
         strcmp(check->path.data, check->current.data) > 0)

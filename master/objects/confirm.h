@@ -14,9 +14,9 @@
 struct key;
 struct worker;
 
-/* Receives the result. `replicas` has one bit for each replica in the record that holds the object.
- * The status is ST_LAGGING if the object has changed, and ST_UNAVAILABLE if no replica could be
- * confirmed. */
+/* Receives the result. Bit N of `replicas` is set if the object was found at the record's replica
+ * location N. The status is ST_LAGGING if the object has changed, and ST_UNAVAILABLE if no replica
+ * could be confirmed. */
 typedef void confirm_done(void *arg, enum status st, uint64_t replicas);
 
 /*

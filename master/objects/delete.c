@@ -56,8 +56,9 @@ static void delete_recorded(void *arg, enum status st)
         edit_end(edit, st, NULL);
 }
 
-/* If no volume stores the tombstone, the commit need not be synced. Should it be lost, the previous
- * record returns, and the janitor finds that the replicas are already gone. */
+/* Commits what is left of the record. The commit is synced only if some volume stores the
+ * tombstone. If a power failure loses an unsynced commit, the key is still deleted by the first
+ * commit, and the janitor repeats the removal of the replicas. */
 static void delete_purged(void *arg)
 {
     struct edit *edit = arg;

@@ -32,10 +32,13 @@
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
-/* An edit that has to wait tries again every RETRY_MS. It waits at most BACKGROUND_WAIT_MS for a
- * background job, and VOLUMES_WAIT_MS for disks to be claimed, which is slow if a volume has very
- * many. It waits at most CLIENT_WAIT_MS for other clients, which is less than the timeout of S3
- * clients. */
+/*
+ * An edit that has to wait tries again every RETRY_MS. It waits at most:
+ *
+ * - BACKGROUND_WAIT_MS for a background job to unlock the key.
+ * - VOLUMES_WAIT_MS for disks to be claimed, which is slow if a volume has many disks.
+ * - CLIENT_WAIT_MS for other clients. This is less than the timeout of S3 clients.
+ */
 enum {
     RETRY_MS = 5,
     BACKGROUND_WAIT_MS = 2000,
@@ -120,7 +123,8 @@ static void edit_try(void *arg)
 }
 
 /* Handles a key that has moved to another shard, or is being moved. The edit waits for the move to
- * finish, so that the caller can follow the key. */
+ * finish before it fails with ST_WRONG_SHARD, so that the caller can retry on the key's new
+ * shard. */
 static void edit_wrong_shard(struct edit *edit)
 {
     if (shards_other(edit->worker->master->shards, &edit->key) ||
@@ -162,8 +166,8 @@ static void edit_lock(struct edit *edit)
  * The index shows whether an object exists. However, a client gets the object's ETag and time from
  * a GET, and replicas on WebDAV volumes have their own ETags and times. Each replica is therefore
  * sent a HEAD with the same condition. The client may have read any replica, so one matching
- * replica is enough. A match with the ETag of relayed reads, which the index can compute, is also
- * enough.
+ * replica is enough. The client may also have read the object through the master, which computes
+ * the ETag from the index, so a match with that ETag is enough too.
  *
  * The key is locked, so a condition that holds now still holds when the change is committed.
  * If-Modified-Since is ignored. An unlinked key counts as having no object.
@@ -332,8 +336,9 @@ void edit_end(struct edit *edit, enum status st, const char *why)
         keylock_release(master->locks, &edit->key);
     if (!st)
         shards_note_write(master->shards);
-    /* Without a quorum, health_explain() would blame the volumes that are down, although the others
-     * might be enough for a write. */
+    /* The master refuses writes until a quorum of the volumes has responded since startup
+     * (trust.c). Report that as the cause. health_explain() would blame the volumes that are down,
+     * although the others might be enough for a write. */
     bool no_quorum = st == ST_UNAVAILABLE && shards_doubt(master->shards) == DOUBT_NO_QUORUM;
     if (!why && (no_quorum || st == ST_LAGGING))
         why = shards_why_untrusted(master->shards, text);

@@ -32,7 +32,7 @@ typedef void edit_done(void *arg, enum status st, const char *why, const char *m
 /* The outcome of rebalance_flow. The caller zeroes it beforehand. */
 struct rebalance_result {
     bool committed;        /* The replicas have been placed, and the new record is durable. */
-    bool under_replicated; /* Fewer than --replicas are available even now. */
+    bool under_replicated; /* Fewer than --replicas are available after the edit. */
     uint64_t moved;        /* the number of bytes copied */
 };
 
@@ -44,9 +44,14 @@ struct edit_operation {
     const char *match, *none_match, *unmodified;
     const struct put_operation *put;    /* the object that put_flow stores */
     struct rebalance_result *rebalance; /* receives the outcome of rebalance_flow */
-    /* If set, the edit fails with ST_CONFLICT when another client is changing the key, and a PUT
-     * keeps the key locked while its source pauses. Otherwise the edit waits for other clients,
-     * and lets them go first while its own source pauses. */
+    /*
+     * Decides how this edit competes with other clients for the key:
+     *
+     * - If true, the edit fails with ST_CONFLICT if another client is changing the key. A PUT keeps
+     *   the key locked even while its source pauses.
+     * - If false, the edit waits for the other client. A PUT unlocks the key while its source
+     *   pauses, so that other clients can go first.
+     */
     bool exclusive;
     edit_done *done;
     void *arg;
@@ -107,7 +112,8 @@ void edit_yield(struct edit *edit);
 void edit_restart(struct edit *edit);
 
 /* Unlocks the key, calls the operation's `done`, and frees the edit. `why` explains an error to the
- * client. If it is NULL, a problem of the entire store is reported instead, if there is one. */
+ * client. If `why` is NULL and the store's health explains the error (health.h), the client gets
+ * that explanation instead. */
 void edit_end(struct edit *edit, enum status st, const char *why);
 
 #endif

@@ -115,7 +115,8 @@ void health_merge_shard(struct health *health, const struct json *problems, unsi
         if (effect >= HEALTH_WRITES)
             effect = effect == HEALTH_ALL ? HEALTH_SOME_KEYS : HEALTH_SOME_WRITES;
         const char *advice = json_text(json_member(problem, "advice"));
-        /* The advice is to give up a volume, but only that shard sees it as down. */
+        /* The shard advises giving up a volume that only it sees as down. Replace that advice,
+         * because the shard may just be unable to reach the volume. */
         if (advice && strstr(advice, "--lost"))
             advice = "Check that the shard can reach these volumes (their --listen and --base)";
         health_add(health, effect, advice, "shard %u (%s): %s", shard, address, what);
@@ -212,10 +213,13 @@ static void check_cluster(struct master *master, struct health *health)
                    "%s", etcd_problem(trouble) ? trouble : "there is currently no leader");
 }
 
-/* Checks the index. A write that failed for lack of space on the index disk is not reported,
- * because that space may have been freed since. The current free space is checked instead, as
- * index_commit.c does. With several masters, ST_NO_SPACE despite a free disk means that etcd is
- * full. */
+/*
+ * Checks the index.
+ *
+ * To decide whether the index disk is full, this checks its current free space, as index_commit.c
+ * does. It does not rely on ST_NO_SPACE from the last write, because space may have been freed
+ * since then. In a cluster, ST_NO_SPACE while the disk has free space means that etcd is full.
+ */
 static void check_index(struct master *master, struct health *health)
 {
     enum status st = index_health(master->index);
@@ -559,8 +563,8 @@ static void check_volumes(struct master *master, struct health *health)
     struct volume_summary summary = {.settling = volumes_settling(volumes, replicas)};
     enum index_doubt doubt = shards_doubt(master->shards);
     summarize_volumes(&summary, volumes);
-    /* Without a quorum, the master refuses writes even to healthy volumes. That cause is added
-     * first, so that it leads the summary. */
+    /* Until a quorum of the volumes has responded since startup (trust.c), the master refuses
+     * writes even to healthy volumes. Add that finding first, so that it leads the summary. */
     bool held = doubt == DOUBT_NO_QUORUM && summary.writable + summary.partly_writable == 0;
     if (held)
         check_doubt(doubt, HEALTH_WRITES, health);

@@ -43,7 +43,8 @@
 
 enum {
     PAUSE_MS = 1000, /* A PUT yields its key after this long without data. */
-    /* The number of such pauses is higher if a shard move is waiting for the key. */
+    /* If a shard move is waiting for the key, the PUT yields only after this many consecutive
+     * periods of PAUSE_MS without data. */
     MOVE_PAUSES = 5,
     RELOCK_MS = 60000, /* the time allowed for locking the key again after yielding */
     SPARES = 2,        /* extra candidates beyond --replicas, to replace any that fail */
@@ -75,9 +76,9 @@ struct put {
     /* `wants_lock` is set if the source has continued since the PUT began to yield. `ended` is set
      * when the source has ended. */
     bool wants_lock, ended;
-    enum status failure;   /* an error that is held back until YIELDING or RELOCKING is over */
-    bool overtaken;        /* Another write has used a later generation meanwhile. */
-    struct buf part;       /* if overtaken, a list of parts that names the files already written */
+    enum status failure; /* an error that is held back until YIELDING or RELOCKING is over */
+    bool overtaken;      /* Another write has used a later generation meanwhile. */
+    struct buf part; /* the files already written, as a one-part list to copy from if `overtaken` */
     struct record part_at; /* the locations of the files in `part` */
     /* The following members are used only for replacing a hidden object. */
     struct stored *staged; /* the new object, as first stored under a later generation */
@@ -305,8 +306,8 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
     return taken;
 }
 
-/* Ends the upload to the volumes. last_headers() may move the stored headers in memory, so the
- * pointer that `rep` reads is updated first. */
+/* Ends the upload to the volumes. replicate_end() reads put->op.headers, so the final headers are
+ * stored there first. */
 static void end_replicas(struct put *put)
 {
     if (put->op.last_headers)
@@ -369,9 +370,13 @@ static size_t set_due(struct put *put, uint64_t due)
     return count;
 }
 
-/* Yields the key if the source has stalled. A shard move that is waiting for the key would take it
- * away, and the PUT could not follow. In that case the PUT waits longer, and pauses that the
- * volumes cause do not count. */
+/*
+ * Yields the key if the source has stalled.
+ *
+ * If a shard move is waiting for the key, yielding would let the key move to another shard, and the
+ * PUT would fail. In that case the PUT waits for MOVE_PAUSES periods instead of one, and does not
+ * count periods in which the volumes held up the data.
+ */
 static void put_paused(void *arg)
 {
     struct put *put = arg;
@@ -451,10 +456,10 @@ static void put_to_next_generation(struct put *put)
 /*
  * --- Replacing a hidden object ---
  *
- * A hidden object is the object of an unlinked key. minikeyvalue reads only generation 0, so the
- * object that replaces a hidden one must get that generation, and with it the file names that the
- * hidden object occupies. The new object is therefore first staged under a later generation. The
- * hidden object stays until the staged one is verified and durable. Then:
+ * A hidden object is the object of an unlinked key. An object that replaces it should get
+ * generation 0, because that is the only generation that minikeyvalue can read. However, the hidden
+ * object may occupy the file names of generation 0. The new object is therefore first staged under
+ * a later generation. The hidden object stays until the staged one is verified and durable. Then:
  *
  * 1. put_staged() drops the hidden object from the index.
  * 2. put_hidden_dropped() removes its files.
@@ -462,9 +467,9 @@ static void put_to_next_generation(struct put *put)
  * 4. put_copy_staged() copies the staged object to generation 0.
  * 5. put_committed() removes the staged files.
  *
- * If one of steps 2 to 4 fails, put_keep_staged() commits the staged generation instead. It must
- * not be committed any earlier, because a restore would then treat generation 0 as an older version
- * and remove it.
+ * If one of steps 2 to 4 fails, put_keep_staged() commits the staged generation instead. The staged
+ * generation must never be committed as an intermediate step. An index restored to that state would
+ * treat the files of generation 0 as an older version, and remove them.
  */
 
 static void put_keep_staged(struct put *put)
@@ -629,8 +634,9 @@ static enum status retire_old_version(struct put *put)
 /*
  * Makes the new version live in the record, and resolves the intent.
  *
- * A replica on a volume that began to drain or was lost during the upload does not count towards
- * --replicas. It must be replaced, and the sweep for that volume may already have passed this key.
+ * A replica does not count towards --replicas if its volume began to drain or was lost during the
+ * upload. The key is then marked as under-replicated here, because the sweep (sweep.h) that looks
+ * for that volume's keys may already have passed it.
  */
 static enum status update_record(struct put *put)
 {

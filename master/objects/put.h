@@ -20,9 +20,10 @@ struct put_operation {
     struct http_source *source; /* the object's bytes, or NULL for an empty object */
     const char *type;           /* the Content-Type, or NULL */
     const char *headers;        /* the stored headers as lines (stored_headers.h), or NULL */
-    /* If not NULL, this is called with the edit_operation's `arg` when the source has ended. It
-     * returns the lines that replace `headers`. The volumes receive those lines only if the object
-     * is small, because a larger one is already being sent. */
+    /* Supplies headers that are known only after the body, such as a computed checksum. If not
+     * NULL, this is called with the edit_operation's `arg` when the source has ended, and returns
+     * the lines that replace `headers`. The volumes receive those lines only if the object is
+     * small, because the headers of a larger one have already been sent. */
     const char *(*last_headers)(void *arg);
     /* If not NULL, this is called with the edit_operation's `arg` before the final commit. It may
      * append headers that are stored only in the index. */
@@ -31,7 +32,8 @@ struct put_operation {
     bool overwrite;
     bool skip_md5; /* The record gets no MD5. S3 never sets this, because its ETags are MD5s. */
     bool
-        unverified; /* The source does not verify its bytes, so it never rejects them at its end. */
+        /* The source checks no digest, so it will not reject the data after the last byte. */
+        unverified;
     /* An error that the caller has found in its input, or ST_OK. The PUT fails with this status
      * once the key is locked, so a redirect, a conflict or an unavailable store is reported first.
      */
@@ -39,7 +41,8 @@ struct put_operation {
     /* The object that is being copied, or NULL. If an object is copied onto itself and has changed
      * before the key is locked, the PUT fails with ST_CONFLICT rather than undo that change. */
     const struct stored *original;
-    /* If not NULL, the replicas go to the locations that placement chooses for this key. */
+    /* If not NULL, placement uses this key instead of the object's own key to choose the replica
+     * locations. */
     const struct key *placement_key;
     /* If `parts` is not NULL, the volumes assemble the object from that list of parts
      * (replicate.h), and `source` supplies only the length. `parts_at` lists the locations that

@@ -44,8 +44,9 @@ static void rebalance_placed(void *arg, enum status st, uint64_t moved)
 {
     struct edit *edit = arg;
     edit->op.rebalance->moved = moved;
-    /* The key exists, so this is not a 404. Corruption gets the same response whether the source
-     * volume or the destination detects it first. */
+    /* The key exists, so a lack of usable replicas is not a 404. A corrupt replica causes
+     * ST_NOT_FOUND if its own volume detects the corruption, and ST_CORRUPT if the destination
+     * does. Both get the same response. */
     if (st == ST_NOT_FOUND || (st == ST_CORRUPT && edit->rec.bad.corrupt))
         edit_end(edit, ST_UNAVAILABLE, STORED_UNAVAILABLE);
     else if (st)

@@ -60,8 +60,8 @@ static inline bool stored_is_current(const struct stored *object, const struct r
     return rec->state == KEY_LIVE && rec->generation == object->rec.generation &&
            strcmp(rec->md5, object->rec.md5) == 0;
 }
-/* Returns true if the object has since been replaced or removed, or if its key is on another shard,
- * so that the local index cannot decide. */
+/* Returns true if the object has been replaced or removed since it was looked up. Also returns true
+ * if its key is on another shard, because the local index then cannot tell. */
 bool stored_may_be_outdated(const struct master *master, const struct stored *object);
 
 /* Chooses a readable replica at random and returns its location, or NULL if all have been tried.

@@ -56,8 +56,8 @@ struct audit {
     struct orphans *orphans; /* The orphan scan that is in progress, or NULL. */
     bool stopped;
     enum status st; /* The result of reading the index in this pass. */
-    /* From a request until the end of the requested pass, `demanded` or `running` is always
-     * true. */
+    /* begin_pass() sets `running` before it clears `demanded`. Other threads therefore see at least
+     * one of them set from the time of a request until the requested pass ends. */
     _Atomic bool demanded, running, forced; /* `forced` is true during a requested pass. */
     _Atomic uint64_t keys, suspects, files, orphan_count; /* Counts for the current or last pass. */
     /* The number of complete passes, and the wall-clock time at which the last pass ended (or

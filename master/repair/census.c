@@ -43,7 +43,8 @@ enum {
 
 /* The parts of the shard map that affect the census. Both are 0 if the store has no shards. */
 struct sharding {
-    uint64_t list; /* The number of the last map under which no keys were moving. */
+    /* The version of the shard list, or the previous version while keys are moving. */
+    uint64_t list;
     uint64_t given;
 };
 
@@ -133,8 +134,9 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
     return KEY_WALK_SKIP;
 }
 
-/* Returns a number that changes whenever the index does. It is the sum of two counters, because one
- * of them increases before a change becomes visible and the other afterwards. */
+/* Returns a number that changes whenever the index does. It is the sum of the sequence number,
+ * which increases before a commit becomes visible, and the number of changes, which increases
+ * afterwards. A count that overlaps a commit is therefore always recognized as outdated. */
 static uint64_t index_version(struct index *index)
 {
     uint64_t changes, writes;

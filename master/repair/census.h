@@ -38,7 +38,8 @@ struct census_report {
      * keys. */
     uint64_t keys, sized, bytes;
     bool exact; /* `bytes` includes every key. */
-    /* The keys that the current move had sent to other shards when the count ended. */
+    /* The number of keys that the current shard move had sent to other shards by the end of the
+     * count. */
     uint64_t moved;
     uint64_t age_ms; /* The time since the counts were last known to be accurate. */
 };

@@ -12,8 +12,9 @@ struct key;
 struct worker;
 
 enum flag_reason {
-    FLAG_UNDER_REPLICATED, /* The key has too few replicas on volumes that still count. */
-    FLAG_SUSPECT           /* A reader or a scrub found a replica that is missing or corrupt. */
+    /* The key has too few replicas; see volumes_keeps() for which ones count. */
+    FLAG_UNDER_REPLICATED,
+    FLAG_SUSPECT /* A reader or a scrub found a replica that is missing or corrupt. */
 };
 
 /*

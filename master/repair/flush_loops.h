@@ -17,8 +17,9 @@ struct flush_loops {
 };
 
 /*
- * Calls `settled` once, on `home`, when all changes are visible that were submitted by callbacks
- * that started before this call, on any event loop.
+ * Waits for every callback that has already started, on any event loop, and then for the changes
+ * that those callbacks submitted to become visible in the index. Then calls `settled` once, on
+ * `home`.
  *
  * For example, suppose that the caller has just changed the state of a volume, and that a request
  * reads that state and commits within one callback. Then either the request has seen the new state,

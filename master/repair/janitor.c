@@ -46,8 +46,9 @@ enum {
     /* The pause after a round that did nothing, as a multiple of its reading time. */
     IDLE_SCAN_FACTOR = 19,
 
-    WATCH_MS = 250,        /* The interval of watch_tick(). */
-    SETTLED_MS = 3100,     /* The delay until a returned volume's garbage can be removed. */
+    WATCH_MS = 250, /* The interval of watch_tick(). */
+    /* Garbage can be removed this long after a volume comes back; see volumes_settled(). */
+    SETTLED_MS = 3100,
     NEW_LEADER_MS = 10000, /* How long a new leader waits before its first round. */
 };
 
@@ -118,8 +119,9 @@ static unsigned pass_of(const struct janitor *janitor, const struct record *work
     return pass > janitor->round.first ? pass : janitor->round.first;
 }
 
-/* Returns what the key needs in this pass. Each key is counted in its own pass, even if its work is
- * not due yet. */
+/* Returns what the key needs in this pass. Every pass reads all keys, so a key is added to the
+ * round's counts only in the pass that handles it. It is counted even if its work is not due
+ * yet. */
 static unsigned classify_key(void *arg, const struct index_cursor *entry)
 {
     struct janitor *janitor = arg;
@@ -269,12 +271,12 @@ static void plan_repairs(struct janitor *janitor, uint64_t now, uint64_t wasted_
 }
 
 /*
- * Schedules the next round, so that failures and reading the queue take at most about half of the
- * time.
+ * Schedules the next round. The pause is about as long as this round spent on failed keys and on
+ * reading the queue, so that those take at most about half of the janitor's time.
  *
- * After a round that found nothing to do, reading is limited to a twentieth of the time. While
- * clients write, such rounds can be slow: the queue is full of their intents, and of LevelDB's
- * deletion markers for the intents that have been removed.
+ * After a round that found nothing to do, the pause is longer, so that reading takes at most a
+ * twentieth of the time. While clients write, such rounds can be slow: the queue is full of their
+ * intents, and of LevelDB's deletion markers for the intents that have been removed.
  */
 static void plan_pause(struct janitor *janitor, uint64_t now)
 {
@@ -443,7 +445,8 @@ void janitor_free(void *job)
     loop_timer_free(janitor->timer);
     loop_timer_free(janitor->watch);
     key_walk_free(&janitor->walk);
-    /* Messages that are still queued may call janitor_wake(). */
+    /* Messages that are still queued on the event loops may call janitor_wake(), which does nothing
+     * once this pointer is NULL. */
     janitor->worker->master->janitor = NULL;
     index_change_free(&janitor->probe);
     free(janitor);

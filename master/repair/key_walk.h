@@ -24,7 +24,8 @@ struct worker;
 /* The results of the `select` callback. */
 enum {
     KEY_WALK_SKIP, /* Skip the key. */
-    /* Skip the key, and read it through the index so that its corrupt record is reported. */
+    /* The key's record is corrupt. The walk starts no work on it, but looks it up so that the index
+     * reports the corruption. */
     KEY_WALK_CORRUPT,
     /* This and higher values select the key, and are passed to `begin` as the reason. */
     KEY_WALK_FIRST

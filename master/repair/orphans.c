@@ -34,7 +34,8 @@ enum {
     LISTING_MAX = 64 * 1024 * 1024,
     LISTING_MS = 60000,
     DELETE_MS = 10000,
-    /* The maximum directory depth. The name of a 1,024-byte key is split five times. */
+    /* The maximum directory depth. It allows for long keys, whose file names are split into
+     * directories (name.h): five of them for a 1,024-byte key. */
     DEPTH_MAX = 12
 };
 
@@ -90,9 +91,14 @@ static bool find_key(struct orphans *orphans, const char *file)
 /*
  * Returns true if a master of this store wrote the file and the file is older than --orphan-after.
  *
- * Only files that a master wrote have a creation time. A WebDAV volume cannot report who wrote a
- * file, so nothing is deleted there. Files from before this store claimed its volumes are also
- * kept, because two stores may have shared a volume then.
+ * These files are always kept:
+ *
+ * - Files without a creation time, which no master wrote.
+ * - "Loose" files, which were written without an epoch.
+ * - Files on a WebDAV volume, which cannot report who wrote them.
+ * - Files from before this store claimed its volumes, because two stores may have shared a volume
+ *   then.
+ * - In a store with shards, files from before shards_since_ms().
  */
 static bool may_be_orphan(const struct orphans *orphans, const struct json *entry)
 {
@@ -121,8 +127,9 @@ static bool lacks_replicas(struct volumes *volumes, const struct record *rec)
 /*
  * Returns true if the record refers to the current file or may need it.
  *
- * The naming scheme is not compared. If a first version has a file under each of two schemes, both
- * are kept, which is safer than deleting the wrong one.
+ * The file's naming (name.h) is not compared with the record's. Generation 0 may have two files,
+ * one with minikeyvalue's naming and one with larder's. Both are then kept, which is safer than
+ * deleting the wrong one.
  */
 static bool must_keep(const struct orphans *orphans, const struct record *rec)
 {
@@ -172,7 +179,8 @@ static bool remove_orphan(struct orphans *orphans)
 
 /* --- directories --- */
 
-/* Schedules next_directory(), which also ends the scan. */
+/* Schedules next_directory(). This is needed even after a stop, because that function is the one
+ * that ends the scan. */
 static void pause_walk(struct orphans *orphans)
 {
     orphans->pausing = true;

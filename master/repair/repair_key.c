@@ -106,8 +106,9 @@ static void try_lock(void *arg)
     }
     repair->bad_before = repair->entry.rec.bad;
     bool has_work = encode_record(repair, &repair->before);
-    /* After a failed commit, the record that was read may still change. Nothing may be deleted on
-     * the basis of such a record. */
+    /* If the index's last write failed, that write may still become visible when the database is
+     * reopened. The record that was just read may then be outdated, so it must not be used to
+     * delete anything. */
     if (st || !buf_ok(&repair->before) || index_health(entry->worker->master->index))
         finish(repair, REPAIR_KEY_LATER);
     else if (!has_work)
@@ -183,9 +184,13 @@ static void placed(void *arg, enum status st, uint64_t moved)
     /* A repair makes no progress if volumes are offline or no replica is intact. */
     repair->no_progress =
         repair->checked_replicas && (st || (!moved && (rec->suspect || rec->under_replicated)));
-    /* If only garbage was removed, the commit can be lazy: should it be lost, the next round finds
-     * that the files are already gone. A copy that failed halfway has changed only the intent,
-     * which is already in the index. */
+    /*
+     * If only garbage was removed, the commit can be lazy: should it be lost, the next round finds
+     * that the files are already gone.
+     *
+     * It is safe to commit even after a copy has failed halfway. The garbage entries that the copy
+     * added are its intent, which is already in the index.
+     */
     if (has_changed(repair))
         locked_record_commit(&repair->entry, !repair->checked_replicas, committed, repair);
     else

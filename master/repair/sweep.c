@@ -69,7 +69,8 @@ struct sweep {
     struct pending_flag *locked; /* The keys to retry because they were locked. */
     size_t locked_count;
     bool retrying; /* A key from `locked` is being retried. */
-    /* From a request until the end of the requested sweep, at least one of these is true. */
+    /* `demanded` is set by sweep_request(), and `running` is set during a sweep. At least one of
+     * them stays true from that call until the requested sweep has ended. */
     _Atomic bool demanded, running;
     _Atomic uint64_t scanned, flagged; /* Key counts for the current or last sweep. */
     _Atomic uint64_t finished_ms; /* The wall-clock time at which the last sweep ended, or 0. */
@@ -116,7 +117,8 @@ static void flagged(void *arg, enum status st)
         sweep->locked = pending;
         sweep->locked_count++;
     } else {
-        /* The shard that has the key now runs its own sweep. */
+        /* ST_WRONG_SHARD is not a failure. The key has moved to another shard, which runs its own
+         * sweep. */
         drop_pending(pending, st && st != ST_WRONG_SHARD);
     }
     if (!sweep->retrying)
@@ -291,9 +293,9 @@ struct sweep *sweep_new(struct worker *worker)
                                     .arg = sweep,
                                     .concurrency = CONCURRENCY};
     sweep->pause_ms = RETRY_MS;
-    /* Volumes that were lost before the start become lost again after --down-after, which triggers
-     * a sweep. For a drained or removed volume, there is no record of whether its sweep
-     * completed. */
+    /* No sweep is due until the loss count rises. A volume that was lost before the master started
+     * raises it again after --down-after. A drained or removed volume raises it at every start,
+     * because nothing records whether its sweep completed. */
     sweep->loss_count_done = VOLUMES_FIRST_LOSS_COUNT;
     if (!key_walk_init(&sweep->walk)) {
         sweep_free(sweep);

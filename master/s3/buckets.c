@@ -37,7 +37,8 @@ enum {
 /* Writes the marker of the request's bucket, or deletes it if `exists` is false. */
 static void change_marker(struct s3 *s3, bool exists, edit_done *done)
 {
-    static struct put_operation empty; /* s3_edit() does not modify it for an internal key. */
+    /* Can be shared, because s3_edit() does not modify `put` for an internal key. */
+    static struct put_operation empty;
     struct key marker;
     names_bucket_marker(&marker, &s3->key);
     s3_edit(s3, &marker, exists ? &empty : NULL, done, s3);
@@ -238,7 +239,8 @@ static void create_unless_in_host(struct s3 *s3, enum status st)
             s3, S3_InvalidRequest,
             "The host name starts with the name of a bucket, so this could be an empty upload "
             "or a CreateBucket. " S3_HOST_ADVICE ". Otherwise, start the master with "
-            "--s3-domain and the whole host name, or create the bucket at its IP address");
+            "--s3-domain set to the whole host name, or send the CreateBucket to the master's IP "
+            "address");
 }
 
 /* Creates the bucket if it is missing. An existing bucket is a success even without write

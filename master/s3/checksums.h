@@ -16,9 +16,15 @@ struct s3;
     "a multipart upload can have a FULL_OBJECT checksum only with CRC32, CRC32C or CRC64NVME; "    \
     "use one of them, or the type COMPOSITE"
 
-/* s3_read_checksum() parses checksum headers that describe something other than the request's body.
- * s3_open_payload() sets s3->payload, which verifies the body against those headers if `of_body` is
- * set. Both return false if they have refused the request. */
+/*
+ * s3_read_checksum() parses the x-amz-checksum- headers if they describe something other than the
+ * request's body, such as the object to be copied.
+ *
+ * s3_open_payload() sets s3->payload, from which the body is read. Pass true for `of_body` if the
+ * x-amz-checksum- headers describe the body, which is then verified against them.
+ *
+ * Both return false if they have refused the request.
+ */
 bool s3_read_checksum(struct s3 *s3, struct checksum_request *request) MUST_CHECK;
 bool s3_open_payload(struct s3 *s3, bool of_body) MUST_CHECK;
 

@@ -92,7 +92,7 @@ struct complete {
     struct record locations;     /* The replica locations that have every part. */
     struct stored part;          /* The part that read_part() loaded last. */
     size_t next;                 /* The index of the next part to stream through the master. */
-    enum reader_failure failure; /* The reason why the last part could not be read, if any. */
+    enum reader_failure failure; /* Why reading a part failed, if it did. */
     struct buf upload_headers, headers;
     struct put_operation put;
 };
@@ -588,8 +588,8 @@ static void document_read(void *state)
 }
 
 /* Appends the part that has just been parsed. If two consecutive elements have the same part
- * number, the second replaces the first, as it would in UploadPart. Returns false if there are too
- * many parts, or if memory runs out. */
+ * number, the second replaces the first, just as uploading a part again replaces it. Returns false
+ * if there are too many parts, or if memory runs out. */
 static bool add_part(struct complete *complete)
 {
     size_t count = part_count(complete);

@@ -114,7 +114,8 @@ static bool parse_element(void *state, const char *name, const char *text)
         if (deleting->match.len)
             return false;
         buf_adds(&deleting->match, s3_quoted(text, s3->match));
-        /* The ETag may be sent to another shard in a header. */
+        /* The ETag must be short and have no line breaks, because it may be sent to another shard
+         * in a header. */
         return strlen(text) < META_ETAG && !strpbrk(text, "\r\n");
     } else if (!strcmp(name, "VersionId") && strcmp(text, "null") != 0) {
         deleting->error = S3_NoSuchVersion;

@@ -1,10 +1,10 @@
 /*
  * Chooses the operation for an S3 request from a table.
  *
- * S3 selects an operation with a query parameter, and otherwise reads, writes or deletes the
- * object. A server that ignored unknown parameters would therefore mistake a newer S3 operation for
- * an ordinary PUT or DELETE. To prevent that, every operation lists the parameters and headers that
- * it accepts.
+ * In S3, a query parameter such as "?acl" selects the operation. A request without such a parameter
+ * reads, writes or deletes the object itself. A server that ignored unknown parameters would
+ * therefore mistake a newer S3 operation for an ordinary PUT or DELETE. To prevent that, every
+ * operation lists the parameters and headers that it accepts.
  */
 #include "master/s3/dispatch.h"
 

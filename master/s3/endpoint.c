@@ -6,7 +6,8 @@
  *    checks the account's permissions.
  * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
  *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
- * 3. index_current() waits until the index is trusted (shards_await_trust_eager()).
+ * 3. index_current() waits if the index still has to be checked against the volume servers, and
+ *    fails the request if the index cannot be trusted (enum index_doubt in shards.h).
  * 4. index_trusted() checks that the bucket exists.
  * 5. bucket_checked() checks that the object exists, if the operation requires that.
  * 6. start_operation() starts the operation.
@@ -158,7 +159,8 @@ static void warn_of_encryption(const struct s3 *s3)
 static void endpoint_open(struct s3 *s3)
 {
     char version[8];
-    /* A request with hops already has the bucket that the first master found in the host name. */
+    /* If `hops` is not 0, s3_unwrap() has already set `host_bucket` to the bucket that the first
+     * master found in the host name. */
     if (!s3->hops)
         s3_bucket_of_host(s3->worker->master->config->s3_domain, s3->head, s3->host_bucket);
     if (!authenticate(s3) || !merge_query_headers(s3))

@@ -21,7 +21,8 @@
     X(InvalidAccessKeyId, 403, "the access key is unknown")                                        \
     X(InvalidArgument, 400, "a number, a token or an escape in the query is malformed")            \
     X(InvalidBucketName, 400,                                                                      \
-      "a bucket name must be a host name of 3 to 63 characters (a-z, 0-9, '.', '-'), not 'admin'") \
+      "a bucket name must have 3 to 63 characters (a-z, 0-9, '.', '-') and be valid as a host "    \
+      "name. It cannot be 'admin'")                                                                \
     X(InvalidDigest, 400, "Content-MD5 is not an MD5 digest in base64")                            \
     X(InvalidPart, 400, "a part was not uploaded, or has a different ETag")                        \
     X(InvalidPartOrder, 400, "the parts must be listed in ascending order")                        \

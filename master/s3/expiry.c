@@ -5,9 +5,10 @@
  * tick() starts a scan, read_next_page() lists a page of internal keys, and process_page() decides
  * which of them to delete. There are two kinds of scan:
  *
- * - Every few minutes, each shard scans its own parts and upload markers. The parts sort before the
- *   markers. Only the shard that has an upload's marker decides that the upload is too old. At most
- *   one page of an open upload's parts is read.
+ * - Every few minutes, each shard scans its own parts and then its own upload markers, which follow
+ *   them in key order. Only the shard that has an upload's marker decides that the upload is too
+ *   old. If an upload is still open, the scan reads at most one page of its parts and skips the
+ *   rest.
  * - When an upload ends, only that upload's parts are listed, on all shards, so the cost does not
  *   depend on how many other uploads are open. If more uploads end than can be remembered, the keys
  *   of all shards are scanned instead.

@@ -1,8 +1,8 @@
 /*
  * Forwards S3 requests to another master, because S3 clients do not follow redirects. A follower
  * forwards changes to its leader, and any master forwards changes to the shard that has the key. If
- * the key has moved again, the receiving master forwards the request further, so no master has to
- * send a body twice.
+ * the key has moved again, the receiving master forwards the request in turn. It does not redirect
+ * the sender, which would then have to send the body a second time.
  *
  * Masters have each other's address only for the native API, so the request is wrapped and sent to
  * that port. Its path is prefixed with S3_FORWARDED, and each header name with WRAP. The receiving

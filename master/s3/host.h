@@ -14,7 +14,7 @@ struct s3;
 
 #define S3_HOST_ADVICE                                                                             \
     "If the host name contains the bucket, set the client to use path style, or start the master " \
-    "with --s3-domain and the rest of the host name"
+    "with --s3-domain set to the part of the host name after the bucket"
 
 /* Sets `bucket` to BUCKET in lower case if the host is BUCKET.DOMAIN[.][:PORT], and otherwise to
  * "". `domain` is the value of --s3-domain, or NULL. */

@@ -146,8 +146,9 @@ static void read_first_page(struct listing *listing, const char *prefix, const c
     catalog_start(page, listing->s3->worker, page_read, listing);
 }
 
-/* Looks up the next bucket name that is a prefix of `stop`, but whose folder does not sort before
- * `stop`. Sends the response if no such name is left. */
+/* Looks up the next bucket that the FOLDERS phase may have missed, or sends the response if none is
+ * left. The candidates are the prefixes of `stop` whose folders that phase did not reach. For
+ * example, if `stop` is "a-b/", the candidates are "a-b" and "a". */
 static void read_shorter_name(struct listing *listing)
 {
     char *stop = listing->stop, folder[sizeof listing->stop + 1];

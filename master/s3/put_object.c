@@ -113,8 +113,9 @@ static void part_checked(void *arg, enum status st)
         respond(writing, writing->md5);
 }
 
-/* Handles the result of the edit. An error must be sent immediately, because the source may
- * otherwise deliver more bytes to the edit, which has been freed. */
+/* Handles the result of the edit. If it failed, the error response must be sent before this
+ * function returns. The edit has been freed, and until the response is sent, the source may deliver
+ * more bytes to it. */
 static void stored(void *arg, enum status st, const char *why, const char *md5)
 {
     struct writing *writing = arg;
@@ -247,7 +248,8 @@ static enum status collect_part_headers(struct writing *writing)
     return buf_ok(&writing->headers) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* Adds the checksum to the index's headers, even if the volume servers have no space for it. */
+/* Adds the checksum to the headers that are stored in the index. The index keeps it even if it
+ * exceeds the volume servers' size limit for stored headers. */
 static void add_index_checksum(void *arg, struct buf *lines)
 {
     stored_checksum_add_to_index(lines, checksum_of(arg));
@@ -434,7 +436,8 @@ static void write_marker(struct writing *writing)
         store(writing, collect_headers(writing));
 }
 
-/* Makes a new struct writing the state of the request. Returns NULL if the request has failed. */
+/* Allocates a `struct writing` and installs it as the request's state. Returns NULL if the request
+ * has failed. */
 static struct writing *writing_new(struct s3 *s3, unsigned kind)
 {
     struct writing *writing = s3_state(s3, sizeof *writing, writing_clear);
@@ -453,7 +456,8 @@ static void begin(struct s3 *s3, unsigned kind, const struct key *key)
     if (!writing)
         return;
     writing->key = *key;
-    /* An upload marker cannot use this callback, because shard_edit_submit() replaces `arg`. */
+    /* This is set here, not in writing_new(), so that upload markers do not get it. They are stored
+     * by shard_edit_submit(), which would pass the callback a different `arg`. */
     writing->put.add_index_headers = add_index_checksum;
     if (!source)
         store_body(writing);

@@ -72,8 +72,8 @@ void s3_get_setting(struct s3 *s3)
     s3_respond(s3, 200);
 }
 
-/* Returns whether the credentials file gives anonymous clients access to the object, or to a part
- * of the bucket if the request names no object. */
+/* Returns whether the credentials file gives anonymous clients access to the object. If the request
+ * names only a bucket, returns whether they have access to any key in it. */
 static bool is_public(const struct s3 *s3)
 {
     struct credentials *credentials = s3->worker->master->credentials;

@@ -8,14 +8,15 @@ struct http_request;
 
 struct shard_response {
     char address[SHARD_ADDRESS]; /* the address to which the request was sent */
-    uint64_t number;             /* the version of the shard's list; 0 without a 2xx response */
+    uint64_t number;             /* its version of the shard list; 0 without a 2xx response */
     struct json *json; /* the body of a 2xx response; NULL if there is none, or it is not JSON */
 };
 
 struct shard_responses {
     struct shard_map *map;       /* the map at the start of the broadcast */
     struct shard_response *list; /* one response for each of map->shards */
-    /* True if all shards responded and have the same list as `map`, so that no key was missed. */
+    /* True if all shards responded, and each has the same version of the shard list as `map`. No
+     * key was missed in that case. */
     bool agree;
     char why[SHARDS_WHY]; /* why a shard failed; "" if all succeeded */
 };

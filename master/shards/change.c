@@ -4,8 +4,8 @@
  * the index unless nothing changed. The index passes the new map to map/shards.c before the next
  * change starts.
  *
- * The queue stays short. It holds at most one batch and two heartbeats for each shard, plus
- * requests from operators.
+ * The queue stays short. Each shard causes at most three queued changes: one for a batch of keys,
+ * and two for heartbeats. The others are requests from operators.
  */
 #include <stdlib.h>
 #include <string.h>

@@ -33,8 +33,8 @@ enum {
     RESPONSE_MS = 3000,
     REDIRECTS = 4,
     SPARE_MIB =
-        /* The free space that a move needs on the index disk, plus 1 MiB for each shard. A batch
-         * that does not fit would stay in flight. */
+        /* A move needs this much free space on the index disk, and another 1 MiB for each shard. A
+         * batch for which the destination has no space would stay in flight. */
     32
 };
 

@@ -76,8 +76,9 @@ unsigned shards_awaited(struct shards *shards)
     return laggard;
 }
 
-/* Starts the next list. `since_ms` becomes the latest time of any shard, so that a file which one
- * shard's audit would have kept is still kept after its key has moved. */
+/* Starts the next version of the shard list. Each shard's audit keeps the files that are older than
+ * its index_owning_ms(). `since_ms` is raised to the latest of those times, so that such a file is
+ * still kept after its key has moved to another shard. */
 static void next_list(struct shards *shards, struct shard_map *map, unsigned joins, unsigned leaves)
 {
     uint64_t since_ms = index_owning_ms(shards->master->index);
@@ -151,7 +152,9 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
     enum status st = begin_move(request, map, map->last + 1, 0);
     if (st)
         return st;
-    if (map->number == 1) /* exceed any incarnation from before a rebuild of the whole store */
+    /* The whole store may have been rebuilt. The current time is higher than any incarnation from
+     * before that. */
+    if (map->number == 1)
         map->shards[0].incarnation = loop_wall_ms();
     struct shard *shard = &map->shards[map->count++];
     *shard = (struct shard){.name = ++map->last, .incarnation = loop_wall_ms()};
@@ -191,8 +194,9 @@ static enum status probe_joiner(struct shards_request *request)
     return http_call_start(request->worker->client, &spec) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* Returns true if no keys have been sent to the joining shard yet. That cannot change
- * meanwhile, because the other sources start sending only after the first shard has. */
+/* Returns true if no shard has sent keys to the joining shard yet. None can start while the join is
+ * being cancelled, because this is the first shard, and the other sources wait until it has started
+ * sending. */
 static bool may_cancel_join(struct shards *shards, const struct shard_map *map)
 {
     bool allowed = shard_map_first(map) == map->self && map->state == SHARD_NORMAL && !map->sent[0];

@@ -31,8 +31,8 @@ unsigned shards_with_old_volumes(struct shards *shards, bool all);
 unsigned shards_awaited(struct shards *shards);
 
 /* Gives a stale index a new incarnation, so that it replaces the shard's previous index (see enum
- * shard_standing). Calls `done` once, after SHARD_SEEKING has been committed. Heartbeats then
- * recover the positions automatically. If memory runs out, `done` is called at once. */
+ * shard_state). Calls `done` once, after SHARD_SEEKING has been committed. Heartbeats then recover
+ * the positions automatically. If memory runs out, `done` is called at once. */
 void shards_seek(struct worker *worker, void (*done)(void *arg, enum status st), void *arg);
 
 #endif

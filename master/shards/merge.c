@@ -9,8 +9,8 @@
  *    leftover rows are never reused in the next one.
  * 3. request_done() collects the responses. If a shard has a newer shard map, the round restarts as
  *    soon as this master has that map too.
- * 4. merge_rows() runs on the thread pool. It merges the rows up to the point at which the first
- *    response ends. The next round starts there.
+ * 4. merge_rows() runs on the thread pool. It merges the rows until it has used up the response of
+ *    a shard that has more rows. The next round starts at that shard's next key.
  */
 #include "master/shards/merge.h"
 
@@ -162,8 +162,9 @@ static int compare(const struct entry_op *a, const struct entry_op *b)
     return key_order(a->key, a->key_len, b->key, b->key_len);
 }
 
-/* Returns the row with the lowest key. If several rows have that key, the end of a response takes
- * precedence. Otherwise a row from the second group does, because it was read later. */
+/* Returns the row with the lowest key. If several rows have that key and one is the last row of its
+ * response, which has no value, returns that one. Otherwise prefers a row from the shards that were
+ * queried second, because it was read later. */
 static struct entry_op least_row(const struct scan *scan)
 {
     struct entry_op least = scan->responses[0].row;

@@ -2,9 +2,9 @@
  * Serves a watch in a store with shards, by merging the feeds of all shards. merged_watch.h defines
  * feeds, rings and markers.
  *
- * 1. request_ranges() asks each shard which changes its ring holds. Destination shards are queried
- *    first. As a result, a watch that starts now never receives an event for a moving key while
- *    missing a later one.
+ * 1. request_ranges() asks each shard which changes its ring holds. A watch that starts now begins
+ *    at the end of each range. Destination shards are queried first. Otherwise such a watch could
+ *    receive a moving key's event from the source, but miss a later one at the destination.
  * 2. ranges_received() begins the response, or reports that the client's position is no longer
  *    available.
  * 3. open_feeds() runs on a timer. It opens a feed from every shard that has none, including new
@@ -45,7 +45,7 @@ struct feed {
     struct http_call *call;
     struct buf rows;
     size_t used;
-    uint64_t offline_ms; /* The time of the first request that has not yet produced data, or 0. */
+    uint64_t offline_ms; /* When the attempts to open the feed began; 0 once data has arrived. */
 };
 
 struct merged_watch {
@@ -397,7 +397,9 @@ static bool must_wait(const struct merged_watch *watch, struct watch_position ma
                                 *dest_newest = watch_id_find(&watch->newest, mark.shard);
     if (source_newest && dest_newest && mark.seen <= dest_newest->seen &&
         needed.seen > source_newest->seen)
-        return false; /* The number refers to an index that the source shard has since lost. */
+        /* The source has not reached a number that it had reported earlier, so it must have lost
+         * its index. The events that the marker waits for will never arrive. */
+        return false;
     return source ? source->seen < needed.seen : needed.shard > watch->id.last;
 }
 

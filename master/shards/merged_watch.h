@@ -7,14 +7,14 @@
  * - ?range returns a single row. Its key is the shard's number as ten digits. Its value is "OLDEST
  *   NEWEST", the range of sequence numbers in the ring.
  * - ?prefix=P&since=N returns the shard's feed, an endless stream of rows. The key of a row is the
- *   sequence number reached so far, followed by the text of a marker if the row is one. The value
- *   is either empty or an event in the format for clients, without its ID and closing brace. A row
- *   with no value at all means that the shard has handed over all its keys, and that no more events
- *   will follow.
+ *   sequence number that the feed has reached. The value is either empty or an event in the format
+ *   for clients, without its ID and closing brace. A row with no value at all means that the shard
+ *   has handed over all its keys, and that no more events will follow.
  *
- * A marker is inserted whenever a batch of keys moves between shards. At the destination shard, its
- * text is " SOURCE NUMBER". The events after it must not be delivered until those of shard SOURCE
- * up to NUMBER have been. This keeps the events of each key in order.
+ * Whenever a batch of keys moves between shards, both shards insert a row called a marker into
+ * their feeds. At the destination shard, the marker's key has " SOURCE NUMBER" after the sequence
+ * number. The events after that marker are held back until the events of shard SOURCE up to NUMBER
+ * have been delivered. This keeps the events of each key in order.
  */
 #ifndef LARDER_MASTER_MERGED_WATCH_H
 #define LARDER_MASTER_MERGED_WATCH_H

@@ -90,8 +90,9 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
 static void respond(void *arg, enum status st)
 {
     struct batch *batch = arg;
-    /* Sweep again. Keys may have arrived after this shard's sweep passed their position, but before
-     * the source's sweep reached them. */
+    /* Sweep again, because both shards' sweeps may have missed a key that moved. That happens if
+     * the source's sweep had not reached the key yet, and this shard's sweep had already passed
+     * it. */
     if (!st && batch->was_last)
         janitor_request_sweep(batch->master->janitor);
     if (st)

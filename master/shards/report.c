@@ -38,9 +38,10 @@ bool report_is_ready(struct shards *shards)
            !volumes_settling(master->volumes, master->config->replicas);
 }
 
-/* Returns true if the first shard may send its volume list. An outdated copy of its index would
- * roll back the volume list of every shard, so after startup the volume servers get some time to
- * detect such a copy. */
+/* Returns true if the first shard may send its volume list. If its index is an outdated copy, that
+ * would roll back the volume list of every shard. After startup it therefore waits until the volume
+ * servers have accepted the index, but for at most VOUCH_MS. A joining shard gets the list at
+ * once. */
 static bool may_send_volumes(const struct master *master, const struct shard_map *requester)
 {
     return master->index_accepted || requester->joins == requester->self ||
@@ -221,9 +222,9 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
     }
     struct shard *self = shard_map_find(map, map->self);
     const struct shard *us = shard_map_find(report->map, map->self);
-    /* Catch up with the incarnation in the report, because other shards ignore the address of an
-     * earlier one. A shard that is already seeking got too low a number from a slow clock, and must
-     * exceed the reported one. */
+    /* If the sender knows a higher incarnation of this shard, adopt it, because other shards ignore
+     * the address of a lower one. A shard in SHARD_SEEKING has already taken a new incarnation from
+     * its clock, which must be slow. Its incarnation has to be the highest, so it adds one. */
     if (stale && self && us && us->incarnation > self->incarnation)
         self->incarnation = us->incarnation + (map->state == SHARD_SEEKING);
     bool trusted = is_trusted(map, report);
@@ -240,8 +241,9 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
 {
     const struct shard_map *map = shards->map;
     const struct shard *us = shard_map_find(report->map, map->self);
-    /* An incoming heartbeat marks a shard as up only once, because the shard may be able to send
-     * requests and still be unreachable at its address. */
+    /* A shard may be able to send requests and still be unreachable at its address. If its own
+     * heartbeat has marked it as up and it has not responded since, further heartbeats from the
+     * same address therefore do not mark it as up again. */
     bool revives = peer->down &&
                    (is_response || !peer->revived || strcmp(peer->address, report->address) != 0);
     peer->revived = !is_response && (peer->revived || revives);

@@ -1,8 +1,9 @@
 /*
  * Sends keys to other shards during a move, one batch at a time. The keys between the map's
  * positions `given` and `sent` are in flight. A batch goes through these steps:
- * 1. begin_batch() checks that all shards have the current list, so that the list cannot be lost
- *    with the shard that created it.
+ *
+ * 1. begin_batch() checks that all shards have the current shard list. The list then survives even
+ *    if the shard that created it loses its index.
  * 2. choose_end() picks the end of the batch, on the thread pool.
  * 3. close_batch() stops new locks on the keys, and await_locks() waits for existing ones.
  * 4. collect() reads the entries on the thread pool, and builds a delivery for each destination.
@@ -12,8 +13,8 @@
  * 7. decide_given() deletes the entries and commits `given`.
  *
  * After any failure, the sender starts over from what the map says. A batch that is already in
- * flight resumes at step 3, because its keys may be locked: a write of `sent` that failed can
- * become visible later.
+ * flight resumes at step 3, because some of its keys may be locked. That happens if the commit in
+ * step 5 fails, a client then locks a key, and the failed commit becomes visible after all.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -170,8 +171,9 @@ static void end_cursor(struct key_sender *sender, struct index_cursor *cursor)
     sender->st = sender->st ? sender->st : st;
 }
 
-/* Picks the end of the batch. A joining shard receives an even share of the keys, so counting keys
- * is enough and no scores need to be computed. */
+/* Picks the end of the batch by counting keys, without computing the destination of each. If a
+ * shard is leaving, every key moves. If one is joining, about one key in `map->count` moves, so the
+ * batch spans that many times more keys. */
 static void choose_end(void *arg)
 {
     struct key_sender *sender = arg;
@@ -387,8 +389,9 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
     changes_range(sender->worker->master->changes, &oldest, &newest);
     buf_addf(&url, "&after=%" PRIu64, newest);
     buf_adds(&range, "Larder-Batch: begin=");
-    /* A delivery without entries has an empty range, so that it cannot advance a destination whose
-     * index has been rolled back. */
+    /* If the entries are omitted, the range is empty. The destination's index may have been rolled
+     * back since it reported the batch, and must not advance its position past keys that it
+     * lacks. */
     const char *begin = delivery->already_stored ? sender->end : map->given;
     key_encode(&range, begin, strlen(begin));
     buf_adds(&range, "&end=");
@@ -425,8 +428,9 @@ static void deliver_all(void *arg, enum status st)
     count_response(sender, st);
 }
 
-/* Commits `sent`, unless a shard has a new incarnation. Such a shard recovers its position from
- * `sent`, so no later batch may go to its old index. */
+/* Commits `sent`, unless a shard has got a new incarnation since the batch began. That shard's new
+ * index recovers its position from the `sent` in this shard's report. This batch would go to its
+ * old index, and the new one would never receive the keys. */
 static enum status decide_sent(void *arg, struct shard_map *map, struct index_change *change)
 {
     const struct key_sender *sender = arg;
@@ -458,8 +462,9 @@ static void measure_load(struct key_sender *sender)
     sender->began_ms = loop_now_ms();
 }
 
-/* Returns true if the move can no longer be cancelled. The first shard can cancel a join until it
- * starts sending keys. The lock must be held. */
+/* Returns true if this shard may send keys without the risk that the move is cancelled afterwards.
+ * The first shard can cancel a join until it starts sending keys, so the other shards wait for
+ * that. The lock must be held. */
 static bool is_final(const struct shards *shards)
 {
     const struct shard_map *map = shards->map;

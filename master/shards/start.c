@@ -125,8 +125,9 @@ static bool has_entries(struct index *index, const char *prefix)
     return index_cursor_end(&cursor) || found;
 }
 
-/* Checks that this index may join the store, and adopts the store's settings. An index without a
- * shard map is either new, or belongs to the first shard and predates the second. */
+/* Checks that this index, which has no shard map, may join the store, and adopts the store's
+ * settings. Two kinds of index are accepted: a new one, and the store's own index from before it
+ * had shards, which continues as shard 1. */
 static enum status prepare_join(struct shards *shards, struct config *config)
 {
     struct index *index = shards->master->index;
@@ -198,7 +199,9 @@ void shards_free(struct shards *shards)
 {
     if (!shards)
         return;
-    shards->master->shards = NULL; /* Messages that are still queued may read this pointer. */
+    /* loop_free() delivers queued messages later, and they must not find a pointer to freed
+     * memory. */
+    shards->master->shards = NULL;
     heartbeat_free(shards->heartbeat);
     key_sender_free(shards->sender);
     (void)pthread_rwlock_destroy(&shards->lock);

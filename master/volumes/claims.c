@@ -72,8 +72,8 @@ struct claims {
     uint64_t list_sent_ms;          /* When the list was last sent (loop_now_ms()). */
     bool list_failed;               /* The last attempt to send the list failed, and was logged. */
     bool ours;                      /* This master owns a disk, and has to release it. */
-    /* This master owns the volume's own directory, and has at some point had no disk left to
-     * claim. */
+    /* True once this master has owned the volume's own directory with no disk left to claim. It
+     * stays true if new disks appear, as long as the master owns that directory. */
     bool all_claimed;
     bool changed;     /* A claim has succeeded since the last health check. */
     const char *hold; /* See claims_hold(). */
@@ -340,8 +340,9 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                                        .place = self->place,
                                        .volume = name,
                                        .fresh =
-                                           /* WebDAV volumes used to have no owners, so they may
-                                            * have objects. */
+                                           /* A fresh volume without an owner must be empty. WebDAV
+                                            * volumes are exempt, because earlier releases did not
+                                            * record an owner on them. */
                                        facts.fresh && !plain,
                                        .restored = index_restored(master->index)};
     disk_case.has_epoch = index_epoch(master->index, &disk_case.epoch);
@@ -373,7 +374,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
         if (is_root)
             root = owned;
         else if (owned == OWNERSHIP_EMPTY && root != OWNERSHIP_OURS)
-            /* The root is claimed first, because its owner determines whose the objects are. */
+            /* Claim the root first, because its owner determines which store the objects belong
+             * to. */
             owned = OWNERSHIP_WAIT;
         if (other_shard && owned == OWNERSHIP_FREE && root > OWNERSHIP_FREE)
             /* The root also determines which copy of this shard's index is the current one. */
@@ -396,13 +398,16 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                               sizeof report->why - strlen(report->why) - 1);
         }
         claims->outdated = claims->outdated || owned == OWNERSHIP_OLDER;
-        /* Unknown shards are treated as an active owner, which blocks `larder verify --repair`. */
+        /* If the volume reports shards that this index does not know, the disk's owner counts as
+         * active. That prevents `larder verify --repair` from starting. */
         if (same_store && (!other_shard || report->unknown_shards)) {
             disk->owner = found->owner.epoch;
             disk->owner_active = found->active || report->unknown_shards;
         }
         if (disk_case.restored && owned == OWNERSHIP_WAIT)
-            continue; /* A restored index writes nothing until it has been repaired. */
+            /* The disk need not be marked read-only, because a restored index writes nothing until
+             * it has been repaired. */
+            continue;
         enum volume_state state = state_for(owned, has_objects && why[0], starting);
         if (is_root) {
             report->waits = state != VOLUME_FOREIGN;
@@ -414,8 +419,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
             claim->if_empty = owned == OWNERSHIP_EMPTY;
             claim->saw = other_shard ? (struct epoch){.number = 0} : found->owner.epoch;
         }
-        /* A disk that an upload from any shard has just created stays writable while it is being
-         * claimed. */
+        /* An upload from any shard can create a new disk directory on a volume that this master
+         * owns. Such a disk stays writable while it is being claimed. */
         bool just_created =
             other_shard ? !disk_case.moved
                         : claims->all_claimed && !found->owner.store[0] && !is_refused(claim);
@@ -543,7 +548,8 @@ void claims_release(struct claims *claims)
 
 void claims_end(struct claims *claims)
 {
-    /* A claim that arrived after the release would remain in effect. */
+    /* Do not release the disks while a claim is in progress. The claim could reach the volume after
+     * the release, and would then remain in effect. */
     if (claims->in_progress == 0)
         release(claims, "none", true);
 }

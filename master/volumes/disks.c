@@ -21,7 +21,8 @@ enum {
     MARK_UNKNOWN, /* The disk is unavailable, or has never been seen. */
     /* The disk has neither an identity nor an owner, or its directory does not exist. */
     MARK_BLANK,
-    /* The disk has an owner, but no identity yet or a volume server too old to report one. */
+    /* The disk has an owner, but no identity was reported. Either it has none yet, or its volume
+     * server is too old to report one. */
     MARK_OWNED,
     MARK_FIRST_IDENTITY
 };
@@ -309,7 +310,8 @@ void disks_describe_shared(struct buf *out, const struct volume_facts *facts)
     buf_adds(out, count ? "]" : "");
 }
 
-/* Appends the members that the facts and the memory have in common, and leaves the object open. */
+/* Begins the JSON object for one disk, with the members that disks_describe_memory() and
+ * disks_describe_local() both write. The caller closes the object. */
 static void begin_disk(struct buf *out, size_t slot, const struct disk_memory *disk)
 {
     char name[DISK_NAME];

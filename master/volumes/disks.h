@@ -2,10 +2,10 @@
  * This module detects that a disk has been replaced, and tracks the disks that an operator has
  * given up as lost.
  *
- * Each master remembers two numbers for each disk. The "mark" is derived from the disk's identity.
- * The "stamp" is the disk's last write stamp (volume/disk/write_stamp.h). This memory is saved by
- * disk_memory.h instead of being committed, because the sequence number of an idle index must not
- * change.
+ * Each master remembers two numbers for each disk, which together are called its "memory" of the
+ * disk. The "mark" is derived from the disk's identity. The "stamp" is the disk's last write stamp
+ * (volume/disk/write_stamp.h). The memory is saved in the index (disk_memory.h), but not with a
+ * normal commit, because the sequence number of an idle index must not change.
  *
  * If a health check reports a different mark, or stamps that reveal an older copy of the disk, the
  * replicas on the disk cannot be trusted. The following happens then:

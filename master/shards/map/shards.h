@@ -1,6 +1,7 @@
 /*
  * Finds the shard that owns a key, and sends requests to other shards (larder-shards(7)). This
- * module also records whether the volume servers have confirmed this master's index.
+ * module also records whether the volume servers have confirmed this master's index. shard_map.h
+ * defines the terms that the shard code uses, such as shard list, move, position and incarnation.
  *
  * Functions that take a worker must be called on its event loop. The others may be called from any
  * thread.
@@ -27,7 +28,8 @@ bool shards_load_map(void *shards, const char *text, bool restored);
 /* Returns false if the store has never had a second shard. The queries from here to shards_hold(),
  * except shards_keep_volumes(), treat a NULL `shards` as such a store. */
 bool shards_active(struct shards *shards) MUST_CHECK;
-/* Returns the name of this shard, or 0 if it has not joined yet or has left. */
+/* Returns the name of this shard, which is a number. It is 1 in a store without shards, and 0 if
+ * this shard has not joined yet or has left. */
 unsigned shards_self(struct shards *shards);
 /* Returns true if this index currently serves the key. Check before reading the key, and again if
  * it was not found, because it may have moved in between. A locked key does not move, and keys of
@@ -41,13 +43,15 @@ unsigned shards_other(struct shards *shards, const struct key *key);
 /* Sets *other to the shard to ask for the key, or to 0 if this shard serves it. Returns false if
  * neither is possible now, for example because the key is in flight. */
 bool shards_find(struct shards *shards, const struct key *key, unsigned *other) MUST_CHECK;
-/* Returns the time before which files must not be removed as orphans. During a move it returns
- * UINT64_MAX, because the source's index may have been rebuilt. */
+/* Returns a Unix time in milliseconds. Files that were created before it must not be removed as
+ * orphans. During a move it returns UINT64_MAX, which protects all files, because keys may arrive
+ * from a source whose index has been rebuilt. */
 uint64_t shards_since_ms(struct shards *shards);
 
-/* Records that a volume server has reported shards of which this index has no record. If the index
- * is restored or outdated, it predates the first join. shards_are_unknown() then returns true, and
- * no key is served until this master has contacted the other shards. */
+/* Records that a volume server has reported shards of which this index has no record. If this index
+ * is also restored or outdated, it must date from before the store had shards. In that case
+ * shards_are_unknown() returns true, and no key is served until this master has contacted the other
+ * shards. */
 void shards_note_unknown(struct shards *shards);
 bool shards_are_unknown(struct shards *shards) MUST_CHECK;
 #define SHARDS_UNKNOWN "the store has shards, but this index has no record of them"
@@ -120,10 +124,14 @@ void shards_locate_eager(struct worker *worker, const struct key *key, shards_lo
 void shards_await_trust_eager(struct worker *worker, void (*done)(void *arg, enum status st),
                               void *arg);
 
-/* shards_submit() submits a job that scans the index to the thread pool. It first waits for the
- * batch in flight, so that the scan sees no record that another shard has already changed. If the
- * job cannot run, `refused` is called with the job's `arg`, and `why` may be NULL. If there is no
- * memory to post the refusal, `refused` is called at once. */
+/*
+ * shards_submit() submits a job that scans the index to the thread pool. If this shard has a batch
+ * of keys in flight, it first waits until that batch has been handed over. The destination may
+ * already have changed those keys, so the scan would see outdated records.
+ *
+ * If the job cannot run, `refused` is called with the job's `arg`, and `why` may be NULL. If there
+ * is no memory to post the refusal, `refused` is called at once.
+ */
 typedef void shards_refused(void *arg, enum status st, const char *why);
 void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *refused);
 /* Works like shards_submit(), but also refuses the job if the index is known to be incomplete. Use

@@ -27,8 +27,8 @@ struct peer {
     struct peer_status status;
 };
 
-/* The progress of shards_purge() in one incarnation. No entries of other shards' keys remain before
- * `entry`. */
+/* How far shards_purge() has got. All entries before `entry` that belonged to other shards have
+ * been deleted. This holds only while the shard's incarnation equals `incarnation`. */
 struct purge_progress {
     uint64_t incarnation;
     size_t len;

@@ -45,9 +45,9 @@ static bool wait_check(const struct wait *wait)
     struct shards *shards = wait->worker->master->shards;
     bool late = loop_now_ms() >= wait->until_ms;
     enum index_doubt doubt = shards_doubt(shards);
-    /* A master in a cluster starts with an empty index and fills it from the log. The volume
-     * servers may therefore accept the index at the next check, even if they refused it at the last
-     * one. */
+    /* In a cluster, keep waiting even if the volume servers have refused the index. The master
+     * starts with an empty index and fills it from the log, so they may accept it at the next
+     * health check. */
     bool may_pass = doubt == DOUBT_CHECKING || wait->worker->master->cluster;
     if (doubt >= DOUBT_CHECKING)
         return wait->check(wait, late || !may_pass ? ST_LAGGING : ST_OK);
@@ -171,8 +171,9 @@ static bool is_incomplete(const struct master *master)
     return doubt == DOUBT_UNCONFIRMED || doubt == DOUBT_MIXED || index_outdated(master->index);
 }
 
-/* Later batches are not waited for, because their records were still current when the scan was
- * requested. */
+/* Submits the job once the batch that was in flight at the start of the wait has been handed over.
+ * There is no need to wait for later batches, because their records were still current when the
+ * scan was requested. */
 static bool check_batch(const struct wait *wait, enum status failure)
 {
     char why[SHARDS_WHY];
