@@ -61,7 +61,7 @@ static const struct option_spec specs[] = {
     {"cache", 0, OPTION_SIZE, &parsed.cache_bytes, 0, 0, NULL, "SIZE",
      "memory for caching the index (default: 128MiB)"},
     {"reserve", 0, OPTION_SIZE, &parsed.reserve_bytes, 0, 0, NULL, "SIZE",
-     "refuse writes below this much free index space (default: 16MiB)"},
+     "free space that writes need on the index disk (default: 16MiB)"},
     {"watch-log", 0, OPTION_SIZE, &parsed.watch_log_bytes, 0, 0, NULL, "SIZE",
      "memory for recent changes, so that watches can resume (default: 16MiB)"},
     {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",

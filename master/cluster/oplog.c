@@ -47,8 +47,9 @@ void oplog_entry_key(const struct oplog_keys *keys, uint64_t first, char key[OPL
 
 /* --- the head --- */
 
-/* A head that is not a number means that another program writes under this prefix. Reads at a given
- * revision log no error, because they come from polls, which also run before the log exists. */
+/* A head that is not a number means that another program writes under this prefix. A missing or
+ * invalid head is logged only if `revision` is 0. The election polls the head at a given revision,
+ * and does so even before the log exists. */
 enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t revision,
                        unsigned ms, uint64_t *head)
 {
@@ -120,8 +121,9 @@ static bool is_ours(const struct append *append, const struct etcd_response *res
            memcmp(stored.token, append->entry->token, ENTRY_TOKEN) == 0;
 }
 
-/* Makes one attempt to append. All three comparisons held when the term began. If one fails, either
- * an earlier attempt has succeeded, or the append can never succeed. */
+/* Makes one attempt to append. The transaction requires that the head, the leader's term and its
+ * lease are unchanged. If one has changed, either an earlier attempt has succeeded, or the append
+ * can never succeed. */
 static enum status try_append(const struct append *append, struct etcd *etcd)
 {
     const struct oplog_keys *keys = append->keys;

@@ -41,9 +41,9 @@ void oplog_entry_key(const struct oplog_keys *keys, uint64_t first, char key[OPL
 enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t revision,
                        unsigned ms, uint64_t *head) MUST_CHECK;
 
-/* The leader and the head at a single moment. oplog_read_view() reads them linearizably, so if this
- * master is the leader, no other master can have advanced the head since. It fails in the same ways
- * as oplog_head(). */
+/* The leader and the head at a single moment. oplog_read_view() reads them linearizably, so if the
+ * view names this master as the leader, no other master can have advanced the head during that
+ * term. oplog_read_view() returns the same errors as oplog_head(). */
 struct oplog_view {
     char leader[CLUSTER_ADDRESS_MAX]; /* the leader's address; "" if there is no leader */
     int64_t term;                     /* the create revision of PREFIX/writer */

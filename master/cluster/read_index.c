@@ -103,8 +103,8 @@ static void await_index(struct cluster *cluster, struct read_index_wait *list, u
 }
 
 /* The head is not fetched, because the client has named the sequence number that it needs. That
- * number may be wrong, so it is not recorded as the head. The follower thread is only woken
- * early. */
+ * number may be wrong, so it is not recorded as the head. This function just wakes the follower
+ * thread, so that it checks for new entries at once. */
 void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence)
 {
     wait->sequence = sequence;

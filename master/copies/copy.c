@@ -84,8 +84,9 @@ static const char *source(const struct copy_job *job)
     return job->spec.sources[job->next_source - 1];
 }
 
-/* Starts a GET from the next source. The source need not verify the content, because the MD5 is
- * checked further on. */
+/* Starts a GET from the next source. The source is told not to verify the content, because the
+ * master or the targets compare it with `spec.md5`. If that MD5 is unknown, the source's content is
+ * not verified at all. */
 static enum status call_source(struct copy_job *job)
 {
     static const char *const headers[] = {"Larder-Check: none", NULL};

@@ -2,8 +2,9 @@
  * This file brings the replicas of one key to the locations where they belong. It takes these
  * steps:
  *
- * 1. check_replicas() sends a HEAD for each replica that counts (volumes_keeps()). If none is
- *    found, it runs again for all replicas, including those on draining volumes.
+ * 1. check_replicas() sends a HEAD for each replica that counts towards --replicas
+ *    (volumes_keeps()). If no good replica is found, it runs again for all replicas, including
+ *    those on draining volumes.
  * 2. place_copies_checked() chooses the targets and commits the intent to write to them.
  * 3. place_copies_intent_saved() copies the object.
  * 4. If the key is unlinked, place_copies_copied() marks the new replicas as unlinked too.
@@ -34,10 +35,10 @@ struct location {
     bool wanted;
     bool recorded;
     bool keeps; /* A replica here counts; see volumes_keeps(). */
-    /* A HEAD was sent. Once it has ended, this means that the response was 200 or 404. */
+    /* Set when a HEAD is sent here, and cleared again unless the response is 200 or 404. */
     bool checked;
     bool seen;             /* The HEAD found a good replica. */
-    bool missing, corrupt; /* See struct bad_replicas. Either flag excludes `seen`. */
+    bool missing, corrupt; /* See struct bad_replicas. If either is set, `seen` is false. */
     bool target;           /* The object is to be copied here. */
     bool stored;           /* The new replica is durable. */
 };
@@ -215,7 +216,7 @@ static enum status save_intent(struct place_copies *job)
 {
     struct record *rec = job->rec;
     enum status st = ST_OK;
-    /* A location that the record lists already is known, and must not become garbage. */
+    /* A location that is already in the record needs no intent, and must not become garbage. */
     for (size_t i = 0; i < job->count && !st; i++)
         if (job->locations[i].target && !job->locations[i].recorded)
             st = record_add_garbage(rec, rec->generation, rec->naming, job->locations[i].place);
@@ -259,10 +260,10 @@ static enum status move_places(struct record *rec, const char *const *list, size
  * replicas become garbage. Otherwise the record keeps every replica that may exist, including those
  * on offline volumes. An unconfirmed replica therefore never causes a confirmed one to be removed.
  *
- * `few_copies` is also set if a replica is on a volume that does not count, because that replica
- * has to be moved. A suspect key stays suspect until all its replicas are confirmed. A key with
- * surplus replicas becomes suspect if some are unconfirmed, because it is not yet clear which ones
- * to remove.
+ * `under_replicated` is set if there are too few replicas. It is also set if one of them does not
+ * count towards --replicas, because that one has to be moved. A suspect key stays suspect until all
+ * its replicas are confirmed. A key with surplus replicas becomes suspect if some are unconfirmed,
+ * because it is not yet clear which ones to remove.
  */
 static enum status update_record(struct place_copies *job)
 {
@@ -330,7 +331,8 @@ static void place_copies_checked(void *arg, const struct fanout_response *respon
 }
 
 /* Starts the copy, which is the first step that changes a volume. The sources are the confirmed
- * replicas, followed by the readable ones that were not checked. */
+ * replicas, followed by the readable ones that were not checked. If none is confirmed, those that
+ * were reported as corrupt are tried; see has_last_resort(). */
 static void place_copies_intent_saved(void *arg, enum status st)
 {
     struct place_copies *job = arg;
@@ -434,7 +436,7 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     job->rec = rec;
     job->done = done;
     job->arg = arg;
-    /* Every replica of such a key is in doubt. */
+    /* If the key is suspect or has a bad replica, all its replicas are in doubt. */
     job->check_all = rec->suspect || record_bad_bits(rec);
     enum status st = choose_locations(job);
     if (!st)

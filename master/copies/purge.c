@@ -8,8 +8,9 @@
  * 3. If no garbage remains, unmark() removes the tombstone from all holders and maybes.
  *
  * Every step is idempotent, so it can be repeated after a crash. A location is committed as a maybe
- * before it receives the tombstone. A forgotten tombstone could hide a later version of the key
- * when the index is rebuilt.
+ * before it receives the tombstone. Otherwise a crash could leave a tombstone that the index does
+ * not know of and never removes. It could hide a later version of the key when the index is
+ * rebuilt.
  */
 #include "master/copies/purge.h"
 

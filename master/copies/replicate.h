@@ -31,23 +31,24 @@ struct replicate_spec {
     int64_t length;      /* The object's length, or -1 if it is unknown. */
     const char *type;    /* The Content-Type to store, or NULL. */
     const char *headers; /* Other headers to store, as lines (stored_headers.h), or NULL. */
-    /* If this is not NULL, replicate_end() replaces `headers` with the lines that it points to,
-     * unless the headers were sent already. `type` must then stay valid until that call. */
+    /* For headers that are known only once the body is complete, or NULL. If the requests have not
+     * started by then, replicate_end() uses `*last_headers` instead of `headers`. If this is set,
+     * `type` must stay valid until replicate_end(). */
     const char *const *last_headers;
     bool digest; /* Determine the MD5, and compare it with those that the volumes report. */
     /* The required MD5 as 32 hex digits, or NULL. The last byte is held back until the MD5 has
      * matched. */
     const char *expected_md5;
-    /* The volumes check `expected_md5` instead of the master. All candidates must be
+    /* If set, the volumes check `expected_md5`, and the master does not. All candidates must be
      * larder-volumes. */
     bool volumes_verify;
     /* The caller may still reject the object before replicate_end(), so the last byte is held
      * back. */
     bool checked_late;
     bool drop_stalled; /* A stalled volume is dropped even if it is needed to reach `minimum`. */
-    /* If this is not NULL, it is a list of parts that each candidate already has and is to join
-     * (larder-protocol(7), 'Parts'). The caller then supplies no bytes, and calls only
-     * replicate_end(). The string must stay valid until replicate_free(). */
+    /* If this is not NULL, each candidate builds the object by joining parts that it already has,
+     * and this string lists them (larder-protocol(7), 'Parts'). The caller then supplies no bytes,
+     * and calls only replicate_end(). The string must stay valid until replicate_free(). */
     const char *parts;
     /* Called when the buffer has space again, after replicate_data() accepted only part of its
      * input. */

@@ -54,7 +54,8 @@ bool cors_respond(const struct config *config, struct http_request *req)
         http_reply_header(req, "Access-Control-Allow-Origin", origin);
         bool named = is_named(config, origin);
         http_reply_header(req, "Access-Control-Expose-Headers", named ? EXPOSED : "*");
-        /* With "*", any site could act with the credentials that a browser has remembered. */
+        /* Credentials are allowed only for an origin that --cors names. If "*" allowed them too,
+         * any site could act with the credentials that a browser has remembered. */
         if (named)
             http_reply_header(req, "Access-Control-Allow-Credentials", "true");
     }

@@ -24,8 +24,13 @@ static bool has_password(const struct http_request *req)
     return authorization && strncasecmp(authorization, "Basic", strlen("Basic")) == 0;
 }
 
-/* Browsers cannot play media or show a PDF in a sandbox, and run no scripts of this origin in them.
- * In a list of types the last one counts, and any XML type can contain scripts. */
+/*
+ * Returns true if the stored type is audio, video or PDF. These are not sandboxed, because browsers
+ * cannot play or show them in a sandbox, and they cannot run scripts of this origin.
+ *
+ * A type that contains ',' or '+' does not qualify. Browsers use the last type in a comma-separated
+ * list, and any "+xml" type can contain scripts.
+ */
 static bool is_passive(const char *lines)
 {
     static const char *const prefixes[] = {"video/", "audio/", "application/pdf"};
@@ -58,7 +63,7 @@ void sandbox_response(const struct master *master, struct http_request *req, con
     if (!master->credentials || !(asks || has_password(req)))
         return;
     http_reply_header(req, "X-Content-Type-Options", "nosniff");
-    if (!asks || !is_passive(lines)) /* An S3 request can override the stored type. */
+    if (!asks || !is_passive(lines)) /* Always for S3, whose requests can override the type. */
         http_reply_header(req, "Content-Security-Policy", POLICY);
     if (asks)
         allow_public_read(master, req);

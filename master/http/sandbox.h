@@ -16,7 +16,7 @@ struct master;
 
 /* Adds the headers that isolate a relayed object, if a browser could have a password for this
  * origin. `lines` are the object's stored headers. `asks_for_password` is true on the native port,
- * which invites browsers to ask for one. */
+ * whose 401 responses can make a browser prompt for a password. */
 void sandbox_response(const struct master *master, struct http_request *req, const char *lines,
                       bool asks_for_password);
 

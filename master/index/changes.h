@@ -50,8 +50,9 @@ void changes_encode(struct buf *out, enum changes_event event, uint64_t size, co
 void changes_stage(struct changes *changes, const char *key, size_t key_len, const char *value,
                    size_t value_len);
 /* Publishes the staged events, after their group has become visible. `sequence` is the number of
- * the group's last change, and n events get the n numbers that end with it. So no event has a lower
- * number than its change, and all masters assign the same numbers. */
+ * the group's last change. The events are numbered consecutively, so that the last one gets
+ * `sequence`. No event therefore has a lower number than its change, and all masters assign the
+ * same numbers. */
 void changes_publish(struct changes *changes, uint64_t sequence);
 /* Drops all events, including staged ones, and continues at `sequence`. Watchers that have not
  * reached that number must start over. This is used when the preceding changes are unknown, such as

@@ -54,10 +54,10 @@ struct index_options {
     const struct index_log *log; /* NULL for a single master. Must outlive the index. */
     struct changes
         *changes; /* Receives events for watchers. May be NULL. Must outlive the index. */
-    /* Receives the shard map and the value of index_restored(). It is called at startup and,
-     * whenever either may have changed, before the next write. `map` is "" if there is none, and
-     * NULL if it cannot be read. If the callback returns false, it is called again after the next
-     * write. */
+    /* Receives the shard map and the value of index_restored(). It is called at startup, and after
+     * every write that may have changed either, before the next write begins. `map` is "" if there
+     * is none, and NULL if it cannot be read. If the callback returns false, it is called again
+     * after the next write. */
     bool (*shards)(void *arg, const char *map, bool restored);
     void *shards_arg;
 };
@@ -86,7 +86,8 @@ void index_cache_view(struct index *index, const struct key *key, const struct r
 /* Reads a key's version and its work. If neither exists, returns ST_OK and a KEY_ABSENT record. */
 enum status index_get_all(struct index *index, const struct key *key,
                           struct record *rec) MUST_CHECK;
-/* Returns false if the key is not suspect and has no bad replicas, so its work need not be read. */
+/* Returns false only if the key is certainly not suspect and has no bad replicas, so that its work
+ * need not be read. True may be a false positive. */
 bool index_may_be_suspect(const struct index *index, const struct key *key);
 /* Scans the work, and forgets the keys that are no longer suspect. Blocks. */
 void index_recheck_suspects(struct index *index);
@@ -96,8 +97,8 @@ enum status index_get_meta(struct index *index, const struct key *key, const str
                            struct buf *text, struct meta *meta) MUST_CHECK;
 
 /* Starts a thread that fills the key filter, and the record cache too if all records fit. That
- * thread calls `stamp` to compute the stamp of each cached record. Call this at most once.
- * index_stop() stops the thread. */
+ * thread calls `stamp` for each record, and caches the result with it (see `stamp` in struct
+ * record_cache_ticket). Call this at most once. index_stop() stops the thread. */
 void index_warm(struct index *index,
                 uint64_t (*stamp)(void *arg, const struct key *key, const struct record_view *view),
                 void *arg);
@@ -144,16 +145,17 @@ void index_change_volume(struct index_change *change, const char *name, const ch
  * NULL for CHANGES_RESET. */
 void index_change_event(struct index_change *change, enum changes_event event,
                         const struct key *key, uint64_t size, const char *md5);
-/* Marks the index as restored, or removes that mark. An index that is already marked keeps the
- * details of its backup. */
+/* Marks the index as restored because it is an outdated copy (index_outdated()), or removes any
+ * restored mark. An existing mark is not overwritten, so the details of its backup are kept. */
 void index_change_restored(struct index_change *change, bool restored);
-/* Marks the index as restored at an operator's request, so that it is not reported as outdated. */
+/* Marks the index as restored at an operator's request, in which case index_outdated() returns
+ * false. An existing mark is not overwritten. */
 void index_change_reconciling(struct index_change *change);
 /* Sets the shard map, which is JSON. */
 void index_change_shards(struct index_change *change, const char *map);
 
-/* Makes an empty index part of the given store, and backdates its creation and first epoch to
- * `owning_ms`. */
+/* Makes an empty index part of the given store, when it joins as a shard. Sets both
+ * index_created_ms() and index_owning_ms() to `owning_ms`. */
 void index_change_store(struct index_change *change, const char *store, uint64_t owning_ms);
 
 /* Frees the change's operations. The change must not be in progress. */
@@ -196,8 +198,8 @@ enum status index_adopt(struct index *index, const char *id, uint64_t born_ms) M
 /* Returns the last sequence number that was stored when the index was opened. In a cluster,
  * index_sequence() may start lower, at the last number that is known to be durable. */
 uint64_t index_recorded(const struct index *index);
-/* Returns a number that is at least the sequence number of every change that this master
- * committed. */
+/* Returns the last sequence number that this master has applied or appended to the log, whichever
+ * is higher. */
 uint64_t index_logged(struct index *index);
 /* Closes the database, calls `swap` to replace it on disk, and opens the new one, which must
  * already be synced. Readers wait in the meantime. */
@@ -212,9 +214,14 @@ bool index_epoch(struct index *index, struct epoch *epoch) MUST_CHECK;
 /* Gets the ID by which volumes identify the store. It does not change if the index is rebuilt or
  * restored. */
 void index_store(struct index *index, char id[IDENTITY_SIZE + 1]);
-/* Appends the comma-separated list of adopted volumes to `out`. minikeyvalue and early releases of
- * larder named a store's volumes only on the command line. If the index already has data at the
- * first call, `volumes` is saved as that list. Otherwise the list is permanently empty. */
+/*
+ * Appends the comma-separated list of adopted volumes to `out`. These are volumes whose files
+ * belong to this store although the index has no entry for them, because minikeyvalue and early
+ * releases of larder named a store's volumes only on the command line.
+ *
+ * The first call in the life of an index saves the list, which never changes afterwards. It is
+ * `volumes` if the index already has data, and is otherwise empty.
+ */
 enum status index_listed(struct index *index, const char *volumes, struct buf *out) MUST_CHECK;
 /* Writes a volume's INDEX_DISKS entry, unless it has this value already. The entry is outside the
  * log, and the sequence number does not change. Blocks. */
@@ -228,15 +235,16 @@ void index_hold_epoch(struct index *index, const char *id, uint64_t term);
 /* Reads the number of the last change in an earlier epoch from disk. Returns ST_NOT_FOUND if this
  * index never had that epoch. */
 enum status index_epoch_last(struct index *index, const char *id, uint64_t *last) MUST_CHECK;
-/* Returns true if the index has all changes of the given epoch, earlier or current, up to its
- * number. Reads the disk. */
+/* Returns true if the index has all changes of the epoch `epoch->id` up to `epoch->number`. The
+ * epoch may be the current one or an earlier one. Reads the disk. */
 bool index_knows_epoch(struct index *index, const struct epoch *epoch) MUST_CHECK;
-/* Records that this index accounts for an epoch of another copy of the index, up to that epoch's
- * number. Reads the disk. */
+/* Adds an epoch from another copy of the index to this index's history, so that index_knows_epoch()
+ * returns true for it. Reconciliation does this for the epochs that own the volumes' disks. Reads
+ * the disk. */
 void index_change_known_epoch(struct index *index, struct index_change *change,
                               const struct epoch *epoch);
-/* Returns the time, in Unix milliseconds, from which files on the volumes are known to belong to
- * this store. */
+/* Returns a time, in Unix milliseconds. Files that were created on the volumes since then are known
+ * to belong to this store, whereas older ones may belong to another. */
 uint64_t index_owning_ms(const struct index *index);
 
 /* --- Scans. These block, so they must run on the thread pool. --- */

@@ -52,8 +52,8 @@ void index_change_begin(struct index_change *change, struct loop *loop,
     change->st = ST_OK;
 }
 
-/* Adds an operation that sets an entry to `value`, or removes it unless `present` is set. Empties
- * `value`. */
+/* Adds an operation that sets an entry to `value` if `present` is true, and otherwise removes the
+ * entry. Empties `value`. */
 static void add_op(struct index_change *change, const char *prefix, const struct key *key,
                    struct buf *value, bool present)
 {
@@ -630,7 +630,8 @@ void index_stop(struct index *index)
         return;
     (void)pthread_join(index->committer, NULL);
     index->stopped = true;
-    /* A master that exits with requests in progress does not call index_close(). */
+    /* Flush here too, because a master that exits with requests in progress does not call
+     * index_close(). */
     flush_tables(index);
 }
 

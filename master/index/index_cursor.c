@@ -1,8 +1,8 @@
 /*
  * This file implements cursors and snapshots (index_cursor.h). A cursor copies entries from LevelDB
- * into a buffer, called a page. Each entry in a page consists of struct lengths, the key, the value
- * and a NUL. The first page is small, because many callers need only a few entries. Later pages
- * grow until reading one takes about a millisecond.
+ * into a buffer, called a page. Each entry in a page consists of a `struct lengths`, the key, the
+ * value and a NUL. The first page is small, because many callers need only a few entries. Later
+ * pages grow to at most ENTRIES_MAX entries, which take about a millisecond to read.
  */
 #include "master/index/index_cursor.h"
 

@@ -96,7 +96,7 @@ static enum status begin_epoch(struct index *index, bool closed)
 }
 
 /* Handles an index that has followed a cluster's log. In a cluster, the log is applied again from
- * the last synced number, even if the tables have later changes. A single master removes the
+ * the last synced number, even if the database has later changes. A single master removes the
  * INDEX_CLUSTER entry, because its index will diverge from the log and must not rejoin the
  * cluster. */
 static void load_log(struct index *index, struct buf *text, enum status *st)
@@ -167,8 +167,9 @@ enum status index_load(struct index *index)
     index->restored = index->restored_next;
     index->restored_made_ms = index->restored ? made_ms(&text) : 0;
     /* INDEX_CLOSED must be removed in a cluster too. Log entries are applied without a sync, so a
-     * power failure could take the index back to exactly that number. A single master would then
-     * see a clean shutdown, and reuse the log's sequence numbers. */
+     * power failure could take the index back to exactly the sequence number in INDEX_CLOSED. If a
+     * single master then opened the index, it would see a clean shutdown, and reuse the log's
+     * sequence numbers. */
     uint64_t closed = load_number(index, INDEX_CLOSED, &text, &st);
     if (text.len)
         remove_value(index, INDEX_CLOSED);

@@ -138,9 +138,10 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
     enum status st = log->append(log->arg, term, entry.first, count, ops);
     if (!st)
         index->logged = entry_last(&entry);
-    /* A change that is in the log has succeeded. But the leader bases its next changes on the local
-     * database, so the term must end if that may differ from the log. notify_volumes() is not
-     * needed, because the code that changes a volume updates the table itself. */
+    /* A change that is in the log has succeeded, even if it cannot be applied here. But the leader
+     * bases its next changes on the local database, so the term must end if the database may differ
+     * from the log. notify_volumes() is not needed, because the code that changes a volume updates
+     * the table of volumes itself. */
     if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER || (!st && apply(index, &entry)))
         index_end_term(index, term);
     return st;

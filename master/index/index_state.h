@@ -29,8 +29,9 @@ struct index {
     _Atomic bool requested; /* An operator asked for the restored state; see index_outdated(). */
 
     /* `suspicions` is incremented when the database is opened, and after a write that makes a key
-     * suspect or marks a replica as bad. `suspicions_cleared` is the value that it had before the
-     * last scan that found no such key. If they are equal, no key is suspect. */
+     * suspect or marks a replica as bad. A scan that finds no such key copies `suspicions` to
+     * `suspicions_cleared`, unless it changed during the scan. If the two are equal, no key is
+     * suspect. */
     _Atomic uint64_t suspicions, suspicions_cleared;
     _Atomic uint64_t suspects[INDEX_SUSPECT_WORDS]; /* A bitmap of the hashes of suspect keys. */
 
@@ -76,8 +77,9 @@ struct index {
     uint64_t epoch_term;           /* In a cluster, the term in which this master holds `epoch`. */
     _Atomic uint64_t durable;      /* On a single master, the number of the last synced change. */
 
-    pthread_mutex_t write_lock; /* Serializes writes, and protects the members below. */
-    bool broken;                /* The last write failed. */
+    /* Serializes writes, and protects the members from `broken` to `synced`. */
+    pthread_mutex_t write_lock;
+    bool broken;         /* The last write failed. */
     bool reopened;       /* The database was reopened, and watchers have not been reset yet. */
     bool shards_changed; /* options.shards needs to be called. */
     bool suspects_next;  /* Writing the batch must increment `suspicions`. */
