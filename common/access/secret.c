@@ -181,7 +181,8 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
     if (s.until < now || s.until > latest)
         return signature ? "the clocks of this server and the sender differ by more than 15 "
                            "minutes; synchronize them"
-                         : "the ticket in the URL has expired; ask the master again";
+                         : "the ticket in the URL has expired, or the servers' clocks differ; ask "
+                           "the master again";
     return NULL;
 }
 

@@ -131,9 +131,8 @@ static void pass_read(const struct gate *gate)
 {
     const struct master *master = gate->worker->master;
     struct http_request *req = gate->req;
-    const char *requested =
-        /* The client must not get data that is older than this sequence number. */
-        http_request_header(req, "Larder-Sequence");
+    /* The client must not get data that is older than this sequence number. */
+    const char *requested = http_request_header(req, "Larder-Sequence");
     const char *why_void = cluster_why_no_index(master->cluster);
     /* A stale list of rows could lack keys that were moved here and are already gone from their
      * source shard. */

@@ -27,10 +27,9 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    SMALL_OBJECT =
-        /* Objects up to this size are cheaper to send over the master's open connections than over
-         * new ones. */
-    64 * 1024,
+    /* Objects up to this size are cheaper to send over the master's open connections than over
+     * new ones. */
+    SMALL_OBJECT = 64 * 1024,
     STALL_MS = 3000, /* A source that sends nothing for this long is abandoned. */
     /* The timeout of a direct fetch is FETCH_MS plus one millisecond per KiB. The volume server
      * itself gives up after 30 seconds plus one millisecond per KiB, and may need some time to

@@ -481,8 +481,8 @@ static void report_availability(const struct volume_summary *summary, unsigned r
                    "the master is still checking the volumes and claiming their disks");
     else if (summary->members < min_replicas)
         health_add(health, HEALTH_WRITES, summary->members ? ADD_VOLUME_ADVICE : first,
-                   "a write needs %u volumes, but the store has %zu", min_replicas,
-                   summary->members);
+                   "a write needs %u volume%s, but the store has %zu", min_replicas,
+                   min_replicas == 1 ? "" : "s", summary->members);
     else if (too_few)
         health_add(
             health,

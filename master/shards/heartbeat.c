@@ -32,10 +32,9 @@ enum {
     PER_SHARD_MS = 20, /* added to the interval for each shard in the store */
     RESPONSE_MS = 3000,
     REDIRECTS = 4,
-    SPARE_MIB =
-        /* A move needs this much free space on the index disk, and another 1 MiB for each shard. A
-         * batch for which the destination has no space would stay in flight. */
-    32
+    /* A move needs this much free space on the index disk, and another 1 MiB for each shard. A
+     * batch for which the destination has no space would stay in flight. */
+    SPARE_MIB = 32
 };
 
 struct exchange {

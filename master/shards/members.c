@@ -145,9 +145,8 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       volume);
     if (map->count == SHARDS_MAX)
         return refuse(request, ST_CONFLICT, "a store can have at most %d shards", SHARDS_MAX);
-    unsigned last =
-        /* Do not reuse a name from before a rebuild of the whole store. */
-        request->worker->master->last_shard;
+    /* Do not reuse a name from before a rebuild of the whole store. */
+    unsigned last = request->worker->master->last_shard;
     map->last = last > map->last ? last : map->last;
     enum status st = begin_move(request, map, map->last + 1, 0);
     if (st)

@@ -339,11 +339,10 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                                        .master = self->master,
                                        .place = self->place,
                                        .volume = name,
-                                       .fresh =
-                                           /* A fresh volume without an owner must be empty. WebDAV
-                                            * volumes are exempt, because earlier releases did not
-                                            * record an owner on them. */
-                                       facts.fresh && !plain,
+                                       /* A fresh volume without an owner must be empty. WebDAV
+                                        * volumes are exempt, because earlier releases did not
+                                        * record an owner on them. */
+                                       .fresh = facts.fresh && !plain,
                                        .restored = index_restored(master->index)};
     disk_case.has_epoch = index_epoch(master->index, &disk_case.epoch);
     self->epoch = disk_case.epoch;

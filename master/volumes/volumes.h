@@ -232,8 +232,8 @@ size_t volumes_keeping(struct volumes *volumes);
 /* Returns a counter that rises whenever some replicas stop counting, which means that the index
  * must be swept for the affected keys. This call also marks volumes and disks as lost once
  * --down-after has passed. */
-enum { VOLUMES_FIRST_LOSS_COUNT = 1 };
 uint64_t volumes_loss_count(struct volumes *volumes);
+enum { VOLUMES_FIRST_LOSS_COUNT = 1 }; /* The counter's value when the master starts. */
 /* Returns true if a replica cannot be assumed to exist, because its disk was replaced (disks.h).
  * `suspect_ms` is the Unix time at which its key became suspect, or 0 if the key is not suspect. */
 bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms);
