@@ -44,8 +44,11 @@ static void raise_descriptor_limit(void)
  *
  * The 512 KiB upload buffers are freed in any order. By default, malloc() soon allocates them from
  * its arenas and cannot release them, so 8 clients with 4 MB objects need 43 MB instead of 14 MB. A
- * fixed threshold gives each buffer its own mapping. Download buffers are below the threshold and
- * are not trimmed immediately, because mapping them for each request would be slow.
+ * fixed M_MMAP_THRESHOLD gives each of these buffers its own mapping, which free() releases.
+ *
+ * Download buffers are smaller than that threshold, because mapping them for each request would be
+ * slow. For the same reason, M_TRIM_THRESHOLD lets malloc() keep up to 2 MiB of freed memory for
+ * reuse.
  */
 static void keep_memory_small(void)
 {

@@ -1,6 +1,7 @@
 /*
  * These functions compute MD5 with OpenSSL. larder uses MD5 to place keys, to detect corruption and
- * for ETags, but not for security, so it is available even if OpenSSL is configured for FIPS.
+ * for ETags, but not for security. They therefore bypass OpenSSL's FIPS configuration, which would
+ * disable MD5.
  *
  * If OpenSSL fails, these functions log the reason and return an error. The caller must then not
  * use the digest.

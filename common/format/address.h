@@ -37,7 +37,7 @@ struct address {
     unsigned port;                /* The port, or 0 if there is none. */
     const char *text;             /* Points into the parsed text, just after the scheme. */
     int authority_len;            /* The length of "[USER@]HOST[:PORT]" at `text`. */
-    int len;                      /* The length of `text` with the path, but no trailing slashes. */
+    int len; /* The length of the address at `text`, including the path but not trailing slashes. */
 };
 
 /* The cause that is returned if libcurl cannot allocate memory. */

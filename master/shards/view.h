@@ -10,16 +10,19 @@
 struct shard_view {
     unsigned name; /* this shard's name; 0 if it has not joined yet */
     bool removed, serves, low_on_space;
-    /* True if the shard has no keys left and only redirects. Volume servers may already refuse
-     * it. */
+    /* True if this shard is not in the shard list, or is leaving and has sent all its keys. It then
+     * only redirects clients. Volume servers may already refuse its requests, so the health check
+     * skips them. */
     bool emptied;
     size_t count;
-    size_t unavailable;          /* the number of shards that are down or have a stale index */
-    unsigned first_unavailable;  /* the name of the first such shard */
-    bool sending;                /* true if this master is the leader and still has keys to send */
-    uint64_t passed, moved;      /* see struct shard_map */
-    uint64_t stalled_ms;         /* the time since the last batch, if `sending` is set */
-    unsigned awaited;            /* the result of shards_awaited() during a move; otherwise 0 */
+    size_t unavailable;         /* the number of shards that are down or have a stale index */
+    unsigned first_unavailable; /* the name of the first such shard */
+    bool sending;               /* true if this master is the leader and still has keys to send */
+    /* the number of keys that this move has passed, and how many of them left */
+    uint64_t passed, moved;
+    uint64_t stalled_ms; /* the time since the last batch, if `sending` is set */
+    /* during a move, on the leader: a shard that is not ready to move keys; otherwise 0 */
+    unsigned awaited;
     const char *settings;        /* the shared options that this master runs with */
     char wanted[SHARD_SETTINGS]; /* the first shard's options if they differ; otherwise "" */
 };

@@ -9,18 +9,18 @@
  *   get_plan     (on the pool) Plans the response.
  *   get_read     (on the pool) Reads and verifies a chunk: all of a small object, by its MD5, or
  *                some blocks of a large one, by their block checksums.
- *   get_next     Sends the chunk or an empty response, or calls get_read again while missing block
- *                checksums are being computed.
+ *   get_next     Sends the chunk, or a response without a body. If a large object has no block
+ *                checksums yet, it first repeats get_read until they have been computed.
  *   get_send     Sends one of several chunks, and then starts reading the next.
  *
  * If the first chunk is corrupt or unreadable, the client is redirected to another replica or gets
  * an error. If a later chunk fails, the connection is closed. In both cases the scrub examines the
- * object and quarantines it if it is corrupt. Until a large object has been examined, other
- * requests for it are redirected too.
+ * object and quarantines it if it is corrupt. If the object is large, other requests for it are
+ * also redirected until the scrub has done so.
  *
- * A client may pause for minutes while it holds a chunk, so chunks share a memory budget. When that
- * is used up, a small object is sent from the page cache right after it was verified, and a large
- * one is sent a block at a time.
+ * A client may pause for minutes while its chunk stays in memory, so chunks share a memory budget.
+ * When that is used up, a small object is sent from the page cache right after it was verified, and
+ * a large one is sent a block at a time.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -53,7 +53,8 @@ enum {
 struct get {
     struct flow flow;
     struct store_object object; /* The flow must close object.fd unless it is -1. */
-    struct lookup lookup; /* lookup.found is cleared after the attempt to restore attributes. */
+    /* lookup.found is reset so that the file's attributes are restored only once. */
+    struct lookup lookup;
     struct response_plan plan;
     struct block_reader *blocks; /* Set only while a large object is being verified. */
     struct loop_timer *retry;    /* Created after the first CHECK_WAIT. */
@@ -119,13 +120,14 @@ static bool is_large(const struct get *get)
 }
 
 /*
- * Returns true if the object was verified recently and all of it is still in the page cache. The
- * whole file is checked, because reading one range makes the kernel read ahead into others.
+ * Returns true if the object was verified recently and all of it is still in the page cache. Even
+ * for a range request the whole file must be cached, because reading the range would make the
+ * kernel read ahead and load other parts without verification.
  *
  * Call this before any read. Even a non-blocking read makes the kernel fetch missing pages, which
- * would then look like verified ones. For the same reason, the verified cache is checked after the
- * page cache: another GET may have just removed the entry and started to read the file from the
- * disk.
+ * would then look like verified ones. For the same reason, the page cache is checked first and the
+ * verified cache second: another GET may have just removed the object from the verified cache and
+ * started to read the file from the disk.
  */
 static bool is_still_verified(const struct get *get)
 {
@@ -252,9 +254,9 @@ static void apply_check_result(struct get *get, enum check_result check)
     }
 }
 
-/* Verifies the size of a file that has no attributes, for a response without a body. Such a
- * response still reports the size, which may be wrong. A small object is always verified. A large
- * one is verified only if the index has a different size. */
+/* Makes sure that a response without a body, such as one to HEAD, does not report a wrong size. The
+ * file has no attributes, so it may have been truncated unnoticed. A small object is always checked
+ * against the MD5 from the index. A large one is checked only if the index has a different size. */
 static void check_size(struct get *get)
 {
     if (!is_large(get)) {
@@ -297,7 +299,8 @@ static enum check_result read_small(struct get *get)
 
 static enum check_result read_blocks(struct get *get)
 {
-    /* Block checksums are valid only for the right size, so no block needs to be read. */
+    /* Without a body, only the size has to be verified. Block checksums record the object's size,
+     * so it is enough to find or compute them, which a read of zero bytes does. */
     if (!get->plan.sends)
         return block_reader_read(get->blocks, 0, NULL, 0);
     uint64_t next = get->plan.offset + get->sent, start = block_start(next);
@@ -438,7 +441,8 @@ static void get_send_file(struct get *get)
     struct http_request *req = get->flow.req;
     int fd = get->object.fd;
     response_headers(plan, req, &get->object);
-    /* This keeps a master from recording the size of a file that may be truncated. */
+    /* The file's size could not be confirmed, and the file may be truncated. This header tells a
+     * master not to record that size in the index. */
     if (get->lookup.failed || (get->lookup.found && !get->lookup.has_size))
         http_reply_header(req, "Larder-Unverified", "size");
     if (plan->status / 100 == 2) {

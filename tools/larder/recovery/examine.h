@@ -1,7 +1,10 @@
 /*
- * Compares one key's record with its files on the volumes, for `larder verify`. examine_compare()
- * uses the files that an earlier walk found. An examiner queries the master and the volumes again,
- * and is safe to use while clients are writing.
+ * Compares one key's record with its files on the volumes, for `larder verify`. There are two ways
+ * to do that:
+ *
+ * - examine_compare() uses the files that an earlier scan of the volumes found (scan.h).
+ * - examiner_run() fetches the current record and checks the files again, so it is safe to use
+ *   while clients are writing.
  */
 #ifndef LARDER_TOOLS_EXAMINE_H
 #define LARDER_TOOLS_EXAMINE_H
@@ -25,7 +28,7 @@ struct throttle;
 
 enum problem {
     PROBLEM_MISSING, /* A replica that the index lists does not exist. */
-    PROBLEM_EXTRA,   /* The index does not refer to a file. */
+    PROBLEM_EXTRA,   /* A file exists that the index does not refer to. */
     PROBLEM_SIZE,    /* A replica has the wrong size. */
     PROBLEM_MD5,     /* A replica's MD5 differs from the index or from the other replicas. */
     PROBLEM_UNDER_REPLICATED, /* The object is under-replicated. */
@@ -48,8 +51,8 @@ struct finding {
 struct findings {
     struct finding *list;
     size_t count, capacity;
-    /* These members are the report for the master. `bad` is the set of bad replicas that the record
-     * of `generation` should have. */
+    /* The remaining members are for examiner_report(). `generation` is that of the examined record,
+     * and `bad` is the set of replicas that this record should mark as missing or corrupt. */
     uint64_t generation;
     char fingerprint[MD5_HEX + 1]; /* The result of record_fingerprint() for the examined record. */
     struct bad_replicas bad;
@@ -57,22 +60,23 @@ struct findings {
 };
 
 /* Replaces `findings` with the differences between a record and the files in `group`. `info` is
- * NULL if the index does not have the key. Replicas at excluded locations are not checked. Does no
- * I/O. Returns ST_NO_MEMORY if some findings may be missing. */
+ * NULL if the index does not have the key. Replicas at locations that the user excluded with
+ * --without are not checked. Does no I/O. Returns ST_NO_MEMORY if memory ran out, in which case the
+ * findings may be incomplete. */
 enum status examine_compare(const struct inventory *inventory, const struct info *info,
                             const struct scan_group *group, struct findings *findings) MUST_CHECK;
 
 struct examine_options {
     const char *masters; /* The masters' addresses, for client_new(). */
     const struct inventory *inventory;
-    /* The result of the walk, which may have files that no record lists. */
+    /* The earlier scan of the volumes. It is needed to find files that no record lists. */
     const struct scan *scan;
     struct throttle *throttle; /* The limit on the rate at which replicas are read. */
     bool deep;                 /* Whether to read every replica in full. */
 };
 
-/* Creates an examiner for use by one thread, or returns NULL on failure. The examiner sees only the
- * entries of the scan that have already been flushed. */
+/* Creates an examiner for use by one thread, or returns NULL on failure. Call scan_flush() first,
+ * because the examiner does not see scan entries that are still buffered. */
 struct examiner *examiner_new(const struct examine_options *options) MUST_CHECK;
 /* Frees an examiner, which may be NULL. Call this before scan_discard(). */
 void examiner_free(struct examiner *examiner);
