@@ -49,7 +49,8 @@ class StaleReplicaTest(BackupTest):
         check()
         poll("the sweep has ended", 30 * SLOW, swept)
         check()
-        poll("status counts the keys", 30 * SLOW, lambda: b"no available replica" in c.larder("status").stdout)
+        poll("status counts the keys", 30 * SLOW,
+             lambda: b"no available replica" in c.larder("status").stdout)
         status = c.larder("status").stdout
         self.assertIn(b"Bring back the volumes", status)
         self.assertNotIn(b"delete", status)
