@@ -212,7 +212,7 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
     const char *key = payload + *at + ENTRY_SIZE;
     if (key_len == 0 || key_len > len - *at - ENTRY_SIZE ||
         value_len > len - *at - ENTRY_SIZE - key_len)
-        return fault(reader, FRAME_SIZE + *at, "an entry is larger than its block");
+        return fault(reader, FRAME_SIZE + *at, "an entry has no key or exceeds its block");
     if (key_order(key, key_len, buf_text(last_key), last_key->len) <= 0)
         return fault(reader, FRAME_SIZE + *at, "the keys are not in ascending order");
     buf_clear(last_key);

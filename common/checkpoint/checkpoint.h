@@ -29,7 +29,7 @@ enum {
 
 /* The content of a checkpoint's first block. */
 struct checkpoint_header {
-    char id[IDENTITY_SIZE + 1]; /* The checkpoint's ID, which also names the master's snapshot. */
+    char id[IDENTITY_SIZE + 1];    /* The checkpoint's ID, by which a download is resumed. */
     char store[IDENTITY_SIZE + 1]; /* The ID of the index that the checkpoint was taken from. */
     uint64_t sequence;             /* The sequence number of the last change that is included. */
     uint64_t made_ms;              /* When the checkpoint was taken, in Unix milliseconds. */

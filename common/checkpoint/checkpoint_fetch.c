@@ -167,9 +167,9 @@ static bool pause_fetch(struct fetch_state *state)
     return state->stopped;
 }
 
-/* Counts a failure, and switches to the next master if no checkpoint has been started or the
- * current master has failed TRIES times. The next master does not have the started checkpoint, so
- * it will return 410 and the download will start over. */
+/* Counts a failure, and switches to the next master if the download has not started or the current
+ * master has failed TRIES times. Another master cannot resume a partial download, so it will return
+ * 410 and the download will start over. */
 static void fail_over(struct fetch_state *state)
 {
     const char *const *masters = state->spec->masters;
@@ -185,7 +185,7 @@ static void describe_failure(const struct fetch_state *state, enum status st, st
     if (!why || !from_fetch) /* The caller explains errors from its own sink. */
         return;
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
-        buf_addf(why, "the checkpoint from %s is corrupt: %s", master,
+        buf_addf(why, "could not read the checkpoint from %s: %s", master,
                  checkpoint_reader_error(state->spec->reader));
     else if (state->http && state->http != 200)
         buf_addf(why, "%s returned %d: %.*s", master, state->http,
@@ -221,7 +221,8 @@ static enum status prepare_retry(struct fetch_state *state)
         return ST_NO_MEMORY;
     if (state->http == 410 && checkpoint_reader_begun(state->spec->reader))
         return restart(state);
-    /* A 4xx status is permanent. For example, the server is not a master, or is too old. */
+    /* A 4xx status means, for example, that the server is not a master or is too old. Retrying is
+     * useful only if there is another master to ask. */
     bool refused = state->http >= 400 && state->http < 500;
     bool timed_out = has_timed_out(state);
     bool only_master = !state->spec->masters[1];

@@ -20,14 +20,16 @@ struct checkpoint_fetch {
      * Only the master that started a checkpoint can resume it. */
     const char *const *masters;
     struct checkpoint_reader *reader; /* A new reader, or one whose download was interrupted. */
-    /* Called if the master no longer has the snapshot. The callback must discard everything
-     * received so far, because a new checkpoint follows. An error ends the fetch. May be NULL. */
+    /* Called if the master cannot resume the download, because it no longer has that checkpoint.
+     * The callback must discard everything received so far, because a new checkpoint follows. An
+     * error ends the fetch. May be NULL. */
     enum status (*restart)(void *arg);
     /* Called whenever data arrives, and at least once a second otherwise. If it returns true, the
      * fetch ends. May be NULL. */
     bool (*stopped)(void *arg);
     void *arg;
-    bool local;          /* Accept the index of a single shard, even if the store has several. */
+    /* Fetch only this master's shard. If false, a store with several shards refuses the request. */
+    bool local;
     unsigned timeout_ms; /* Give up if no block arrives for this long. 0 means 60 seconds. */
 };
 
@@ -35,7 +37,8 @@ struct checkpoint_fetch {
  * Downloads a checkpoint. Returns ST_OK when it is complete, or one of these errors:
  *
  * - ST_CLOSED if the `stopped` callback returned true.
- * - ST_UNAVAILABLE if no master responds.
+ * - ST_UNAVAILABLE if a master is unreachable, and either the timeout has expired, or it is the
+ *   last in the list and the download has not started.
  * - ST_PEER or ST_PEER_TIMEOUT if the download was refused, or failed repeatedly.
  * - ST_CORRUPT or ST_NOT_IMPLEMENTED; see checkpoint_reader_error().
  * - An error from the reader's sink.

@@ -224,7 +224,7 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
     if (load->kind == CHECKPOINT_LOAD_RESTORE && is_dropped_by_restore(key, key_len))
         return ST_OK;
     if (key_len == strlen(INDEX_STORE) && memcmp(key, INDEX_STORE, key_len) == 0)
-        load->head.store[0] = '\0'; /* This entry takes precedence over the header. */
+        load->head.store[0] = '\0'; /* Tells put_restore_entries() to keep this store ID. */
     return put(load, key, key_len, value, value_len);
 }
 
@@ -245,7 +245,8 @@ static enum status put_restore_entries(struct checkpoint_load *load)
     uint64_t sequence = load->head.sequence < now_us ? now_us : load->head.sequence + 1;
     int len = snprintf(text, sizeof text, "%" PRIu64, sequence);
     enum status st = put(load, INDEX_SEQUENCE, strlen(INDEX_SEQUENCE), text, (size_t)len);
-    /* Volumes identify the store by the ID of its first index. */
+    /* Volumes identify the store by the ID of its first index. If the backup has no INDEX_STORE
+     * entry, it was taken from that first index, so the ID in its header is the store's ID. */
     if (!st && load->head.store[0])
         st = put(load, INDEX_STORE, strlen(INDEX_STORE), load->head.store, IDENTITY_SIZE);
     len = snprintf(text, sizeof text, "{\"made\":%" PRIu64 ",\"sequence\":%" PRIu64 "}",

@@ -46,10 +46,15 @@ static bool copy_host(struct address *address, const char *host, size_t len)
     return bracketed;
 }
 
-/* Replaces punctuation with underscores in the copy of the host that libcurl checks. libcurl
- * rejects some hosts that the resolver accepts and that existing stores may use, such as
- * "[10.0.0.1]", or "a+b" from /etc/hosts. Also, a stored name must stay valid even if it is a
- * mistyped IPv6 address, so that the volume can be removed. */
+/*
+ * Replaces punctuation with underscores, so that libcurl accepts the host. Only the copy that is
+ * passed to libcurl is changed. There are two reasons:
+ *
+ * - libcurl rejects some hosts that the resolver accepts and that existing stores may use, such as
+ *   "[10.0.0.1]", or "a+b" from /etc/hosts.
+ * - The index may already list a volume whose name is a mistyped IPv6 address. That name must still
+ *   parse, or the volume could not be removed.
+ */
 static void hide_punctuation(char *host, size_t len)
 {
     for (size_t i = 0; i < len; i++)
@@ -153,8 +158,9 @@ const char *address_parse(struct address *address, const char *text, size_t len,
     return why ? why : check_scheme(address->scheme, flags);
 }
 
-/* Two names for one volume could put two replicas of an object on one disk. So a name may not
- * contain anything that would be interpreted differently in a list, a URL or a header. */
+/* A name may not contain anything that has a special meaning in a list, a URL or a header.
+ * Otherwise two different names could refer to the same volume, and two replicas of an object could
+ * end up on one disk. */
 const char *address_volume_name(const char *text, size_t len, char name[VOLUME_NAME_MAX + 1])
 {
     struct address address;

@@ -13,7 +13,8 @@
 #define INDEX_VOLUME "!v"      /* The JSON that describes a volume. */
 #define INDEX_DISKS  "!mdisks" /* What this master last saw of a volume's disks. */
 #define INDEX_EPOCHS "!t"      /* The last sequence number of an earlier epoch. */
-#define INDEX_EVENT  "!e" /* An event for watchers. It is part of a change, but is not stored. */
+/* An event for watchers. It travels with a commit, but is never written to LevelDB. */
+#define INDEX_EVENT "!e"
 
 /* Entries with this prefix describe the index itself, and may differ between the masters of a
  * cluster. */
@@ -28,16 +29,20 @@
 #define INDEX_CLOSED   "!mclosed"   /* The last sequence number, after a clean shutdown. */
 #define INDEX_EPOCH    "!mturn"     /* The ID of the current or most recent epoch. */
 #define INDEX_OWNING   "!mowning"   /* When the first epoch began, in Unix milliseconds. */
-#define INDEX_LISTED   "!mlisted"   /* The volumes that were adopted from --volumes. */
+/* The --volumes list, saved when an older store was adopted; see index_listed(). */
+#define INDEX_LISTED   "!mlisted"
 #define INDEX_CLUSTER  "!mcluster"  /* Present if the index has followed a cluster's log. */
 #define INDEX_SYNCED   "!msynced"   /* In a cluster, the last sequence number that is on disk. */
 #define INDEX_RESTORED "!mrestored" /* Present until the index is reconciled with the volumes. */
 
-/* The value of INDEX_RESTORED if a master found the index to be an outdated copy. */
+/* The value of INDEX_RESTORED if the index turned out to be an outdated copy. An index that was
+ * restored from a backup has the backup's details there instead. */
 #define INDEX_OUTDATED "{}"
 
-/* An empty entry that sorts between INDEX_WORK and the keys of objects. A scan of the work stops
- * here, and so does not have to skip the deleted entries of keys that moved to another shard. */
+/* An empty entry that sorts after all internal entries and before the keys of objects. A scan of
+ * INDEX_WORK stops when it reaches this entry. Without it, LevelDB would look for the next live
+ * entry, and would have to skip the deletion markers of all keys that have moved to another
+ * shard. */
 #define INDEX_LAST "!z"
 
 #endif

@@ -21,7 +21,8 @@ enum {
     /* The maximum length in bytes. As in S3, a leading "/BUCKET/" does not count. */
     KEY_MAX = 1024,
     KEY_BUCKET_MAX = 63,
-    /* The maximum length of an internal key, which may contain a client's key. */
+    /* The size limit for all keys. It leaves space for "/BUCKET/", and for internal keys
+     * (KEY_INTERNAL), which may contain a client's key. */
     KEY_CAPACITY = 1152
 };
 

@@ -170,9 +170,10 @@ static void set_options(struct ldb *db, const struct ldb_options *options)
     leveldb_writeoptions_set_sync(db->write_sync, 1);
 }
 
-/* A conflicting fcntl() lock has two possible causes. Either another LevelDB has the database open,
- * or the file system (NFS) implements flock() as an fcntl() lock. In both cases the flock() is
- * released, and LevelDB's own lock is sufficient. */
+/* After taking the flock(), this function checks whether an fcntl() lock would now be refused. If
+ * so, either another LevelDB has the database open, or the file system (NFS) has turned the flock()
+ * into an fcntl() lock, which would block LevelDB's own. In both cases the flock() is released
+ * again, and LevelDB's own lock is sufficient. */
 enum status ldb_lock(int fd)
 {
     struct flock other = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -318,8 +319,8 @@ void ldb_batch_delete(struct ldb_batch *batch, const void *key, size_t key_len)
 enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char **error)
 {
     char *text = NULL;
-    /* Every change of the index passes through here, so this is the place for the planted fault
-     * that omits the sync. */
+    /* A deliberate bug for the fault tests (planted.h) omits the sync. It is here because every
+     * change of the index passes through this function. */
     bool synced = sync && !planted("skip-index-sync");
     leveldb_write(db->db, synced ? db->write_sync : db->write, unwrap_batch(batch), &text);
     return convert_error(text, error);
@@ -412,7 +413,8 @@ enum status ldb_iter_status(const struct ldb_iter *iter)
     return convert_error(text, NULL);
 }
 
-/* LevelDB uses the options only for their environment, so the defaults are sufficient. */
+/* leveldb_destroy_db() needs the options only for access to the file system, so the defaults are
+ * sufficient. */
 enum status ldb_destroy(const char *path)
 {
     char *text = NULL;

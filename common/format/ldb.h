@@ -92,9 +92,10 @@ enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char *
  * the next write.
  *
  * A synced write is no substitute. It syncs only the current log file, so a power loss could still
- * lose unsynced writes in the previous one. Also, goleveldb ignores log records that are older than
- * the newest table, so it is certain to see all data only if the database was flushed just before
- * it was closed.
+ * lose unsynced writes in the previous one.
+ *
+ * Also call this just before closing a database that minikeyvalue may open. Its goleveldb ignores
+ * log records that are older than the newest table, so it may miss data that is only in the log.
  */
 void ldb_flush(struct ldb *db);
 

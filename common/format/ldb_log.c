@@ -45,8 +45,9 @@ static bool is_record(const unsigned char *at, size_t len)
 }
 
 /* Returns the offset at which LevelDB would silently stop reading this block, or `len` if it would
- * not. LevelDB stops at a header of zeros, which it attributes to preallocated space. It also stops
- * at a record that extends beyond the last block, which it attributes to a crash. */
+ * not. LevelDB stops at a header of zeros, which it takes for preallocated space. In the last
+ * block, it also stops at a record that extends beyond the end of the file, which it takes for a
+ * write that a crash interrupted. */
 static size_t silent_end(const unsigned char *block, size_t len, bool last)
 {
     size_t at = 0;
@@ -109,7 +110,7 @@ static enum status check_file(int dir_fd, const char *name, char **error)
     (void)fclose(file);
     if (!corrupt)
         return ST_OK;
-    if (error && asprintf(error, "Corruption: %s ends before its last record", name) < 0)
+    if (error && asprintf(error, "Corruption: LevelDB would drop records of %s", name) < 0)
         *error = NULL;
     return ST_CORRUPT;
 }

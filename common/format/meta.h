@@ -1,10 +1,12 @@
 /*
  * This module defines an object's metadata: its size, time and stored headers. The index keeps the
- * metadata under INDEX_META, for listings and relayed reads (larder-files(5), 'Metadata').
+ * metadata under INDEX_META (larder-files(5), 'Metadata'). It is used for listings, and for reads
+ * in which the master sends the object itself instead of a redirect.
  *
- * minikeyvalue and earlier releases replace records without updating the metadata. The metadata
- * therefore includes the generation and part of the MD5 of the version that it describes. In the
- * functions below, `generation` and `md5` come from the record, and `md5` is "" if it is unknown.
+ * minikeyvalue and earlier releases of larder replace records without updating the metadata. To
+ * detect that, the metadata includes the generation and part of the MD5 of the version that it
+ * describes. In the functions below, `generation` and `md5` come from the record, and `md5` is ""
+ * if it is unknown.
  */
 #ifndef LARDER_COMMON_META_H
 #define LARDER_COMMON_META_H

@@ -89,11 +89,15 @@ bool name_is_same_in_both(const struct key *key)
     return len <= COMPONENT_MAX && !memchr(name, '/', len);
 }
 
-/* In minikeyvalue's naming, each '/' in the base64 ends a directory. That naming is not used if:
- * - a directory could collide with another key's file, because the text before a '/' is a multiple
- *   of four characters long;
- * - the name contains "//", which web servers merge, or ends in '/';
- * - a path component would be too long. */
+/*
+ * In minikeyvalue's naming, each '/' in the base64 ends a directory name. That naming is unsafe,
+ * and is not used, in these cases:
+ *
+ * - The text before a '/' is a multiple of four characters long. It is then valid base64 itself, so
+ *   the directory could collide with another key's file.
+ * - The name contains "//", which web servers merge, or ends in '/'.
+ * - A path component would be too long.
+ */
 enum naming name_choose_naming(const struct key *key, uint64_t generation)
 {
     char name[BASE64_MAX];
@@ -158,7 +162,8 @@ static enum status parse_mkv(const char *name, size_t len, const unsigned char d
     size_t slashes = 0;
     for (size_t i = 0; i < len; i++)
         slashes += name[i] == '/';
-    /* A name with very many slashes is probably a stray file, and guessing would be slow. */
+    /* Missing slashes are guessed only if the name has at most GUESS_MAX slashes. A name with more
+     * is probably a stray file, and guessing would be slow. */
     unsigned missing = (unsigned)(4 - len % 4) % 4;
     if (len > BASE64_MAX || slashes == 0 || (missing && slashes > GUESS_MAX))
         return ST_NOT_FOUND;

@@ -57,12 +57,13 @@ static inline bool owner_has_released(const struct owner *owner)
 /* --- Shards --- */
 
 #define OWNER_LIST_FILE "shards" /* The name of the shard list's file in .larder. */
-/* The epoch ID in a line that only identifies the store. Nothing is ever written in this epoch. */
+/* A placeholder epoch ID, for an owner line that marks a disk as part of a store without claiming
+ * it (plain_owner.c). No change is ever made in this epoch. */
 #define OWNER_NO_EPOCH "00000000000000000000000000000000"
 
 enum {
     OWNER_FILE_SIZE = 24,
-    OWNER_SHARDS_MAX = 512,     /* Enough for all shards of a store, and as many that have left. */
+    OWNER_SHARDS_MAX = 512,     /* SHARDS_MAX current shards, plus as many former ones. */
     OWNER_LIST_MAX = 512 * 1024 /* The maximum size of a shard list in bytes. */
 };
 

@@ -292,9 +292,9 @@ enum status record_mark_deleted(struct record *rec)
     return st;
 }
 
-/* The clock is only a lower bound, which helps if the index was rebuilt and has lost earlier
- * generations. A clock that goes backwards is harmless, because the result also exceeds every
- * generation in the record. */
+/* A rebuilt index may have forgotten earlier generations. Using the current time as a minimum
+ * avoids repeating them. A clock that goes backwards is harmless, because the result also exceeds
+ * every generation in the record. */
 uint64_t record_next_generation(const struct record *rec, uint64_t now_ms)
 {
     if (rec->state == KEY_ABSENT)

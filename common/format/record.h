@@ -2,8 +2,8 @@
  * A record is what the index stores about one key. It consists of two entries (larder-files(5),
  * 'Records'):
  *
- * - The entry KEY describes the current version of the object. It has minikeyvalue's format if that
- *   can express the version, and otherwise larder's own:
+ * - The entry KEY describes the current version of the object. It uses minikeyvalue's format (the
+ *   first line below) if possible, and otherwise larder's own:
  *
  *     [DELETED][HASH<32 hex digits>]place,place,...
  *     L1 STATE GENERATION NAMING MD5 place,place,...
@@ -14,8 +14,8 @@
  *
  * A "place" is a replica location: a volume server and one of its disks. A "generation" is the
  * number of a version. A "tombstone" records that all generations up to a given one are deleted.
- * While their replicas remain, some volumes keep a tombstone file, so that a rebuild does not bring
- * the object back.
+ * Until all replicas of those generations have been removed, some volumes keep a tombstone file, so
+ * that a rebuild of the index does not bring the object back.
  *
  * struct record combines both entries and owns its strings. It is not thread-safe.
  */
@@ -98,14 +98,15 @@ struct record {
     char **maybes;
     size_t maybe_count;
     bool under_replicated; /* The object is under-replicated and needs repair. */
-    /* The number of replicas according to the decoded work. record_encode_work() ignores this
-     * member and writes place_count. */
+    /* The number of replicas that an under-replicated key has left, as read from its work entry. It
+     * lets the janitor rank keys without reading the entry KEY. Setting it has no effect, because
+     * record_encode_work() writes place_count. */
     unsigned replicas_left;
     bool suspect; /* A replica may be missing or corrupt, so all must be checked. */
     /* When the key became under-replicated or suspect, in Unix milliseconds, or 0 if unknown. */
     uint64_t since;
-    /* In a master cluster, the leader's term in which the record was read (larder-design(7)). Not
-     * stored. */
+    /* In a master cluster, the term in which the record was read. A change to the record can be
+     * committed only in that same term. Not stored. */
     uint64_t term;
     /* The record_violations() of the record when it was read from the index. Not stored. */
     unsigned inherited;
@@ -182,9 +183,10 @@ enum status record_add_garbage(struct record *rec, uint64_t generation, enum nam
  * this generation at this location, the later of the two times applies. */
 enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
                                     const char *place, uint64_t due) MUST_CHECK;
-/* Returns true if something can be removed at `now`, in Unix milliseconds. That is either garbage
- * that is due or, once there is no garbage, a tombstone and its files. Only the record's work is
- * used. */
+/* Returns true if the janitor has something to remove at `now`, in Unix milliseconds. If the record
+ * has garbage, the result is true if any of it is due. If it has none, the result is true unless
+ * the only work is a repair: what remains to be removed is then a tombstone and its files, or an
+ * empty work entry. Only the work entry needs to have been decoded. */
 bool record_has_due(const struct record *rec, uint64_t now) MUST_CHECK;
 /* Records that a location has an up-to-date tombstone file, and removes it from the maybes. */
 enum status record_add_holder(struct record *rec, const char *place) MUST_CHECK;
@@ -204,8 +206,9 @@ uint64_t record_bad_bits(const struct record *rec);
 /* Returns when the key became suspect, in Unix milliseconds, or 0 if it is not suspect. */
 uint64_t record_suspect_since(const struct record *rec);
 bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
-/* Computes a fingerprint of the replicas that the bits in struct bad_replicas refer to. It is the
- * MD5 of the object's MD5 and places, each followed by a newline. Returns ST_OK, ST_NO_MEMORY or
+/* Computes a fingerprint of the current replicas: the MD5 of `md5` and of all `places`, each
+ * followed by a newline. The bits in struct bad_replicas are positions in `places`, so they are
+ * valid only as long as the fingerprint stays the same. Returns ST_OK, ST_NO_MEMORY or
  * ST_INTERNAL. */
 enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1]) MUST_CHECK;
 

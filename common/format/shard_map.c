@@ -201,10 +201,16 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
         memcpy(news->taken, us->taken, SHARD_POSITION);
 }
 
-/* A destination counts the batch in flight as received, because its lost index may already have
- * changed those keys. For a source, the keys in flight are those that only some destinations have
- * received. If both a source and its destination lost their indexes, the source recovers first and
- * keeps the position in its own index, so that each shard keeps the records that it has. */
+/*
+ * The positions are recovered as follows:
+ *
+ * - A destination sets each `taken` to that source's `sent`. This counts the batch in flight as
+ *   received, because the destination may have changed those keys before it lost its index.
+ * - A source sets `given` to the lowest and `sent` to the highest `taken` of its destinations. The
+ *   keys between the two, which only some destinations have received, are in flight.
+ * - If a source and all its destinations have lost their indexes, the source recovers first, and
+ *   keeps the `given` from its restored index. Each shard then keeps the records that it has.
+ */
 unsigned shard_map_recover_positions(struct shard_map *map, const struct peer_status *news)
 {
     const struct shard *self = shard_map_find(map, map->self);

@@ -3,11 +3,13 @@
  * in its index as JSON, and includes it in its heartbeats. larder-shard-protocol(7) describes the
  * protocol.
  *
+ * - A shard's name is a positive number.
  * - The shard list is the part of the map that all shards share. Each change gives it a new version
  *   number.
  * - A move transfers keys from source shards to destination shards when a shard joins or leaves.
  *   Keys move in batches, in key order.
- * - A position is a key that represents all keys that sort before it.
+ * - A position records how far a move has got. It is a key, and covers all keys that sort before
+ *   it.
  * - A shard's incarnation is a number that increases whenever its index is replaced.
  *
  * These functions do no I/O and may be called from any thread.
@@ -45,7 +47,8 @@ struct shard {
     char id[IDENTITY_SIZE + 1];  /* the ID of the shard's index */
     uint64_t incarnation;        /* increases when the shard's index is replaced */
     char masters[SHARD_MASTERS]; /* comma-separated addresses of the shard's masters */
-    /* The position up to which keys have arrived from that shard in the current move. */
+    /* The position up to which the map's own shard (`self`) has received keys from the shard that
+     * this entry describes, in the current move. */
     char taken[SHARD_POSITION];
 };
 
@@ -59,8 +62,8 @@ enum shard_state {
 };
 
 struct shard_map {
-    /* These four members and the names in `shards` form the shard list. Shards that have the same
-     * `number` have the same list. */
+    /* The members from `number` to `since_ms`, and the names in `shards`, form the shard list.
+     * Shards that have the same `number` have the same list. */
     uint64_t number; /* the list's version; 0 if there has never been a second shard */
     unsigned last;   /* the highest shard name assigned so far */
     /* The shard that is joining or leaving. One is set during a move; otherwise both are 0. */
@@ -68,14 +71,15 @@ struct shard_map {
     /* Files older than this time are never removed as orphans; see index_owning_ms(). */
     uint64_t since_ms;
 
-    /* The name of this shard. It is 0 before the shard has joined, and is missing from `shards`
-     * after the shard has left. */
+    /* The name of this shard, or 0 before it has joined. After the shard has left, `shards` no
+     * longer has an entry with this name. */
     unsigned self;
     enum shard_state state;
     char given[SHARD_POSITION]; /* the position up to which keys have left in this move */
     char sent[SHARD_POSITION];  /* like `given`, but including the batch in flight */
     uint64_t passed, moved;     /* the number of keys before `given`, and how many of them left */
-    char settings[SHARD_SETTINGS]; /* the first shard's options that all shards must share */
+    /* the options that all shards must share, as set on the first shard */
+    char settings[SHARD_SETTINGS];
 
     size_t count;
     struct shard shards[]; /* sorted by name; includes a shard that is joining or leaving */
@@ -157,8 +161,9 @@ static inline bool shard_map_holds(const struct shard_map *map, const char *key,
 bool shard_has_master(const struct shard *shard, const char *address) MUST_CHECK;
 /* Copies the address of the shard's i-th master. Returns false if the shard has no such master. */
 bool shard_master(const struct shard *shard, size_t i, char address[SHARD_ADDRESS]) MUST_CHECK;
-/* Records the address of one of the shard's masters. If `group` is false, the address replaces all
- * others. Otherwise a new address goes first, and the oldest is dropped if the list is full. */
+/* Records the address of one of the shard's masters. `group` says whether the shard is a master
+ * cluster. If it is not, the address replaces all others. If it is, a new address goes first, and
+ * the oldest is dropped if the list is full. */
 void shard_add_master(struct shard *shard, const char *address, bool group);
 
 /* --- heartbeats --- */
@@ -192,7 +197,8 @@ struct peer_status {
     uint64_t number, volumes_digest, owning_ms;
     uint64_t our_incarnation; /* this shard's incarnation according to the peer */
     bool stale, ready, sent_all;
-    /* The positions up to which the peer has sent its keys, and has received this shard's keys. */
+    /* `sent` is the peer's own `sent` position. `taken` is the position up to which the peer has
+     * received keys from this shard. */
     char sent[SHARD_POSITION], taken[SHARD_POSITION];
 };
 void peer_status_from_report(struct peer_status *news, const struct shard_report *report,

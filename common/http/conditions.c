@@ -35,7 +35,7 @@ bool date_parse(const char *text, time_t *when)
     for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
         struct tm tm = {0}; /* strptime() sets only the members that the format names. */
         const char *end = strptime(text, forms[i], &tm);
-        if (end && !*end) { /* strptime() ignores any text after the date. */
+        if (end && !*end) { /* Rejects text after the date, which strptime() allows. */
             *when = timegm(&tm);
             return true;
         }
@@ -77,8 +77,9 @@ bool conditions_match(const char *list, const char *etag, bool weak)
     return false;
 }
 
-/* Returns whether If-Range, which is a date or a single tag, matches the object. A date must match
- * exactly, because an older object is a different object too. */
+/* Returns whether If-Range, which is a date or a single tag, matches the object. A date must equal
+ * the modification time exactly, because any other time, even an earlier one, means a different
+ * version. */
 static bool if_range_matches(const char *if_range, const char *etag, time_t modified)
 {
     time_t date;

@@ -17,8 +17,9 @@
 #include "common/http/http_batch_format.h"
 #include "common/http/http_call.h"
 
-/* How long a carrier may take to reach the server after a write in it was cancelled, and how long
- * it may take to end after its last response. */
+/* The grace period before a carrier is aborted. It applies in two cases: a write in the carrier was
+ * cancelled and the carrier has not reached the server yet, or all responses have arrived and the
+ * carrier has not ended yet. */
 enum { GRACE_MS = 1000 };
 
 struct http_batch {
@@ -123,8 +124,8 @@ static void review_in(struct http_batch *batch, unsigned ms)
 
 /* A cancelled write must not reach the server much later, after the master has undone it. Resetting
  * the connection would prevent that, but would also fail the other calls. So the carrier is aborted
- * only if it is still stuck in this machine's kernel after a grace period. It is also never sent
- * again. */
+ * only if the server's machine has still not acknowledged all of it after GRACE_MS. The carrier is
+ * also marked as not repeatable, so that it is not resent if the connection closes. */
 void http_batch_remove(struct http_call *call)
 {
     struct http_batch *batch = call->batch;

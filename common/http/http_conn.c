@@ -36,8 +36,8 @@ enum {
     STEPS_PER_RUN = 64,
     /* The most bytes of a head that are read at once. A struct buf adds a NUL to them. */
     HEAD_READ_MAX = HTTP_IDLE_BUFFER - 1,
-    /* Each connection reads at most its share of this many bytes of a body at once. That limits the
-     * memory for input that full sinks have not accepted. */
+    /* This budget is divided by the number of connections to give the size of one read from a body;
+     * see read_limit(). That limits the memory for input that full sinks have not accepted. */
     TOTAL_READ_MAX = 16 * 1024 * 1024
 };
 
@@ -216,8 +216,8 @@ static size_t receive(struct http_conn *conn)
     if (got <= 0)
         return 0;
     conn->server->stats.bytes_in += (uint64_t)got;
-    /* Only the first bytes of a head, and a body that the handler is reading, restart the timeout.
-     */
+    /* Input restarts the timeout in only two cases: it begins a head, or it is part of a body that
+     * the handler is reading. */
     if (conn->phase == HTTP_PHASE_REQUEST || (conn->phase == HTTP_PHASE_HEAD && !conn->len))
         conn->since = loop_coarse_ms();
     return (size_t)got;

@@ -9,9 +9,9 @@
  *   http_reply.c     writes and sends responses
  *
  * Handlers, sinks and `drained` callbacks are called from the connection's state machine, or when a
- * timeout expires. The functions that they call only record what is to be done and schedule a
- * wakeup. So no callback is re-entered, and a connection is never freed while one of its callbacks
- * runs.
+ * timeout expires. The functions in http_request.h never run the connection's state machine
+ * directly; they schedule a wakeup instead. So no callback is re-entered, and a connection is never
+ * freed while one of its callbacks runs.
  */
 #ifndef LARDER_COMMON_HTTP_CONN_H
 #define LARDER_COMMON_HTTP_CONN_H

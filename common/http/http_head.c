@@ -136,8 +136,8 @@ static enum status find_end(const char *bytes, size_t begin, size_t len, size_t 
             *end = stop + 1;
             return ST_OK;
         }
-        /* The request line is checked as soon as it is complete, because no other line may
-         * follow. */
+        /* The request line is checked as soon as it is complete, because an HTTP/0.9 client sends
+         * nothing after it. */
         if (memchr(bytes + begin, '\n', stop + 1 - begin) == lf &&
             !has_version(bytes + begin, stop - begin))
             return ST_BAD_REQUEST;
@@ -266,9 +266,9 @@ static bool is_tag_list(const char *name)
 }
 
 /* Appends `value` to an earlier header of the same name, and returns false if there is no such
- * header. Repeated lines of a list are equivalent to one line with commas (RFC 9110, 5.3),
- * including in an AWS signature. The headers in between are moved into the space that `line` no
- * longer needs. */
+ * header. Repeated lines of a list are equivalent to one line with commas (RFC 9110, 5.3), and AWS
+ * signatures treat them in the same way. To make space, the headers after the earlier one are
+ * shifted towards the end of the buffer, which overwrites `line`. */
 static bool join_repeated(struct http_head *head, char *line, const char *value)
 {
     char copy[HTTP_HEAD_MAX];

@@ -15,7 +15,7 @@ enum { HTTP_NAMES_HOST = 256, HTTP_NAMES_ADDRESSES = 512 };
 enum http_name {
     HTTP_NAME_KNOWN,
     HTTP_NAME_PENDING, /* The lookup is in progress. */
-    HTTP_NAME_FAILED   /* The lookup failed. A call after one second repeats it. */
+    HTTP_NAME_FAILED   /* The lookup failed. The failure is cached for one second. */
 };
 
 /* Looks up `host` without blocking. With HTTP_NAME_KNOWN, `addresses` holds its numeric addresses,

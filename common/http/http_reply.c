@@ -71,8 +71,8 @@ static bool has_header(const struct http_request *req, const char *line_start)
 /* --- Starting and finishing a response --- */
 
 /* Returns the headers that follow the status line of every response, up to the value of
- * Larder-Request-Id. They are formatted once per second. time() costs a fifth as much as a
- * millisecond clock. */
+ * Larder-Request-Id. They are formatted once per second. The clock is time(), because it is five
+ * times cheaper than a millisecond clock. */
 static const char *common_headers(struct http_server *server)
 {
     time_t now = time(NULL);

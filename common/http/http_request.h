@@ -85,17 +85,18 @@ struct http_body_sink {
      * first byte that was not accepted. `data` is valid only during the call. */
     size_t (*data)(void *arg, const char *data, size_t len);
     /* Called once, with ST_OK at the end of the body. ST_CLOSED, ST_TIMEOUT and ST_BAD_REQUEST mean
-     * that the body is incomplete, and ST_CHECKSUM that it had a digest in a trailer, which is not
-     * supported. The handler must respond even then. If the client is gone, the response is
-     * discarded. */
+     * that the body is incomplete. ST_CHECKSUM means that a trailer contained a digest, which is
+     * not supported. The handler must respond even after an error. If the client is gone, the
+     * response is discarded. */
     void (*end)(void *arg, enum status st);
 };
 
 /* Starts reading the body, and sends 100 Continue if the client is waiting for it. Call it at most
  * once per request. `sink` must outlive the request. If there is no body, only `end` is called. */
 void http_request_read_body(struct http_request *req, const struct http_body_sink *sink, void *arg);
-/* Raises the idle timeout of the body to `ms`, if that is longer than the server's limit. This is
- * for a client that relays another client's upload and enforces the timeout itself. */
+/* Raises the idle timeout of the body to `ms`, if that is longer than the server's limit. A volume
+ * server uses this when the master relays a client's upload, because the master enforces the
+ * timeout itself. */
 void http_request_allow_pause(struct http_request *req, unsigned ms);
 /* Resumes delivery to a sink that was full. It does nothing if the sink is not marked as full, so
  * it has no effect when called from within `data`. */

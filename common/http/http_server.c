@@ -112,8 +112,8 @@ static bool is_idle(const struct http_conn *conn)
  * whether a descriptor was freed.
  *
  * The first choice is the connection that has been idle the longest. It stays open if a request has
- * just arrived on it. If no connection is idle, the request that has been stalled the longest is
- * aborted, provided that it has been stalled for `evict_ms`.
+ * just arrived on it. If none has been idle for more than MIN_IDLE_MS, the request that has been
+ * stalled the longest is aborted, provided that it has been stalled for `evict_ms`.
  */
 static bool evict_connection(struct http_server *server)
 {

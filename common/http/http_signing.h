@@ -8,8 +8,9 @@
 struct buf;
 struct http_head;
 
-/* The header in which a volume server says why it refused a signed or unsigned request. The HTTP
- * client treats such a server as unavailable, with a reason that begins with HTTP_REFUSED_FAULT. */
+/* A volume server that refuses a request because its signature is missing or invalid gives the
+ * reason in this header. The HTTP client treats such a server as unavailable, with a reason that
+ * begins with HTTP_REFUSED_FAULT. */
 #define HTTP_REFUSED_HEADER "Larder-Refused"
 #define HTTP_REFUSED_FAULT  "refused: "
 

@@ -13,7 +13,7 @@
 struct http_socket {
     struct http_sockets *sockets;
     int fd;
-    bool ours;     /* The socket came from http_sockets_open(), so its closing is reported. */
+    bool ours; /* The socket is from http_sockets_open(), so http_sockets_forget() will follow. */
     bool released; /* libcurl does not need the socket's events at the moment. */
     const void *user;
     struct loop_watch *watch;

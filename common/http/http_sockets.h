@@ -28,8 +28,8 @@ struct http_sockets {
 int http_sockets_open(struct http_sockets *sockets, int family, int type, int protocol) MUST_CHECK;
 /* Drops the watch of a socket that is about to be closed, or has been. Otherwise the watch would be
  * reused for the next socket with that descriptor and would never fire, because the kernel removes
- * a closed socket from epoll. Note that libcurl 7.88 bypasses its close callback for a socket that
- * is still connecting. */
+ * a closed socket from epoll. Calling this only from libcurl's close callback is not enough,
+ * because libcurl 7.88 skips that callback for a socket that is still connecting. */
 void http_sockets_forget(struct http_sockets *sockets, int fd);
 
 /* Sets the events for which `ready` is called; with neither, the socket is released. `fd` may also

@@ -11,10 +11,10 @@
  * Transfers must not be added or removed inside libcurl's callbacks. Therefore `read` is the only
  * callback of a caller that runs inside libcurl. Received data waits until libcurl has returned.
  *
- * libcurl is not used for two jobs. Names are resolved by http_names.h, because libcurl discards a
- * DNS reply that arrives late, and blocks on its resolver thread when a transfer is cancelled.
- * Timeouts use the loop's timers, because libcurl detects a stall only as an average over several
- * seconds, and also counts time in which this thread was not scheduled.
+ * Name lookups and timeouts are handled outside libcurl. Names are resolved by http_names.h,
+ * because libcurl discards a DNS reply that arrives late, and blocks on its resolver thread when a
+ * transfer is cancelled. Timeouts use the loop's timers, because libcurl detects a stall only as an
+ * average over several seconds, and also counts time in which this thread was not scheduled.
  */
 #include <arpa/inet.h>
 #include <assert.h>
@@ -47,10 +47,10 @@ enum {
     SMALL_BUFFER = 16 * 1024,
     IDLE_SECONDS = 50, /* This is below the idle timeout of larder's servers and of nginx. */
     RESOLVE_POLL_MS = 10,
-    RESOLVE_TIMEOUT_MS = 10 * 1000, /* A resolver repeats its query after 5 seconds. */
+    RESOLVE_TIMEOUT_MS = 10 * 1000, /* This allows for a DNS retry, which comes after 5 s. */
     CONNECT_TIMEOUT_MS = 1000,
     SETUP_TIMEOUT_MS = 10 * 1000, /* The timeout for a TLS handshake or a proxy. */
-    /* How often an expired timeout may be postponed for libcurl to catch up. */
+    /* How many times an expired timeout may be postponed; see has_unseen_progress(). */
     EXTENSIONS_MAX = 1000,
     SPARE_TRANSFERS = 256
 };
@@ -384,8 +384,8 @@ static void timer_fired(void *arg)
         resolve(transfer);
         return;
     }
-    /* A pause by the caller is not a stall. Neither is the slow progress of a long body in memory,
-     * for which there is no callback. */
+    /* A pause by the caller is not a stall. Neither is a slow upload of a large `body`. No callback
+     * runs during such an upload, so its progress is checked here. */
     (void)curl_easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
     const struct http_call_spec *spec = &transfer->call->spec;
     if (now->paused || now->held ||
@@ -471,7 +471,8 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
     const struct http_call_spec *spec = &transfer->call->spec;
     size_t max = now->unread < size * count ? (size_t)now->unread : size * count;
     if (max && (now->receive_ended || transfer->call->response.status / 100 == 2))
-        /* The server cannot have accepted a body that is still incomplete. */
+        /* The server has reported success or stopped responding before the body was fully sent. It
+         * cannot have accepted the body, so the call fails. */
         fail_later(transfer, ST_PEER);
     if (now->failure || !max)
         return now->failure ? CURL_READFUNC_ABORT : 0;
@@ -514,8 +515,9 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
     now->active_ms = loop_coarse_ms();
     if (!len || now->failure)
         return 0;
-    /* The limit must let one whole buffer through. libcurl 8 may read another one each time it is
-     * unpaused, so its backlog would otherwise grow. */
+    /* `limit` must be at least the size of libcurl's receive buffer. libcurl 8 may read a full
+     * buffer each time it is unpaused, so with a lower limit, undelivered data would pile up inside
+     * libcurl. */
     size_t limit = now->buffer_size > DOWNLOAD_BUFFER ? now->buffer_size : DOWNLOAD_BUFFER;
     if (now->held || received->len >= limit) {
         now->paused = true;
@@ -658,7 +660,8 @@ void http_transfer_resume(struct http_transfer *transfer)
 /* --- Starting a transfer --- */
 
 /* Points libcurl at the next address of a named host. libcurl reuses only connections that were
- * made with the same address, so none is reused after the name has moved. */
+ * made to the selected address. So if the name now resolves to a new address, connections to the
+ * old one are not reused. */
 static bool select_address(struct http_transfer *transfer)
 {
     struct progress *now = &transfer->now;

@@ -6,10 +6,10 @@
  * The master first probes the address, which means that it sends a health check there.
  *
  * - If the identity belongs to a volume that has left its old address, the master uses the new
- *   address from now on. The volume keeps its name, so no record changes.
- * - If that volume also responds at its old address, there are two cases. One process with two
- *   addresses is moved as above. A second process, started on a copy of the directory, is refused
- *   with 409.
+ *   address from now on. The volume keeps its name, so the keys' index records stay unchanged.
+ * - If the identity responds at both the old and the new address, there are two cases. If both lead
+ *   to one process, the master uses the new address as above. A second process, started on a copy
+ *   of the directory, is refused with 409.
  * - If no server responds, or the identity is new or absent, the address becomes the name of a new
  *   volume.
  *
@@ -49,7 +49,8 @@
 enum {
     SETTLE_MS = 3000,
     SETTLE_POLL_MS = 50,
-    /* This exceeds the time for which a volume reports contact after a health check. */
+    /* A volume reports its owner as active for one second after it starts or gets a health check
+     * (ACTIVE_MS in the volume's owner.c). This delay must be longer; see join_probed_again(). */
     CONTACT_DELAY_MS = 1500,
     CONTACT_RETRY_MS = 300,
     CONTACT_PROBES = 5 /* Several probes are needed because a health check may be late. */
@@ -202,8 +203,9 @@ static enum status decide_unlisted(void *arg UNUSED, bool known, struct volume_f
 /* --- Handling the server at the new address --- */
 
 /* Handles ?replace. It fails if the name belongs to a volume that is up at another address. It also
- * fails if the store was refused ownership of the volume, unless the volume now has no owner: an
- * operator cannot reassign another store's data. */
+ * fails if this store must not use the server (volumes_refused()), so that an operator cannot take
+ * over another store's data. That check is skipped if the server now reports that it has no
+ * owner. */
 static void replace(struct join *join)
 {
     struct volumes *volumes = join->worker->master->volumes;
@@ -322,10 +324,15 @@ static void join_probed_old(struct join *join, const struct volume_report *repor
                     join->old_address);
 }
 
-/* Checks whether the new address leads to the process at the old address. This master's health
- * checks go to the old address, so only that process reports recent contact with this master's
- * epoch. A process that has just started reports contact too, which is why the first check waits
- * CONTACT_DELAY_MS. */
+/*
+ * Checks whether the new address leads to the process at the old address. A volume reports its
+ * owner as active only if the owner has sent it a request within the last second. This master's
+ * health checks go to the old address, so only the process there reports this master's epoch as
+ * active.
+ *
+ * A second process on a copy of the directory reports the same during its first second, which is
+ * why the first check waits CONTACT_DELAY_MS.
+ */
 static void join_probed_again(struct join *join, const struct volume_report *report,
                               enum status st UNUSED)
 {
@@ -368,7 +375,8 @@ static void join_recorded(void *arg, enum status st)
     }
 }
 
-/* Handles the timer, which repeats the probe before the change and polls the disks after it. */
+/* Handles the timer. Until the change is submitted, it repeats the probe. Afterwards, it checks
+ * whether the disks have been claimed. */
 static void join_due(void *arg)
 {
     struct join *join = arg;

@@ -87,11 +87,12 @@ static void start_janitor_job(struct worker *worker, struct http_request *req,
     http_reply(req, 204, NULL, 0);
 }
 
-/* Starts a sweep of the index, which finds and repairs keys that have replicas on volumes that no
- * longer count. */
+/* Starts a sweep of the index (sweep.h), which finds the keys that need repair, such as those with
+ * a replica on a lost, drained or removed volume. */
 void admin_repair(struct worker *worker, struct http_request *req)
 {
-    census_hurry(worker->master->census); /* `larder repair --wait` waits for the count. */
+    /* `larder repair --wait` watches the number of under-replicated keys, so count them sooner. */
+    census_hurry(worker->master->census);
     start_janitor_job(worker, req, "/admin/repair?own", janitor_request_sweep);
 }
 
@@ -216,7 +217,8 @@ void admin_damaged(struct worker *worker, struct http_request *req)
 void admin_shards(struct worker *worker, struct http_request *req)
 {
     input_body(worker, req, SHARDS_BODY_MAX, shards_posted, 0,
-               "send the URL of a shard's master, with ?remove");
+               "the request needs a body; to remove a shard, use ?remove and send the URL of its "
+               "master");
 }
 
 void admin_take(struct worker *worker, struct http_request *req)

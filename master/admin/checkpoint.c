@@ -37,7 +37,8 @@
 #include "master/index/index_cursor.h"
 #include "master/shards/map/shards.h"
 
-/* The timeout for sending a block. It requires about 4 KiB per second. */
+/* The timeout for sending one block. To meet it, a client must read at least about 4 KiB per
+ * second. */
 enum { BLOCK_MS = 60 * 1000 };
 
 struct checkpoint {
@@ -140,8 +141,8 @@ static bool add_entry(void *arg, const char *key, size_t key_len, const char *va
                       size_t value_len)
 {
     struct checkpoint *checkpoint = arg;
-    /* The INDEX_DISKS entries change without a commit, and two checkpoints with the same sequence
-     * number must be equal. */
+    /* Skip the INDEX_DISKS entries unless the request has ?disks. They change without a commit, so
+     * they could make two checkpoints with the same sequence number differ. */
     if (!checkpoint->with_disks && key_len >= strlen(INDEX_DISKS) &&
         memcmp(key, INDEX_DISKS, strlen(INDEX_DISKS)) == 0)
         return true;

@@ -52,8 +52,9 @@ static void add_encoded(struct buf *out, const char *key, size_t len)
     buf_addc(out, '"');
 }
 
-/* Appends an array of replica locations. They need no escaping, because record.c accepts only
- * printable characters other than quotes. */
+/* Appends an array of replica locations, without JSON escaping. That relies on
+ * address_volume_name(), which rejects quotes and backslashes in volume names. The record decoder
+ * does not check for them. */
 static void add_strings(struct buf *out, const char *name, char *const *list, size_t count)
 {
     buf_addf(out, ",\"%s\":[", name);
@@ -280,8 +281,8 @@ void keys_start(struct worker *worker, struct http_request *req)
         keys_send(keys, st, NULL);
     else if (!keys->pager.local || !http_request_has(req, "restored"))
         pager_start(&keys->pager);
-    /* A restored index is read in order to repair it, so skip the check that the index is
-     * trusted. */
+    /* With ?own&restored, the caller reads a restored index in order to repair it. Submit the job
+     * directly, because pager_start() would wait for the index to be trusted. */
     else if (!pool_submit(worker->master->pool, pager_job(&keys->pager)))
         keys_send(keys, ST_BUSY, NULL);
 }

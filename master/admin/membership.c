@@ -68,7 +68,7 @@ struct member {
     enum action action;
     char name[VOLUME_NAME_MAX + 1];
     size_t disk;            /* The number of the disk to give up, or 0. */
-    bool with_work;         /* Flush the event loops first, and count pending work as well. */
+    bool with_work;         /* Count pending work too, after waiting for queued commits. */
     bool draining;          /* The volume was draining when the request arrived. */
     unsigned drain_changes; /* How often a drain had been started or stopped by then. */
     struct flush_loops flush;
@@ -223,7 +223,7 @@ static void member_counted(struct member *member)
     else if (member->keys)
         member_finish(member, ST_CONFLICT,
                       "%" PRIu64 " keys still have a replica on the volume. Drain it first, or "
-                                 "remove it with --lost (?lost in the API)",
+                      "remove it with --lost (?lost in the API)",
                       member->keys);
     else if (!member->draining)
         member_finish(member, ST_CONFLICT,
@@ -319,7 +319,7 @@ static void give_up_disk(struct member *member)
                       place, place);
     } else if (!disks_is_down(volumes, member->name, member->disk)) {
         member_finish(member, ST_CONFLICT,
-                      "its volume does not report the disk %s as down. Check the name in 'larder "
+                      "the volume does not report its disk %s as down. Check the name in 'larder "
                       "status'; to give up a disk that still works, unmount it first",
                       disk);
     } else {
@@ -332,8 +332,9 @@ static void give_up_disk(struct member *member)
  * Starts an action on the volume or disk `name`. Only a count accepts a volume that is not in the
  * store, since records may still refer to a removed volume.
  *
- * Flushing the event loops before a count is enough to find all writes, because a write chooses its
- * volumes and submits its intent in a single loop iteration.
+ * Before it counts pending work, the master waits for the commits that the event loops have already
+ * submitted (flush_loops.h). That finds every write that has chosen the volume, because a write
+ * chooses its volumes and submits its intent in a single loop iteration.
  */
 static void member_start(struct worker *worker, struct http_request *req, enum action action,
                          const char *name)

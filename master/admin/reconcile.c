@@ -35,7 +35,9 @@
 
 enum {
     BODY_MAX = 4 * 1024 * 1024,
-    WAIT_MS = 4000, /* How long ?begin waits. A killed master still appears active for a second. */
+    /* How long ?begin waits for other masters to stop using the volumes. A volume still reports a
+     * master as active for one second after that master is killed. */
+    WAIT_MS = 4000,
     POLL_MS = 200,
     LEASE_MS = 60000, /* The lease expires after this long without a request. */
     NAME_MAX_LEN = 64
@@ -46,7 +48,9 @@ struct reconcile {
     struct worker *worker;
     struct http_request *req;
     char busy[VOLUME_NAME_MAX + 1]; /* A volume that another master is using, or "". */
-    struct epoch *epochs; /* The epochs that last owned the disks, each with its highest number. */
+    /* The epochs that last owned the disks, each with the highest sequence number that a disk
+     * reports for it. */
+    struct epoch *epochs;
     size_t epoch_count;
     struct loop_timer *timer; /* Repeats the checks of ?begin. */
     uint64_t until_ms;        /* The deadline for those checks. */
@@ -61,10 +65,11 @@ static void reconcile_finish(struct reconcile *reconcile, enum status st, const 
 /*
  * --- The lease ---
  *
- * Only one repair may run at a time. Otherwise, one repair would treat the other's records as
- * errors, and likewise the writes that follow the other's ?end. A repair identifies itself in the
- * Larder-Repair header, and holds the lease until ?end, ?leave or a timeout. The lease is kept in
- * memory only, so after a restart it goes to the first repair that sends a request.
+ * Only one repair may run at a time. A second repair would mistake the first one's records for
+ * errors. It would do the same with the clients' writes, which resume after the first repair's
+ * ?end. A repair identifies itself in the Larder-Repair header, and holds the lease until ?end,
+ * ?leave or a timeout. The lease is kept in memory only, so after a restart it goes to the first
+ * repair that sends a request.
  */
 
 static struct {
@@ -231,7 +236,8 @@ static enum status add_record(struct reconcile *reconcile, const struct json *js
         record_decode(&rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0);
     if (!st)
         index_change_record(&reconcile->change, &key, &rec);
-    /* Metadata that the index lacks is read from the volumes when it is needed. */
+    /* Remove the key's metadata from the index if the record has no "value", or if "reread" says
+     * that the metadata may be outdated. It is read from the volumes again when it is needed. */
     if (!st && (!value || json_bool(json_member(json, "reread"), false)))
         index_change_meta(&reconcile->change, &key, &rec, NULL);
     record_free(&rec);

@@ -103,8 +103,9 @@ static bool can_add_reader(const struct snapshots *snapshots)
 }
 
 /* Returns the slot for a new snapshot: an empty one if possible, and otherwise that of the snapshot
- * that has been unused for longest. A reader that is waiting now takes priority over one that might
- * resume. The caller holds the lock. A slot always exists if can_add_reader() is true. */
+ * that has been unused for longest. Evicting it keeps an interrupted reader from resuming, but a
+ * new reader takes priority. The caller holds the lock. A slot always exists if can_add_reader() is
+ * true. */
 static struct snapshot **find_slot(struct snapshots *snapshots)
 {
     struct snapshot **best = NULL;

@@ -47,13 +47,14 @@ bool permit_request(const struct master *master, struct http_request *req,
 typedef void gate_route(struct worker *worker, struct http_request *req, const struct route *route);
 void gate_start_eager(struct worker *worker, struct http_request *req, bool local,
                       gate_route *serve, const struct route *route);
-/* Adds Larder-Sequence to the response to a write, which is in the cluster's log by then. */
+/* Adds the Larder-Sequence header to the response to a write. Call it when responding, because by
+ * then the write is in the cluster's log. */
 void gate_responding(const struct master *master, struct http_request *req);
 
 /* The query parameters that clients and redirects may add to any request (see allow_list.h). */
 #define ANY_PARAMETERS "larder-ticket stale relay redirect "
-/* The parameters that any request for a key may have. Without --credentials, a presigned URL is an
- * ordinary request. */
+/* The parameters that any request for a key may have. They include those of a presigned URL,
+ * because a master without --credentials serves such a URL as an ordinary request. */
 #define KEY_PARAMETERS                                                                             \
     ANY_PARAMETERS "versionId= versionId=null X-Amz-Algorithm X-Amz-Credential X-Amz-Date "        \
                    "X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature X-Amz-Security-Token "       \

@@ -70,8 +70,8 @@ static bool read_sequence(const struct master *master, const char *text, uint64_
     return valid;
 }
 
-/* The response to a read already has the header, from read_now(). The current sequence number could
- * be newer than the data that the read returned. */
+/* Reads are skipped, because read_now() added their header before they ran. By now, the sequence
+ * number could be newer than the data that the read returned. */
 void gate_responding(const struct master *master, struct http_request *req)
 {
     if (master->cluster && !is_read(req))
@@ -134,8 +134,9 @@ static void pass_read(const struct gate *gate)
     /* The client must not get data that is older than this sequence number. */
     const char *requested = http_request_header(req, "Larder-Sequence");
     const char *why_void = cluster_why_no_index(master->cluster);
-    /* A stale list of rows could lack keys that were moved here and are already gone from their
-     * source shard. */
+    /* A request with ?rows fetches this shard's part of a merged listing, and is never served
+     * stale. An outdated index could lack keys that have just moved here. Their old shard no longer
+     * has them either, so the listing would omit them. */
     bool stale = (master->config->stale_reads || http_request_has(req, "stale")) &&
                  !http_request_has(req, "rows");
     uint64_t min_sequence = 0;
@@ -145,7 +146,7 @@ static void pass_read(const struct gate *gate)
         http_reply_status(req, ST_LAGGING, why_void);
     else if (http_request_has(req, "avoid") && !cluster_may_write(master->cluster) &&
              redirect(gate->worker, req))
-        return; /* A replica is missing, and only the leader can record that. */
+        return; /* ?avoid reports a missing replica, and only the leader can record that. */
     else if (!stale && cluster_is_attaching(master->cluster))
         refuse(req, ST_LAGGING, "this master has not compared its index with the log in etcd yet");
     else if (stale && min_sequence <= index_sequence(master->index))

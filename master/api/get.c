@@ -192,9 +192,14 @@ static bool has_same_replicas(const struct record *rec, const struct record_view
     return same;
 }
 
-/* Returns one bit for each replica that may hold something other than the object. The disks' states
- * were read before the key's pending work is read here, so a sweep that ends in between cannot hide
- * a doubtful replica. */
+/*
+ * Returns one bit for each replica that may hold something other than the object: its disk was
+ * replaced and has not been swept yet, or the key's record marks it as bad or suspect.
+ *
+ * The order of the two reads matters. A sweep flags the keys before it marks the disk as swept, so
+ * the caller reads the disks' states first, and the record is read here afterwards. In the other
+ * order, a sweep that ended in between could hide a doubtful replica.
+ */
 static uint64_t doubtful_replicas(struct master *master, const struct key *key,
                                   const struct found *found)
 {

@@ -2,8 +2,11 @@
  * Authenticates and authorizes requests on the native port if the master has --credentials.
  *
  * A request is allowed if its route is open to anyone, if it is signed with the cluster secret, or
- * if its account has the necessary permission. Permissions depend only on the method, path and
- * query, because the ticket in a redirect covers nothing else.
+ * if its account has the necessary permission.
+ *
+ * The necessary permission must depend only on the method, path and query. A redirected request is
+ * authorized by a ticket (secret.h), which signs only those three, so the client could change
+ * anything else.
  */
 #include <string.h>
 

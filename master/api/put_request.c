@@ -44,8 +44,8 @@ static bool may_be_empty(const struct http_request *req)
     return empty && strcmp(empty, "1") == 0;
 }
 
-/* Prepares to verify the body against x-amz-content-sha256. The hash of an empty body is not
- * verified, because some versions of curl sign every upload with it. */
+/* Prepares to verify the body against x-amz-content-sha256. The header is ignored if it has the
+ * hash of an empty body, because some versions of curl send that hash with every upload. */
 static enum status read_sha256(struct put_request *put)
 {
     static const char of_empty_body[] =

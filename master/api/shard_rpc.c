@@ -52,8 +52,10 @@ static void rpc_end(void *arg, enum status st, const char *text, const char *md5
     free(rpc);
 }
 
-/* Responds to a GET. An index that no volume has accepted yet may be an old copy that lacks the
- * markers of open uploads, so it must not report such a marker as missing. */
+/* Responds to a GET. An open multipart upload is recorded under an internal key, its marker, and
+ * the caller removes the upload's parts if that key is missing. Until a volume has accepted this
+ * index, it may be an old copy that lacks the marker, so the response is "unavailable" instead of
+ * "not found". */
 static void found(void *arg, enum status st)
 {
     struct rpc *rpc = arg;

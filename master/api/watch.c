@@ -256,8 +256,10 @@ static void watch_pump(struct watch *watch)
     /* Check this before reading: once the shard has left, no more events are added to the ring. */
     bool left = feeds && has_left(watch->worker->master->shards);
     enum status st = changes_read(changes, &watch->watcher, add_item, watch, &more);
-    /* Check this after reading. If a shard has just joined, the read may have skipped markers, so
-     * the merged watch starts from the position before the read. */
+    /* If a shard has just joined the store, this watch must become a merged watch. Check that after
+     * reading, because the read skips the markers that a move of keys adds to the ring
+     * (merged_watch.h). The merged watch needs them, so it starts from the position before the
+     * read. */
     if (needs_merge(watch)) {
         const struct watch_id since = {.last = 1, .count = 1, .positions = {{1, seen}}};
         merged_watch_start(watch->worker, watch->req, &watch->prefix, &since, true);

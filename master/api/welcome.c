@@ -28,7 +28,8 @@ static const char page[] =
     "over HTTP.\n"
     "<p>To see the store's status and browse its keys, run this on your machine:\n"
     "<pre>larder console --master <var>URL</var></pre>\n"
-    "<p><var>URL</var> is the address of this page. Then open the address that it prints.\n"
+    "<p>Replace <var>URL</var> with the address of this page. Then open the address that the\n"
+    "command prints.\n"
     "<p><a href='admin/ready'>Is the store ready?</a> In a terminal, <code>larder status</code>\n"
     "shows more, and <code>larder help</code> lists all commands.\n"
     "</html>\n";

@@ -21,7 +21,7 @@
 
 enum {
     RETRY_MS = 20,       /* the delay before an append is retried; etcd may be electing a leader */
-    POLL_STALE_MS = 3000 /* the age at which the last poll no longer identifies the leader */
+    POLL_STALE_MS = 3000 /* how long a poll of the leader key is trusted */
 };
 
 /* --- the log, as the index uses it --- */
@@ -105,7 +105,8 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     return st;
 }
 
-/* Starts the threads in reverse order, because the other threads wake the last one. */
+/* Starts the threads in reverse order, so that the follower thread exists before the threads that
+ * wake it. */
 static enum status start_threads(struct cluster *cluster)
 {
     static void *(*const runs[])(void *) = {[ELECTION] = election_run,
@@ -151,8 +152,8 @@ void cluster_stop(struct cluster *cluster)
         struct thread *thread = &cluster->threads[i];
         if (!cluster->etcds[i])
             continue;
-        /* Set `ending` and interrupt the client under one lock. A thread whose request is
-         * interrupted must also see `ending`, and a thread that has seen `ending` must not be
+        /* Set `stopping` and interrupt the etcd client under one lock. A thread whose request is
+         * interrupted then always sees `stopping`, and a thread that has seen `stopping` cannot be
          * interrupted during its final request. */
         (void)pthread_mutex_lock(&thread->lock);
         thread->stopping = true;
@@ -193,15 +194,16 @@ bool cluster_may_write(struct cluster *cluster)
     return cluster_term(cluster) != 0;
 }
 
-/* A change made before the epoch has begun would have no owner on the volume servers. */
+/* Until the epoch has begun, requests to volume servers carry no epoch, and a disk accepts changes
+ * only from the epoch that owns it. */
 bool cluster_has_epoch(struct cluster *cluster)
 {
     struct epoch epoch;
     return cluster_may_write(cluster) && index_epoch(cluster->master->index, &epoch);
 }
 
-/* An old poll could send clients to a master that is gone. It is better that they wait and
- * retry. */
+/* cluster_leader() relies on this check. After an old poll, the recorded leader may be gone, and it
+ * is better for clients to wait and retry than to be redirected there. */
 bool cluster_reaches_etcd(struct cluster *cluster)
 {
     return cluster->polled_ms && loop_now_ms() - cluster->polled_ms < POLL_STALE_MS;
@@ -225,7 +227,8 @@ bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
 const char *cluster_why_no_index(struct cluster *cluster)
 {
     if (cluster->state == FOLLOWER_REFUSED)
-        return "the index of this master does not belong to the log in etcd; its log says why";
+        return "this master's index does not match the history in etcd; see the index-refused "
+               "event in the master's log";
     return cluster->state == FOLLOWER_EMPTY ? "this master has no index of the store yet" : NULL;
 }
 

@@ -43,8 +43,9 @@ void cluster_free(struct cluster *cluster);
 
 enum { CLUSTER_ADDRESS_MAX = 280 }; /* the buffer size for a master's "host:port" */
 
-/* Returns true if this master is the leader, and so may change the index and the volumes. Code that
- * also runs without a cluster uses master_may_write() instead. */
+/* Returns true if this master is the leader, and so may change the index. Code that also runs
+ * without a cluster uses master_may_write() instead, which in a cluster calls the stricter
+ * cluster_has_epoch(). */
 bool cluster_may_write(struct cluster *cluster);
 /* Returns true if this master is the leader and its epoch has begun, so that it may send changes to
  * volume servers. */

@@ -150,8 +150,8 @@ static void poll_leader(struct election *election)
     struct cluster *cluster = election->cluster;
     struct index *index = cluster->master->index;
     struct oplog_view view;
-    /* Everything that is applied was in the log first, so a head read after this point cannot be
-     * lower. */
+    /* Read the index's sequence number before the head. A change is in the log before it is
+     * applied, so a head below `applied` can only mean that etcd was rolled back. */
     uint64_t applied = index_sequence(index);
     bool following = cluster->state == FOLLOWER_ACTIVE;
     enum status st = oplog_read_view(&cluster->keys, election->etcd, election->ttl_ms / 2, &view);

@@ -236,8 +236,8 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
         st = http_fetch(etcd->fetcher, &spec);
     buf_free(&url);
     etcd_response_free(response);
-    /* The request certainly had no effect only if no connection was made. A connection that broke
-     * may have delivered all of it. */
+    /* If no connection was made, the request certainly had no effect. Otherwise the outcome is
+     * unknown, because a connection that broke may have delivered the whole request. */
     if (st) {
         const char *why = http_fetch_why(etcd->fetcher);
         if (strstr(why, HTTP_TLS_FAULT))
@@ -255,8 +255,8 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
     int http = http_fetch_status(etcd->fetcher);
     explain(response, endpoint, ST_OK, http);
     return http == 404 ? ST_UNAVAILABLE
-                       /* A 404 means that there is no gateway that could have executed the
-                        * request. */
+                       /* Only a 404 proves that the request was not executed, because it means that
+                        * there is no gateway. */
                        : ST_OUTCOME_UNKNOWN;
 }
 

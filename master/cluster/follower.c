@@ -141,8 +141,8 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
         .puts = {{keys->store, store, 0, 0}, {keys->head, head, 0, 0}},
     };
     st = etcd_txn(etcd, &txn, REQUEST_MS);
-    /* The caller reads PREFIX/store again. If it has this index's ID, this master created the
-     * log. */
+    /* After ST_CONFLICT, the caller reads PREFIX/store again. If that key has this index's ID, this
+     * master did create the log. */
     if (st == ST_OUTCOME_UNKNOWN || (!st && !etcd_last(etcd)->succeeded))
         return ST_CONFLICT;
     if (!st)
@@ -187,7 +187,8 @@ static enum follower_state check_index(struct index *index, const struct json *s
     return FOLLOWER_REFUSED;
 }
 
-/* After a conflict, the next attempt reads the store that the winner has published. */
+/* ST_CONFLICT means that another master may have created the log first. The next attempt then finds
+ * PREFIX/store, and compares the index with it. */
 enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum follower_state *state)
 {
     struct index *index = cluster->master->index;
@@ -298,7 +299,8 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
     if (!st)
         st =
             checkpoint_load_fetch(sources.urls, index_path(index), throttle, follower, &head, &why);
-    /* A master whose index is older than this one is still catching up itself. */
+    /* Reject a checkpoint that is older than this index. The master that sent it is still catching
+     * up itself. */
     if (!st && head.sequence < index_sequence(index)) {
         buf_addf(&why,
                  "the checkpoint is at sequence %" PRIu64 ", but this index is already at %" PRIu64,

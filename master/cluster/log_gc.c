@@ -16,7 +16,7 @@
 
 enum {
     TICK_MS = 1000,
-    FIRST_MS = 100,                /* the tick until the position has first been published */
+    FIRST_MS = 100,                /* replaces TICK_MS until the position has been published once */
     SYNC_TICKS = 5,                /* the number of ticks between syncs, and between collections */
     SYNC_BYTES = 64 * 1024 * 1024, /* sync early after applying this many bytes */
     REQUEST_MS = 3000,             /* the timeout for a request to etcd */
@@ -30,8 +30,8 @@ struct log_gc {
     bool full; /* true if etcd rejected the last position for lack of space */
 };
 
-/* Every master keeps its own marks as it applies entries, so that it can take over collection when
- * it becomes the leader. */
+/* Also updates `marks` (member.h), which show where the last --log-retain bytes of the log begin.
+ * Every master keeps its own, so that it can take over collection when it becomes the leader. */
 void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes)
 {
     (void)pthread_mutex_lock(&cluster->lock);
@@ -122,8 +122,9 @@ static bool may_collect(struct cluster *cluster)
 }
 
 /* Compacts etcd, which otherwise keeps every version of every key, including deleted entries.
- * COMPACT_REVISIONS revisions can take a gibibyte, so a full etcd is compacted at once. The freed
- * space counts against etcd's quota until the operator defragments it. */
+ * Normally this waits until COMPACT_REVISIONS revisions have accumulated. They can occupy a
+ * gibibyte, so a full etcd is compacted without waiting. The freed space counts against etcd's
+ * quota until the operator defragments it. */
 static void compact(struct log_gc *gc, int64_t revision)
 {
     if (revision - gc->compacted < (gc->full ? 1 : COMPACT_REVISIONS))
@@ -141,13 +142,17 @@ static void compact(struct log_gc *gc, int64_t revision)
  * The deletion is not fenced by a transaction, because etcd rejects transactions when it is over
  * its quota, which is when deleting matters most. A former leader's deletion can therefore arrive
  * late. That is harmless for these reasons:
+ *
  * - Sequence numbers only increase, so no key in the range is ever written again.
- * - Every master that has a position had synced these entries, or was given up on. Positions only
- *   increase.
+ * - When `last` was chosen, every master with a position had either synced these entries or fallen
+ *   more than --log-retain behind. Positions only increase, so a master that did not need the
+ *   entries then does not need them later.
  * - A master that is new or was restored from a backup finds that entries are missing, and fetches
  *   a checkpoint. At least this master has all the deleted entries on its disk.
- * - An append compares the head, which is a different key. A master that is checking the outcome of
- *   its own append has not applied that entry yet, so its position protects the entry.
+ * - Appends are not affected, because their transaction tests the head key and the leader key, not
+ *   the entries. After a lost response, a master reads its own entry to find out whether the append
+ *   succeeded. It has not applied that entry yet, so its position keeps the entry from being
+ *   deleted.
  */
 static void delete_entries(struct log_gc *gc, uint64_t last)
 {

@@ -26,7 +26,8 @@
 #include "master/index/index.h"
 
 /* The threads, in the order in which they are stopped. The election thread stops first, because no
- * other master can become the leader while it holds the lease, and the final sync can be slow. */
+ * other master can become the leader while it holds the lease. The lease is thus released before
+ * the LOG_GC thread's final sync of the index, which can be slow. */
 enum cluster_thread { ELECTION, LOG_GC, READ_INDEX, FOLLOWER, THREAD_COUNT };
 
 enum follower_state {
@@ -66,8 +67,8 @@ struct cluster {
     struct read_index_wait *awaiting_head;  /* reads that wait for the head to be fetched */
     struct read_index_wait *awaiting_index; /* reads that wait for the index to catch up */
 
-    /* A ring of sequence numbers at which entries end. They are spaced so that about --log-retain
-     * bytes of the log follow the oldest one. */
+    /* Points in the log, in a ring buffer. Each is the last sequence number of an entry. They are
+     * spaced so that about --log-retain bytes of the log follow the oldest one. */
     uint64_t marks[LOG_MARKS];
     size_t oldest_mark;
     uint64_t unmarked_bytes; /* the size of the entries after the newest mark */

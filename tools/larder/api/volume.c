@@ -1,9 +1,10 @@
 /*
  * Sends blocking requests directly to volume servers; see volume.h. Every request goes through
- * fetch(), which retries temporary failures until a signal arrives.
+ * fetch(), which retries temporary failures a few times, but not after a signal.
  *
- * A request that checks whether a server or a replica exists gives up quickly. A request that is
- * part of a long job retries for longer, so that the job survives a restart of the server.
+ * A request that checks whether a server or a replica exists is retried only briefly. A request
+ * that is part of a long job is retried for longer, so that the job survives a restart of the
+ * server.
  *
  * A WebDAV volume (nginx) provides only some of the information. The rest is left zero or empty,
  * which callers treat as unknown.
@@ -61,8 +62,8 @@ static enum status explain(const struct http_call_spec *spec, enum status st, ch
 }
 
 /* Sends the request up to `tries` times, and stores the HTTP status in *http. If `reset` is not
- * NULL, it is called with spec->arg before each attempt. A request that exceeds PROMPT_MS is not
- * retried. */
+ * NULL, it is called with spec->arg before each attempt. If the request's timeout is PROMPT_MS, it
+ * is not retried after timing out. */
 static enum status fetch(struct http_fetcher *fetcher, const struct http_call_spec *spec,
                          void (*reset)(void *arg), int tries, int *http, char *why)
 {
@@ -140,7 +141,7 @@ static enum status parse_listing(struct http_fetcher *fetcher, const char *url,
 {
     size_t len;
     const char *text = http_fetch_body(fetcher, &len);
-    char error[200] = "not an array"; /* The reason if the text is valid JSON, as from a proxy. */
+    char error[200] = "not an array"; /* Overwritten if the text is not valid JSON. */
     struct json *json = json_parse_names(text, len, error);
     if (!json_is_list(json)) {
         json_free(json);

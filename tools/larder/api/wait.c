@@ -33,8 +33,8 @@ enum {
     OFFLINE_PAUSE_MS = 1000, /* The pause between attempts to reach that master. */
     /* After this long without progress, check whether there are enough writable volumes. */
     VOLUME_CHECK_MS = 10 * 1000,
-    /* Rounds without progress before work counts as stalled. A single round may only be waiting for
-     * retries. */
+    /* The number of rounds without progress before work counts as stalled. One is not enough,
+     * because the keys may just be waiting for their next retry. */
     ROUNDS_MIN = 3
 };
 
@@ -131,8 +131,8 @@ static void update_shard_state(const struct json *status, const struct wait_stat
 }
 
 /* Polls until the status covers all shards, because partial counts cannot show that work is
- * finished. Replaces *status. Fails immediately if a shard has a restored index, because such a
- * shard does not return without an operator. */
+ * finished. Replaces *status. Fails immediately if a shard has a restored index, because that shard
+ * stays unavailable until an operator acts. */
 static enum status wait_for_shards(struct client *client, struct json **status)
 {
     uint64_t began = loop_now_ms();
@@ -295,7 +295,8 @@ enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
 
 /* Tracks the master's rounds during a wait. */
 struct rounds {
-    /* The number of rounds at which the reported queue includes all earlier work. */
+    /* The round count to wait for. From then on, the reported queue includes every key that was
+     * flagged before the wait began. */
     uint64_t target;
     /* The count of settled keys when `target` was set, and the longest queue so far. */
     uint64_t settled, peak;
@@ -329,7 +330,8 @@ static int64_t left_in_queue(void *arg, const struct wait_state *state, struct p
     progress_set(progress, done, rounds->peak);
     if (complete && state->queue <= state->unrepairable)
         return 0;
-    /* The length is not known yet, so any real length counts as progress. */
+    /* Until a full round has ended, the queue length is unreliable. Return INT64_MAX instead, so
+     * that the first reliable length counts as progress. */
     return complete ? (int64_t)state->queue : INT64_MAX;
 }
 
@@ -352,8 +354,8 @@ enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit
         output_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
                      state.queue);
     (void)!wait_for_count(client,
-                          /* Wait for the count, so that the master's list of problems includes
-                           * these keys. */
+                          /* Let the master finish counting replicas, so that its list of problems
+                           * includes these keys. */
                           VOLUME_CHECK_MS);
     return WAIT_STUCK;
 }

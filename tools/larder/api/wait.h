@@ -1,7 +1,7 @@
 /*
- * Waits for the master's background work: sweeps, audits, repairs and the removal of old replicas.
- * A wait survives a restart of the master, and ends when a signal arrives. Call interrupt_watch()
- * first.
+ * Waits for the master's background work: repairs, the removal of old replicas, sweeps (searches of
+ * the index for keys to repair) and audits (comparisons of the index with the volumes). A wait
+ * survives a restart of the master, and ends when a signal arrives. Call interrupt_watch() first.
  */
 #ifndef LARDER_TOOLS_WAIT_H
 #define LARDER_TOOLS_WAIT_H
@@ -39,7 +39,8 @@ struct wait_state {
     bool moving;    /* Whether keys are moving between shards. */
     bool disturbed; /* Whether keys have moved or a shard has restarted since the wait began. */
     uint64_t map_number; /* The version of the shard list when the wait began. */
-    /* Each shard's number of rounds when `rounds` last increased. */
+    /* Each shard's own round count, as of the last time that `rounds` increased. `rounds` increases
+     * again when every shard has passed its count. */
     uint64_t shard_rounds[SHARDS_MAX];
 };
 

@@ -415,8 +415,9 @@ static void request_begin(struct benchclient *client, int server, const char *pa
     if (client->op == BENCH_PUT)
         buf_addf(head, "\r\nContent-Length: %" PRIu64, client->object.size);
     buf_adds(head, "\r\n\r\n");
-    /* A redirect to another server is not signed, because it has a ticket or leads to another
-     * store. */
+    /* Do not sign a request that follows a redirect to another server. Either its URL already has a
+     * ticket (a short-lived signature), or it goes to a different store (the master's
+     * --fallback). */
     if (!path || server == 0)
         http_signing_apply(head);
     client->sent = 0;
@@ -596,7 +597,8 @@ static void connection_lost(struct benchclient *client)
     struct response_parser *response = &client->response;
     conn_close(client->conn);
     if (!response->truncated) {
-        fail(client, BENCH_MALFORMED, "what came is no HTTP, or has a head of more than 16 KiB");
+        fail(client, BENCH_MALFORMED,
+             "the response is not valid HTTP, or its headers exceed 16 KiB");
     } else if (!client->conn->used || response->begun) {
         fail(client, BENCH_BROKEN, "the connection closed before the response was complete");
     } else {
@@ -669,18 +671,18 @@ static void response_complete(struct benchclient *client)
         (client->op == BENCH_GET_FOLLOW && is_redirect(response->status)))
         redirected(client);
     else if (!good_status(client->op, response->status))
-        fail(client, BENCH_STATUS, "answered %d%s", response->status,
+        fail(client, BENCH_STATUS, "responded with %d%s", response->status,
              response_parser_header(response, HTTP_TLS_HEADER)
                  ? ": it speaks TLS only; use https://"
              : response->status == 401 ? ": set LARDER_ACCESS_KEY and LARDER_SECRET_KEY"
              : response->status == 403
-                 ? ": the key exists, or the access key is wrong or lacks the right"
+                 ? ": the key exists, or the access key is wrong or lacks permission"
                  : "");
     else if (client->op == BENCH_MISSING)
         step_ended(client); /* There is no object to compare. */
     else if (is_object(client) && !any_length && length != client->object.size)
         fail(client, BENCH_LENGTH,
-             "%" PRIu64 " bytes came, and %" PRIu64 " should (were they written with the same "
+             "got %" PRIu64 " bytes instead of %" PRIu64 " (was it written with the same "
              "--size, --seed and --prefix?)",
              length, client->object.size);
     else if (is_object(client) && client->wrong_at != NOT_WRONG)
@@ -689,14 +691,14 @@ static void response_complete(struct benchclient *client)
              "--seed and --prefix?)",
              client->wrong_at);
     else if ((st = check_md5(client, md5)) == ST_INTERNAL)
-        fail(client, BENCH_LOCAL, "could not compute the MD5 of the value");
+        fail(client, BENCH_LOCAL, "could not compute the expected MD5");
     else if (st)
         fail(client, BENCH_MD5,
-             "Content-MD5: %.40s is not that of the value (was it written with the same --size, "
+             "wrong Content-MD5 %.40s (was it written with the same --size, "
              "--seed and --prefix?)",
              md5);
     else if (is_list(client) && !list_is_valid(client))
-        fail(client, BENCH_BAD_LIST, "the list is no JSON, or its keys are in disorder");
+        fail(client, BENCH_BAD_LIST, "the list is invalid or not sorted");
     else
         step_ended(client);
 }
@@ -705,7 +707,7 @@ static void response_complete(struct benchclient *client)
 static void redirected(struct benchclient *client)
 {
     const char *location = response_parser_header(&client->response, "Location");
-    const char *why = "not to HOST:PORT/PATH of the same scheme, or more than 50 times";
+    const char *why = "more than 50 redirects, or one that is not a full URL with the same scheme";
     const char *path = NULL;
     int server = -1;
     if (location && url_scheme_length(location) && client->hops++ < HOPS_MAX) {

@@ -56,8 +56,9 @@ static uint64_t bucket_max(size_t bucket)
     return ((within + 1) << octave) - 1;
 }
 
-/* The rank is rounded up, so p50 of two samples is the smaller one, and p99.9 of ten samples is the
- * largest. The last bucket has no upper bound, so a quantile in it is reported as the maximum. */
+/* The result is the sample at rank ceil(part * count), counting from 1 for the smallest. For
+ * example, p50 of two samples is the smaller one, and p99.9 of ten samples is the largest. The last
+ * bucket has no upper bound, so a quantile in it is reported as the maximum. */
 uint64_t benchhist_quantile(const struct benchhist *hist, double part)
 {
     double exact = part * (double)hist->count;
@@ -160,7 +161,7 @@ static void text_faults(struct buf *out, const struct benchstats *stats)
     }
     for (int i = 0; i < BENCHSTATS_STATUSES; i++)
         if (stats->statuses[i])
-            buf_addf(out, "  answered %d: %" PRIu64 " times\n", i, stats->statuses[i]);
+            buf_addf(out, "  HTTP %d: %" PRIu64 " times\n", i, stats->statuses[i]);
 }
 
 /* Appends the report for people. */
@@ -177,7 +178,8 @@ static void report_text(const struct benchplan *plan, const struct benchstats *s
     progress_number(out, stats->operations);
     buf_addf(out, ", %.1f/s", per_second((double)stats->operations, elapsed_ns));
     if (stats->bytes)
-        buf_addf(out, ", %.2f MB/s of values", per_second((double)stats->bytes / 1e6, elapsed_ns));
+        buf_addf(out, ", %.2f MB/s of object data",
+                 per_second((double)stats->bytes / 1e6, elapsed_ns));
     buf_addc(out, '\n');
     text_latency(out, "latency", &stats->latency);
     for (int i = 0; plan->op == BENCH_CYCLE && i < BENCHSTATS_STEPS; i++)
@@ -185,14 +187,14 @@ static void report_text(const struct benchplan *plan, const struct benchstats *s
     text_faults(out, stats);
     if (stats->missed)
         buf_addf(out,
-                 "missed       %" PRIu64 " operations were due and never begun: no client was "
+                 "missed       %" PRIu64 " operations were due but never started: no client was "
                  "free\n",
                  stats->missed);
     if (stats->reconnects)
-        buf_addf(out, "reconnects   %" PRIu64 ", where the server had closed an idle connection\n",
+        buf_addf(out, "reconnects   %" PRIu64 " (the server had closed an idle connection)\n",
                  stats->reconnects);
-    buf_addf(out, "generator    %.2f cores of its %u threads%s\n", cores, plan->threads,
-             cores > 0.9 * plan->threads ? ": it is the bound itself; try --threads" : "");
+    buf_addf(out, "generator    %.2f cores used by %u threads%s\n", cores, plan->threads,
+             cores > 0.9 * plan->threads ? ": it is the bottleneck; increase --threads" : "");
 }
 
 /* Closes a JSON object. Every member is written with a trailing comma, so this removes the last

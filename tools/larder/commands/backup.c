@@ -110,10 +110,13 @@ static enum status feed_reader(struct backup *backup, const char *chunk, size_t 
     return shard_is_read(backup) ? ST_OK : st;
 }
 
-/* Passes the rest of the file to the reader, and stops early once the chosen shard has been read.
- * Returns ST_CLOSED if a signal arrives. The signal is checked after read(), because it may also
- * have ended the process that writes to the pipe. ST_OK does not mean that the checkpoint is
- * complete; checkpoint_reader_complete() reports that. */
+/*
+ * Passes the rest of the file to the reader, and stops early once the chosen shard has been read.
+ * ST_OK does not mean that the checkpoint is complete; checkpoint_reader_complete() reports that.
+ *
+ * Returns ST_CLOSED if a signal arrives. The check for that follows read(): if the input is a pipe,
+ * the same signal may have killed the writer, which would look like the end of the file.
+ */
 static enum status read_file(struct backup *backup)
 {
     enum { CHUNK_BYTES = 256 * 1024 };
@@ -291,8 +294,8 @@ static enum status backup_fetch(struct backup *backup, const char *const *master
     return st;
 }
 
-/* Appends one shard's checkpoint. Fails if the shard's index is outdated, or is not the index in
- * its report. */
+/* Appends one shard's checkpoint. Fails if the shard's index is outdated, or if the checkpoint's
+ * index ID differs from the one in `report`. */
 static enum status fetch_shard(struct backup *backup, const struct shard_report *report)
 {
     char url[SHARD_ADDRESS + 16];
@@ -475,9 +478,11 @@ static enum status choose_shard(struct backup *backup, const char *names)
          name = strchr(name + 1, ' '), backup->skip++)
         if (strtoul(name, NULL, 10) == backup->shard)
             return ST_OK;
-    output_error("%s contains the shards%.*s; choose one with --shard. For any other shard, use "
-                 "'larder rebuild --join URL'",
-                 backup->file, (int)strspn(names, " 0123456789"), names);
+    output_error(
+        "%s contains the shards%.*s; choose one with --shard. For a shard that is not in the "
+        "backup, use "
+        "'larder rebuild --join URL'",
+        backup->file, (int)strspn(names, " 0123456789"), names);
     backup->reported = true;
     return ST_BAD_REQUEST;
 }

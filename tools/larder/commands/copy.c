@@ -52,9 +52,9 @@ static bool is_below(const char *key, const struct buf *prefix)
     return strncmp(key, buf_text(prefix), prefix->len) == 0;
 }
 
-/* Computes the destination key for `from`. Returns NULL on success, or the reason why the object
- * cannot be copied. A destination inside the source folder is refused: when a/b/ is copied to a/,
- * for example, a/b/b/x would replace the source a/b/x. */
+/* Computes the new key for `from`. Returns NULL on success, or the reason why the object cannot be
+ * copied. The new key must not be inside the source folder. For example, copying a/b/ to a/ would
+ * turn a/b/b/x into a/b/x, which may itself be a source. */
 static const char *new_key(const struct copy *copy, const struct key *from, struct key *to)
 {
     const char *rest = copy->recursive   ? from->bytes + copy->from.len
@@ -81,9 +81,9 @@ static enum batch_result read_etag(struct batch_job *job, char condition[CONDITI
     return BATCH_DONE;
 }
 
-/* Asks the master to copy the job's object to `to`, and sets `md5` to the MD5 of the copy. The
- * source is looked up again, because its entry in the listing may be older than the ETag that `mv`
- * has read. */
+/* Asks the master to copy the job's object to `to`, and sets `md5` to the MD5 of the copy. It first
+ * looks up the source's current size and MD5. Those in the job may be out of date, and `mv`
+ * compares the MD5 with the ETag that it has just read. */
 static enum batch_result copy_object(struct batch_job *job, const struct key *to,
                                      char md5[MD5_HEX + 1])
 {

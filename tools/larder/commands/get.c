@@ -122,8 +122,9 @@ static enum batch_result get_file(struct get *get, struct batch_job *job, int di
  * because that is how S3 clients represent folders. */
 static enum batch_result get_item(void *arg, struct batch_job *job)
 {
-    static const char no_path[] = "the key is not a valid path, because it contains '.', '..' or "
-                                  "'//' or ends in '/'; download it with 'larder get KEY FILE'";
+    static const char no_path[] = "the key is not a valid path, because it has a '.' or '..' "
+                                  "component, contains '//' or ends in '/'; "
+                                  "download it with 'larder get KEY FILE'";
     struct get *get = arg;
     const struct key *key = &job->object->key;
     const char *name;

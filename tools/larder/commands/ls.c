@@ -154,8 +154,8 @@ static enum status print_objects(struct ls *ls)
 }
 
 /* Returns true, and prints the reason, if the master refuses to list keys because its index may be
- * incomplete. /admin/keys does not reveal this, because it still serves the recovery commands in
- * that case. */
+ * incomplete. This tries an ordinary listing, because /admin/keys keeps working in that state for
+ * the recovery commands. */
 static bool is_refused(struct client *client)
 {
     bool refused = !client_request(client, "GET", "/?list&limit=1") && client_status(client) == 503;

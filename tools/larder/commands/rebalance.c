@@ -288,8 +288,8 @@ static bool volumes_agree(const struct rebalance *rebalance, struct client *clie
     return agree;
 }
 
-/* Prints the number of keys with each result. These add up to the number of selected keys, unless
- * the command was interrupted or the master became unreachable. */
+/* Prints the number of keys with each result. These normally add up to the number of selected keys.
+ * They may not if the command stopped early, or if keys changed between the two passes. */
 static void print_summary(const struct rebalance *rebalance)
 {
     struct buf text = BUF_INIT;

@@ -423,8 +423,8 @@ static const char summary[] =
 
 int rebuild_run(int argc, char **argv)
 {
-    /* Four threads are faster if the directories are in the page cache, but cold disks need more
-     * concurrent requests. */
+    /* The default is 16 threads, because cold disks need many concurrent requests. If the
+     * directories are in the page cache, 4 threads are faster. */
     struct rebuild rebuild = {.subvolumes = 10, .replicas = 3, .threads = 16};
     const struct option_spec options[] = {
         {"db", 'd', OPTION_TEXT, &rebuild.db, 0, 0, NULL, "DIR",
