@@ -181,14 +181,22 @@ void s3_xml_number(struct s3 *s3, const char *name, uint64_t number)
     add_tag(&s3->xml, "</", name);
 }
 
-/* The time is truncated to seconds, because clients compare it with Last-Modified. */
+/* The time is truncated to seconds, because clients compare it with Last-Modified. The digits are
+ * written by hand, because a listing has up to a thousand times and strftime() is slow. */
 void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms)
 {
     time_t when = ms / 1000 < END_OF_YEAR_9999 ? (time_t)(ms / 1000) : END_OF_YEAR_9999;
     struct tm tm = {0};
-    char text[sizeof "2026-01-02T03:04:05.000Z"];
+    char text[] = "0000-00-00T00:00:00.000Z";
     (void)gmtime_r(&when, &tm);
-    s3_xml_bytes(s3, name, text, strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S.000Z", &tm), false);
+    const int parts[] = {tm.tm_year + 1900, tm.tm_mon + 1, tm.tm_mday,
+                         tm.tm_hour,        tm.tm_min,     tm.tm_sec};
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        char *end = text + 4 + 3 * i;
+        for (int rest = parts[i]; rest; rest /= 10)
+            *--end = (char)('0' + rest % 10);
+    }
+    s3_xml(s3, name, text);
 }
 
 void s3_xml_bucket(struct s3 *s3, const char *name)
