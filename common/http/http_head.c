@@ -486,8 +486,9 @@ const char *http_malformed_why(const struct http_head *head)
                          "CRLF. Also percent-encode spaces, '#' and control characters in the URL";
     if (count_of(head, "Content-Length") > 1)
         return MALFORMED "it has more than one Content-Length header. Send exactly one";
-    if (length && (!*length || length[strspn(length, "0123456789")]))
-        return MALFORMED "its Content-Length is not a number. Send only decimal digits";
+    uint64_t bytes;
+    if (length && (!decimal_parse(length, &bytes) || bytes > INT64_MAX))
+        return MALFORMED "its Content-Length is not a number below 2^63. Send only decimal digits";
     if (codings && (codings > 1 || length || !head->minor))
         return MALFORMED "Transfer-Encoding must appear only once, only in HTTP/1.1, and without "
                          "Content-Length";

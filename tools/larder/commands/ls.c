@@ -196,6 +196,8 @@ static int list_keys(void *arg, char *const *args, int count)
             st = print_objects(ls);
         else if (!is_refused(client))
             st = print_records(ls, client, &prefix);
+        if (st == ST_NO_MEMORY)
+            output_error("%s", status_text(st));
         if (ls->json)
             say("\n]}\n");
         result = output_flush() && (!st || st == ST_NOT_FOUND) ? EXIT_OK : EXIT_FAILED;

@@ -125,8 +125,9 @@ static bool read_digests(struct members *members)
             return true;
         (void)usleep(PAUSE_US);
     } while (loop_now_ms() < until && !interrupt_seen());
-    output_error("the masters did not reach the same sequence number; try again when there are "
-                 "fewer writes");
+    output_error("%s", interrupt_seen() ? "interrupted"
+                                        : "the masters did not reach the same sequence number; try "
+                                          "again when there are fewer writes");
     return false;
 }
 
