@@ -83,14 +83,13 @@ static const char *source(const struct copy_job *job)
     return job->spec.sources[job->next_source - 1];
 }
 
-/* Starts a GET from the next source. The source is told not to verify the content, because the
- * master or the targets compare it with `spec.md5`. If that MD5 is unknown, the source's content is
- * not verified at all. */
+/* Starts a GET from the next source. If `spec.md5` is known, the master or the targets verify the
+ * content, so the source is asked to skip its own check. */
 static enum status call_source(struct copy_job *job)
 {
     static const char *const headers[] = {"Larder-Check: none", NULL};
     const struct http_call_spec spec = {.method = "GET",
-                                        .headers = headers,
+                                        .headers = job->spec.md5[0] ? headers : NULL,
                                         .write = copy_arrived,
                                         .pause_after_write = true,
                                         .done = copy_source_ended,

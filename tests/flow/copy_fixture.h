@@ -13,6 +13,7 @@
 static const char *const sources[] = {"v1:1", "v2:1"};
 static const char *const targets[] = {"v4:1", "v5:1"};
 
+static const char *record_md5;
 static unsigned ends;
 static enum status ended;
 static bool stored[2];
@@ -31,6 +32,7 @@ static inline void setup(void)
 {
     master_is_new();
     volumes_are(6);
+    record_md5 = FAKE_MD5;
     memset(&uploads, 0, sizeof uploads);
     memset(stored, 0, sizeof stored);
     ends = 0;
@@ -50,7 +52,7 @@ static inline enum status copy_from_length(size_t source_count, uint64_t length)
                                    .request = "test",
                                    .key = &fake_key,
                                    .naming = NAMING_LARDER,
-                                   .md5 = FAKE_MD5,
+                                   .md5 = record_md5,
                                    .sources = sources,
                                    .source_count = source_count,
                                    .targets = targets,

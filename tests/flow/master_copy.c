@@ -37,6 +37,18 @@ START_TEST(another_kind_of_volume_has_it_checked_here)
 }
 END_TEST
 
+START_TEST(without_an_md5_the_source_verifies)
+{
+    record_md5 = "";
+    struct http_call *call = start_copy();
+    ck_assert_ptr_null(strstr(call->fields, "Larder-Check"));
+    ck_assert(call_brings(call, "value"));
+    call_ends(call, ST_OK, 200);
+    upload_ends(ST_OK, "SS");
+    ck_assert_int_eq(ended, ST_OK);
+}
+END_TEST
+
 START_TEST(one_target_is_enough)
 {
     struct http_call *call = start_copy();
@@ -217,6 +229,7 @@ int main(void)
 {
     const struct played tests[] = {{copies_to_all_targets, 1},
                                    {another_kind_of_volume_has_it_checked_here, 1},
+                                   {without_an_md5_the_source_verifies, 1},
                                    {one_target_is_enough, 1},
                                    {targets_that_fail_end_it, 1},
                                    {a_full_window_pauses_the_source, 1},
