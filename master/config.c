@@ -63,7 +63,7 @@ static const struct option_spec specs[] = {
     {"reserve", 0, OPTION_SIZE, &parsed.reserve_bytes, 0, 0, NULL, "SIZE",
      "free space that writes need on the index disk (default: 16MiB)"},
     {"watch-log", 0, OPTION_SIZE, &parsed.watch_log_bytes, 0, 0, NULL, "SIZE",
-     "memory for recent changes, so that watches can resume (default: 16MiB)"},
+     "memory for recent changes, to resume watches (default: 16MiB)"},
     {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",
      "'none' skips fsync; use it only for benchmarks (default: full)"},
     {"fallback", 0, OPTION_TEXT, &parsed.fallback, 0, 0, NULL, "[https://]HOST[:PORT]",

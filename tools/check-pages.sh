@@ -11,7 +11,7 @@ bad=0
 # check PAGE: compares the page with the --help on standard input. --no-NAME counts as --NAME.
 check()
 {
-    diff <(sed -nE 's/^ +(-., )? *(--[a-z0-9-]+).*/\2/p' | sort -u) \
+    diff <(sed -nE 's/^ +(-., )? *(--[a-z0-9-]+).*/\2/p' | grep -v '^--no-' | sort -u) \
         <(sed -n 's/^| \(`-[^|]*\)|.*/\1/p' "$1" | grep -oE -- '--[a-z0-9-]+' | grep -v '^--no-' | sort -u) |
         sed -n "s|^< |$1 lacks |p; s|^> |$1 lists an option that the program lacks: |p" | grep . && bad=1
 }
