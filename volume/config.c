@@ -74,8 +74,12 @@ static const struct option_program program = {
     .count = sizeof specs / sizeof specs[0],
 };
 
-/* Returns false if memory runs out. With 32 threads per disk, about four times as many files are
- * synced per second as with one, because the file system's journal combines their syncs. */
+/*
+ * Fills in the defaults, and returns false if memory runs out.
+ *
+ * The default of --pool-threads is 32 because that many threads sync about four times as many files
+ * per second as one does. The file system's journal combines their syncs.
+ */
 static bool set_defaults(struct config *c)
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);

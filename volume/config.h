@@ -12,8 +12,9 @@
 #include "common/http/http_tls.h"
 
 enum config_sync { CONFIG_SYNC_FULL, CONFIG_SYNC_NONE };
-/* The highest idle timeout that a master or a volume server accepts. Uploads from a master get this
- * timeout, because the master enforces its own. */
+/* The maximum value of --upload-pause and --download-pause, on both masters and volume servers. A
+ * volume server uses it as the idle timeout for uploads that a master relays, because the master
+ * already applies its own timeout to the client. */
 enum { CONFIG_PAUSE_MAX_MS = 24 * 3600 * 1000 };
 
 struct config {

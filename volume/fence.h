@@ -6,7 +6,8 @@
  * from older ones. That includes requests that are already in progress, because a request can be
  * delayed for a long time.
  *
- * disk/owner.h makes a similar check with epochs. Released masters rely on both.
+ * disk/owner.h makes a similar check with epochs. Both checks are needed, because masters of older
+ * releases send a term but no epoch.
  */
 #ifndef LARDER_VOLUME_FENCE_H
 #define LARDER_VOLUME_FENCE_H

@@ -40,8 +40,9 @@
 #include "master/volumes/trust.h"
 #include "master/volumes/volumes.h"
 
-/* An unresponsive volume must be noticed within about a second, including --voltimeout. A few small
- * requests per second are no burden on a volume. */
+/* The period is short, so that an unresponsive volume is noticed within about a second. That second
+ * includes the wait for the check to time out (--voltimeout). A few small requests per second are
+ * no burden on a volume. */
 enum {
     PERIOD_MS = 250,
     UP_PERIODS = 2, /* A volume that is up is checked on every second tick. */
@@ -105,7 +106,7 @@ static enum status decide_identity(void *arg, bool known UNUSED, struct volume_f
     const struct check *check = arg;
     if (strcmp(facts->id, check->id) != 0 || facts->removed)
         return ST_CONFLICT;
-    facts->fresh = false; /* The ID is saved only once the volume belongs to this store. */
+    facts->fresh = false; /* The volume belongs to this store now, or its ID would not be saved. */
     return ST_OK;
 }
 
@@ -196,9 +197,14 @@ static void restored_saved(void *arg, enum status st)
                   "verify --repair'\"");
 }
 
-/* Marks an outdated index as restored, which prevents it from writing or deleting anything. This
- * happens only until a volume has accepted the index. After that, a mismatch is attributed to the
- * volume. `shards` is the message to log if unknown shards are the reason, and NULL otherwise. */
+/*
+ * Marks an outdated index as restored, which prevents it from writing or deleting anything. Does
+ * nothing if a volume has already accepted the index since startup, because a mismatch after that
+ * is blamed on the volume and not on the index.
+ *
+ * If the index is outdated because the store has shards that it does not know, `shards` is the
+ * message to log. Otherwise it is NULL.
+ */
 static void mark_restored(struct health_check *health, const char *shards)
 {
     struct master *master = health->worker->master;
@@ -382,7 +388,8 @@ static void health_tick(void *arg)
         bool removed = volumes_is_removed(volumes, volumes_name(volumes, i));
         if (!removed && claims_owns(check->claims))
             member_list_send(health->members, i);
-        if (check->call) /* For a removed volume, this request may still be writing an owner. */
+        /* Even a removed volume must wait: the request may be writing its owner file. */
+        if (check->call)
             continue;
         if (removed) /* claims_end() does nothing if this store owns none of the disks. */
             claims_end(check->claims);

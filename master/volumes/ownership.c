@@ -77,7 +77,9 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
         return inactive && disk->has_epoch && !disk->restored ? OWNERSHIP_EMPTY : OWNERSHIP_OTHER;
     }
     if (strcmp(owner->place, disk->place) != 0 && !disk->moved) {
-        (void)snprintf(why, OWNERSHIP_WHY, "the disk at %s is %s: mount it there, or empty it",
+        (void)snprintf(why, OWNERSHIP_WHY,
+                       "the disk at %s is misplaced; its location is %s: mount it there, or empty "
+                       "it",
                        disk->place, owner->place);
         return OWNERSHIP_OTHER;
     }

@@ -11,8 +11,8 @@
  *
  * WebDAV servers have no conditional PUT, so if two masters claim a volume at the same time, the
  * last write wins. Each master reads the file again a second later, when both writes have finished,
- * and uses the volume only if it finds its own claim. A master never writes the file unless it has
- * read it recently.
+ * and uses the volume only if it finds its own claim. A master claims a volume or renews its claim
+ * only if it has read the file within FRESH_MS. A release has no such limit.
  */
 #include "master/volumes/plain_owner.h"
 
@@ -34,7 +34,8 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    PERIOD_MS = 400,     /* The time between requests, just under two periods of health_check.c. */
+    /* The pause between requests. It ends just before the second tick of health_check.c. */
+    PERIOD_MS = 400,
     READ_BACK_MS = 1000, /* The time from writing a claim to reading it back. */
     FRESH_MS = 1000,     /* The longest time allowed between a READ and its WRITE. */
     /* The time after a claim during which no garbage is removed, so that other masters can notice
@@ -55,12 +56,15 @@ struct plain_owner {
      * too. */
     bool hides_list;
     bool shards_read; /* The round of `shards` has been started for this READ. */
-    /* The next WRITE creates the file `owner`, which identifies the store, instead of this shard's
-     * file. */
+    /* The next WRITE creates the file `owner` instead of this shard's `owner.N`. `owner` is
+     * normally shard 1's file, and says which store the volume belongs to. If it is missing,
+     * another shard creates it, with a line that only names the store. */
     bool store_marker;
     unsigned leftovers; /* The number of files still to be deleted from a removed volume. */
     bool has_id;
-    bool supports_owner; /* An owner was read from this server, so it is never used without one. */
+    /* This server has returned an owner file before. If it rejects the file later, that is a
+     * failure, and no reason to use the server without an owner. */
+    bool supports_owner;
     /* The HTTP status with which the server rejected the owner file, or 0. Such a server is used
      * without an owner. */
     int refused;

@@ -42,7 +42,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
 /* Makes the next request write `owner`. `claiming` is true if that replaces a different owner, and
  * false if it renews this master's ownership. */
 void plain_owner_write(struct plain_owner *plain, const struct owner *owner, bool claiming);
-/* Sets the shard list to be written to the volume before the owner is next read. */
+/* Sets a new shard list. It is written to the volume before the next read of the owner file. */
 void plain_owner_set_list(struct plain_owner *plain, const char *list);
 /* plain_owner_is_due() returns true if it is time for the next request. plain_owner_has_claim()
  * returns true if the next request writes a claim, and should be sent at once. */

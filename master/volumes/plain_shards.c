@@ -16,8 +16,8 @@
 #include "common/base/loop.h"
 #include "common/base/table.h"
 
-/* When a store stops having shards, the files of at most this many of the latest shard names are
- * deleted. */
+/* Shard names are numbers, assigned in increasing order. When a store stops having shards, the
+ * owner files of only the highest NAMES_MAX names are deleted. */
 enum { NAMES_MAX = 4096 };
 
 void plain_shards_free(struct plain_shards *shards)
@@ -116,7 +116,9 @@ const struct owner *plain_shards_first(const struct plain_shards *shards)
     return shards->found.other_count ? &shards->found.others->owner : NULL;
 }
 
-/* A shard's own file is valid only if the file `owner` names the same store. */
+/* For a shard N other than 1, the file `owner.N` counts only if the file `owner` names the same
+ * store. Otherwise the line from `owner` is reported instead, or no owner if that file is
+ * missing. */
 void plain_shards_report(const struct plain_shards *shards, struct volume_report *report)
 {
     const struct sharing *found = &shards->found;

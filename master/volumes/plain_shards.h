@@ -36,8 +36,9 @@ const char *plain_shards_request(const struct plain_shards *shards, char file[OW
  * round is over when `step` is PLAIN_DONE. */
 void plain_shards_advance(struct plain_shards *shards, const char *text);
 
-/* Returns the owner line that identifies the store, as read in the last round, or NULL. This is
- * meant for shards other than 1. */
+/* Returns the line that the last round read from shard 1's file, `owner`, or NULL if there was
+ * none. That line says which store the volume belongs to. The result is meaningful only if `self`
+ * is greater than 1. */
 const struct owner *plain_shards_first(const struct plain_shards *shards);
 /* Adds the results of the last round to a report that already contains this shard's own owner. */
 void plain_shards_report(const struct plain_shards *shards, struct volume_report *report);

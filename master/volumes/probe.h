@@ -15,10 +15,13 @@ struct http_call;
 struct volume_report;
 struct worker;
 
-/* Starts a health check on the worker's event loop, with a timeout of --voltimeout. `id` is the
- * identity of the expected volume, which also receives this master's term and epoch. If `id` is
- * NULL, any server may respond, and neither is sent. `done` is called as for http_call_start().
- * Returns NULL, and calls nothing, if memory runs out. */
+/*
+ * Starts a health check on the worker's event loop, with a timeout of --voltimeout. `done` is
+ * called as for http_call_start(). Returns NULL, and calls nothing, if memory runs out.
+ *
+ * `id` is the identity of the volume that is expected at `address`, or NULL if any server may
+ * respond. The request carries this master's term and epoch only if `id` is set.
+ */
 struct http_call *probe_start(struct worker *worker, const char *address, const char *id,
                               void (*done)(void *arg, struct http_call *call, enum status st),
                               void *arg) MUST_CHECK;

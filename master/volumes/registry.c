@@ -130,7 +130,7 @@ static void registry_committed(void *arg, enum status st)
 {
     struct registry_change *change = arg;
     struct registry *registry = change->registry;
-    if (!st) /* If memory runs out here, the change takes effect at the next start. */
+    if (!st) /* If memory runs out here, the change takes effect when the master restarts. */
         st = volumes_set(registry->volumes, change->name, &change->facts);
     run_queue(registry);
     change->done(change->arg, st);

@@ -131,8 +131,8 @@ static enum ownership judge_shard(const struct judgment *judgment, unsigned self
     }
     if (owner_has_left(list, self)) {
         (void)snprintf(report->why, sizeof report->why,
-                       "%s does not know this master as shard %u: if that has left the store, or "
-                       "the store was rebuilt without it, stop this master",
+                       "%s does not know this master as shard %u: if that shard has left the "
+                       "store, or the store was rebuilt without it, stop this master",
                        judgment->name, self);
         return OWNERSHIP_WAIT;
     }
@@ -160,8 +160,9 @@ enum ownership sharing_judge(struct master *master, const char *name, struct vol
     return best;
 }
 
-/* While a shard is joining or leaving, the list on the volumes may be one version away from the
- * shard's own map. */
+/* A shard that is joining or leaving does not count as gone merely because the list omits it.
+ * During that time, the list on the volumes may be one version behind or ahead of the shard's own
+ * map. */
 bool sharing_is_gone(struct master *master, const struct volume_report *report)
 {
     struct owner_list list;

@@ -22,7 +22,8 @@ struct sharing {
     unsigned highest; /* The highest shard that owns one of the disks. */
     struct buf list;  /* The shard list that the volume has. */
     bool resend_list; /* The volume asks this master to send the list again. */
-    /* The owners for all shards except 1. They are reported only to an index without shards. */
+    /* The owners that belong to shards other than 1. They are reported only to an index without
+     * shards. (plain_shards.c also uses this array to hold shard 1's owner during a round.) */
     struct disk_owner *others;
     size_t other_count;
     bool failed; /* Memory ran out, so the information is incomplete. */
@@ -35,10 +36,15 @@ void sharing_free(struct sharing *sharing);
  * then changed so that the volume is only read. */
 bool sharing_applies(const struct master *master, const char *name, struct volume_report *report);
 
-/* Returns the most favorable result that any disk of the volume may get: OWNERSHIP_OURS,
- * OWNERSHIP_WAIT or OWNERSHIP_OLDER. A reason may be written to the report. `root` is the result of
- * ownership_judge() for the volume's own directory. If the volume needs a new shard list, it is
- * appended to `new_list`. */
+/*
+ * Decides whether the other shards restrict this master's use of the volume. Returns OWNERSHIP_OURS
+ * if they do not. Otherwise returns OWNERSHIP_WAIT or OWNERSHIP_OLDER, which replaces any more
+ * favorable result of ownership_judge() for the volume's disks. A reason may be written to the
+ * report.
+ *
+ * `root` is the result of ownership_judge() for the volume's own directory. If the volume needs a
+ * new shard list, that list is appended to `new_list`.
+ */
 enum ownership sharing_judge(struct master *master, const char *name, struct volume_report *report,
                              enum ownership root, struct buf *new_list);
 

@@ -5,19 +5,20 @@
  * outdated copy from the current one. If the outdated copy claimed that volume, the current index
  * would be locked out of it. So a master claims nothing until it has a quorum: it has checked every
  * volume once, and more than half of them have responded. The newer copy had a quorum too, and any
- * two majorities share a volume.
+ * two majorities share a volume. At least one of the responses therefore reveals that this copy is
+ * outdated.
  *
  * Exactly half is accepted after a short wait, so that a store with two volumes can start when one
  * is dead. Volumes that are lost (--down-after) or removed are not counted, so every store starts
- * eventually. The quorum is needed only once after each start. A follower in a cluster reaches it
- * only when it has all the changes that the volumes have recorded, so it needs no new quorum when
- * it becomes the leader.
+ * eventually. The quorum is needed only once after each start. A follower in a cluster has a quorum
+ * only once its index contains all the changes that the volumes have recorded. It therefore needs
+ * no new quorum when it becomes the leader.
  *
  * An empty index may belong to a new store, or to a store whose index was lost. It accepts writes
  * as soon as one volume accepts the index, but it does not report a key as missing until most
  * volumes have responded. After the first write the store counts as new, unless a volume later
- * proves otherwise. A master that still has no volumes after REGISTER_MS also counts as a new,
- * empty store.
+ * turns out to belong to another store. A master that still has no volumes after REGISTER_MS also
+ * counts as a new, empty store.
  */
 #include "master/volumes/trust.h"
 
@@ -71,9 +72,10 @@ static bool has_keys(struct trust *trust)
     return index_cursor_end(&cursor) || trust->has_keys;
 }
 
-/* Counts the votes. A new store does not wait for volumes that it has never used. However, a WebDAV
- * server without an identity stays `fresh` forever, so every volume counts if the index has
- * keys. */
+/* Counts the votes. While the index is empty, `fresh` volumes (those that the store has never
+ * claimed) take no part in the quorum, so a new store does not wait for them. Once the index has
+ * keys, they do take part. A WebDAV server without an identity stays `fresh` even after it has been
+ * claimed, so it may hold objects. */
 static struct vote_count count_votes(struct trust *trust)
 {
     struct volumes *volumes = trust->master->volumes;
@@ -107,8 +109,8 @@ static struct vote_count count_votes(struct trust *trust)
     return counts;
 }
 
-/* Returns true if health_check.c is about to mark the index as outdated. The index must not be used
- * until then. */
+/* Returns true if a volume has shown that the index is outdated, but health_check.c has not marked
+ * the index as restored yet. The index must not be used in the meantime. */
 static bool is_outdated(const struct master *master, const struct vote_count *counts)
 {
     return counts->votes[VOTE_NEWER_INDEX] && !master->index_accepted &&
@@ -128,8 +130,8 @@ static bool reaches_quorum(const struct trust *trust, const struct vote_count *c
     return 2 * counts->responded > counts->voters;
 }
 
-/* Returns the reason to doubt an empty index, if any. Any index can claim a blank volume, so such a
- * claim does not outweigh a volume that belongs to another store. */
+/* Returns the reason to doubt an empty index, if any. A volume of another store is such a reason
+ * even if other volumes accept the index, because a blank volume accepts any index. */
 static enum index_doubt doubt_empty_index(const struct trust *trust,
                                           const struct vote_count *counts, size_t accepts)
 {
@@ -147,8 +149,9 @@ static enum index_doubt doubt_empty_index(const struct trust *trust,
     return DOUBT_NONE;
 }
 
-/* Returns the doubt that results from a missing quorum. Unlike claims, reads need not wait for the
- * last volume or for TIE_MS. */
+/* Returns the doubt that results from a missing quorum. Reads may start earlier than claims: as
+ * soon as a majority has responded, even if some volumes are still unchecked. With exactly half,
+ * they do not wait for TIE_MS. */
 static enum index_doubt doubt_quorum(const struct trust *trust, const struct vote_count *counts)
 {
     if (is_outdated(trust->master, counts))
@@ -183,7 +186,9 @@ static enum index_doubt find_doubt(struct trust *trust, const struct vote_count 
         doubt = doubt_quorum(trust, counts);
     if (doubt)
         return doubt;
-    /* A single volume from another store does not discredit the index of a long-running store. */
+    /* Volumes of another store cast doubt on the index if one of them is a founder, or if there are
+     * several and they are at least half of all volumes. A single such volume that was added later
+     * does not. */
     if (unsharded &&
         (counts->founders || (counts->foreign > 1 && 2 * counts->foreign >= counts->members)))
         return DOUBT_MIXED;

@@ -65,8 +65,8 @@ struct subvolume_report {
     char id[IDENTITY_SIZE + 1]; /* The disk's identity, or "" if none was reported. */
     struct disk_stamps stamps;
     uint64_t device; /* Equal for disks that share a file system; 0 if not reported. */
-    /* The epoch that owns the disk, if it is another epoch of this store. Otherwise its ID is
-     * "". */
+    /* The epoch that owns the disk, if it belongs to this store but is not this master's epoch.
+     * Otherwise `owner.id` is "". */
     struct epoch owner;
     bool owner_active; /* `owner` has sent a request within the last second. */
     /* The file system has no extended attributes, so corruption is not detected. */
@@ -80,7 +80,7 @@ struct subvolume_report {
 struct disk_owner {
     struct owner owner;
     bool active;      /* The owner has sent a request within the last second. */
-    bool other_shard; /* `owner` is another shard's, because this shard has none. */
+    bool other_shard; /* This shard does not own the disk, so `owner` is that of another shard. */
 };
 
 enum { VOLUMES_WHY = 3 * VOLUME_NAME_MAX + 256 };
@@ -119,7 +119,9 @@ void volumes_free(struct volumes *volumes);
 
 /* --- Facts: the persistent information that the index stores about a volume --- */
 
-/* The volume's own directory and sv00 to svFF are tracked individually; see disks.h. */
+/* The volume's own directory and sv00 to svFF are tracked individually. After a disk has been
+ * replaced, a scan of the index (a "sweep") flags the keys that had replicas on it. disks.h
+ * describes that, and defines marks and stamps. */
 enum { VOLUME_DISKS = 1 + 0x100 };
 
 struct disk_facts {
@@ -131,7 +133,8 @@ struct disk_facts {
 
 /* The facts that each index keeps for itself. Shards share all the others. */
 struct local_facts {
-    uint64_t replaced_ms; /* The last volume_facts.replaced_ms that this index acted on. */
+    /* Equals volume_facts.replaced_ms once this index has recorded that replacement. */
+    uint64_t replaced_ms;
     struct disk_facts disks[VOLUME_DISKS];
 };
 
@@ -140,7 +143,9 @@ struct volume_facts {
     char address[VOLUME_NAME_MAX + 1]; /* The current address, or "" if it equals the name. */
     uint64_t added_ms;                 /* The Unix time at which the volume was added. */
     bool draining, removed;
-    bool fresh; /* This store has never claimed the volume. */
+    /* This store has never claimed the volume. A WebDAV volume without an identity stays fresh even
+     * after a claim. */
+    bool fresh;
     /* If set, volumes_set() accepts an empty `id`, and the volume gets the identity of the next
      * server that responds. Otherwise an empty `id` leaves the table's identity unchanged. */
     bool forgets_id;
@@ -235,7 +240,9 @@ size_t volumes_keeping(struct volumes *volumes);
 uint64_t volumes_loss_count(struct volumes *volumes);
 enum { VOLUMES_FIRST_LOSS_COUNT = 1 }; /* The counter's value when the master starts. */
 /* Returns true if a replica cannot be assumed to exist, because its disk was replaced (disks.h).
- * `suspect_ms` is the Unix time at which its key became suspect, or 0 if the key is not suspect. */
+ * Until the sweep has ended, that is true for all replicas on the disk. After that, it is true only
+ * for keys that were flagged as suspect by the end of the sweep. `suspect_ms` is the Unix time at
+ * which the replica's key was flagged, or 0 if it is not flagged. */
 bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms);
 /* Returns true if a disk was replaced, and the keys on it have not all been flagged yet. */
 bool volumes_await_sweep(struct volumes *volumes);
@@ -261,8 +268,9 @@ bool volumes_settled(struct volumes *volumes, const char *place);
  * no disks waiting to be claimed. Also returns true for an unknown name. */
 bool volumes_are_claimed(struct volumes *volumes, const char *name);
 
-/* Returns true if this store must not use the server at the volume's address, regardless of its
- * identity. `why` is then set to an explanation and advice for the operator. */
+/* Returns true if the last health check found a server that this store must not use, such as a
+ * master or a volume that another store owns. A wrong identity alone does not count. `why` is then
+ * set to an explanation and advice for the operator. */
 bool volumes_refused(struct volumes *volumes, const char *name, char why[VOLUMES_WHY]);
 
 /* Returns true if some volume has not been checked since startup, or has disks that are being
@@ -270,9 +278,13 @@ bool volumes_refused(struct volumes *volumes, const char *name, char why[VOLUMES
  * to the store is ignored if `enough` other volumes are writable. */
 bool volumes_settling(struct volumes *volumes, unsigned enough);
 
-/* Makes all volumes read-only until their next health check has reported the owners. Call this when
- * the master is about to become the leader. An object written without an epoch to an unowned disk
- * would prevent every master from claiming that disk. */
+/*
+ * Makes all volumes read-only until their next health check has reported the owners. Call this when
+ * the master is about to become the leader, or when a restored index has been repaired.
+ *
+ * Otherwise, the master could write an object to an unowned disk before it has an epoch. The disk
+ * would then have objects but no owner, and no master could claim it.
+ */
 void volumes_will_be_claimed(struct volumes *volumes);
 
 /* Records that a health check of volume `i` has started. volumes_checked() ends it. */
@@ -293,10 +305,11 @@ struct replica_status {
  * Looks up the `count` replicas of a record atomically, and fills in one element of `replicas` for
  * each. Appends their current addresses to `text`, separated by commas, and allocates nothing else.
  *
- * Returns true if `places` equals the result of volumes_wanted(), in the same order. Finding that
- * out costs one MD5 per volume, so the result is cached in `*stamp`, which must be 0 at first. A
- * later call with the same key, `places` and `wanted` uses the cached result as long as the same
- * volumes keep replicas.
+ * Returns true if `places` equals the result of volumes_wanted(), in the same order, except that
+ * single disks that are lost or given up still count as wanted here. Finding that out costs one MD5
+ * per volume, so the result is cached in `*stamp`, which must be 0 at first. A later call with the
+ * same key, `places` and `wanted` uses the cached result, unless the set of volumes whose replicas
+ * count (volumes_keeps()) has changed.
  */
 bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wanted,
                     const char *const *places, size_t count, struct buf *text,
@@ -308,8 +321,9 @@ uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wa
                        const char *const *places, size_t count);
 
 /* Records the result of a health check of volume `i`, unless the volume's address has changed in
- * the meantime. The second missed check in a row marks the volume as down. Returns true if the
- * volume's identity was seen for the first time, and should be saved in the index. */
+ * the meantime. The volume is marked as down if it misses two checks in a row, or the first one
+ * after startup. Returns true if the volume's identity was seen for the first time, and should be
+ * saved in the index. */
 bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *report);
 
 /* Calls `fn` for each disk whose last owner is another epoch of this store. `fn` must not block. */

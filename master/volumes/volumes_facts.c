@@ -159,8 +159,9 @@ static const struct volume *by_address(const struct volumes *volumes, const char
             (!found || found->state == VOLUME_FOREIGN))
             found = volume;
     }
-    /* Equivalent spellings are tried only after the exact one, because an existing store may
-     * contain both. */
+    /* Other spellings of the same address (address_same()) are tried only if nothing matches
+     * exactly. An existing store may have two volumes whose addresses differ only in their
+     * spelling. */
     for (size_t i = 0; i < volumes->count && !found; i++)
         if (!volumes->list[i]->facts.removed &&
             address_same(volumes->list[i]->facts.address, address))

@@ -19,9 +19,11 @@ enum { LAYOUT_WARNINGS = 2 };
 
 /* What this master has seen of a disk; see disks.h. */
 struct disk_memory {
-    uint64_t replacements; /* The memory is obsolete if this differs from the count in the facts. */
-    uint64_t mark;         /* The value that identifies the disk. */
-    uint64_t stamp;        /* The highest stamp that the disk has reported. */
+    /* The disk's replacement count when this was remembered. If the count in the facts has changed
+     * since then, the other members are obsolete. */
+    uint64_t replacements;
+    uint64_t mark;  /* The value that identifies the disk. */
+    uint64_t stamp; /* The highest stamp that the disk has reported. */
 };
 
 struct volume {

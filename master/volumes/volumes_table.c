@@ -147,7 +147,7 @@ enum volume_state volumes_state_of(const struct volume *volume, const char *subv
     enum volume_state state = volume->facts.removed ? VOLUME_FOREIGN : volume->state;
     if (volume->facts.draining && state < VOLUME_DRAINING)
         state = VOLUME_DRAINING;
-    /* This also covers disks that do not exist yet. */
+    /* `waits` applies to all of the volume's disks, even those that do not exist yet. */
     if (volume->waits && state < VOLUME_READ_ONLY)
         state = VOLUME_READ_ONLY;
     const struct subvolume_report *disk = subvolume ? report_of(volume, subvolume) : NULL;

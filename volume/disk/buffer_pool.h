@@ -22,9 +22,10 @@ struct buffer_pool;
  * Only buffers of `buffer_size` bytes are aligned and cached. That size must be a multiple of
  * `alignment`, which must be a power of two.
  *
- * A returned buffer is freed if `max_cached` buffers (BUFFER_POOL_CACHE_MAX at most) are already
- * cached or in use. The reason is that a reused buffer is fully resident, whereas a new one that a
- * slow client has barely filled takes little memory.
+ * A returned buffer is cached only if fewer than `max_cached` buffers (BUFFER_POOL_CACHE_MAX at
+ * most) are cached or in use. Buffers in use count so that many slow clients get new buffers
+ * instead of reused ones. A new buffer takes memory only as it is filled, whereas a reused one is
+ * fully resident.
  */
 enum { BUFFER_POOL_CACHE_MAX = 64 };
 struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,

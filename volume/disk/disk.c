@@ -110,11 +110,12 @@ static int real_start_writeback(int fd, uint64_t offset, uint64_t len)
 
 /*
  * syncfs is used only on ext4 and XFS, and only since Linux 5.17, which is the first version to
- * report the file system's errors ("vfs: make sync_filesystem return errors from ->sync_fs").
+ * report the file system's errors ("vfs: make sync_filesystem return errors from ->sync_fs"). On
+ * other file systems, syncfs may not make every file durable. FUSE, by default, does not even pass
+ * it to the server.
  *
- * On XFS, fsyncs from several threads share log writes, which is faster than one syncfs. On other
- * file systems, syncfs may not make every file durable. FUSE, by default, does not even pass it to
- * the server.
+ * On XFS, syncfs is used only if a single thread has many files to sync. fsyncs from several
+ * threads share log writes there, which is faster than one syncfs.
  */
 static enum disk_syncfs_use real_syncfs_use(int fd)
 {

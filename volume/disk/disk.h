@@ -54,8 +54,8 @@ struct disk {
     /* Calls syncfs(2), which syncs all earlier changes in the file system of `fd`. It is NULL if
      * `sync` does nothing, so that callers can avoid opening files just to sync them. */
     int (*sync_all)(int fd);
-    /* Returns when one `sync_all` is a safe and faster replacement for a `sync` of each file, on
-     * the file system of `fd`. */
+    /* Returns the conditions under which one `sync_all` is a safe and faster replacement for a
+     * `sync` of each file, on the file system of `fd`. */
     enum disk_syncfs_use (*syncfs_use)(int fd);
     /* Returns 0 unless writing the file's data has failed since `fd` was opened. Call it after
      * `sync_all`, which misses errors that occurred before its own descriptor was opened. */

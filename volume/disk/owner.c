@@ -34,7 +34,7 @@
 enum {
     ACTIVE_MS = 1000, /* an owner seen this recently is active; health checks come twice a second */
     SAVE_MS = 5000,   /* minimum time between two saves of an epoch's number */
-    SETTLE_MS = 10000,   /* time for the epoch number of a change to arrive */
+    SETTLE_MS = 10000,   /* how long after a change its epoch number may still arrive */
     CLAIM_WAIT_MS = 5000 /* how long a claim waits for changes in progress */
 };
 
@@ -139,9 +139,9 @@ static enum status read_file(int meta, const char *name, const char *subvolume,
     return st == ST_NOT_FOUND || st == ST_CORRUPT ? ST_OK : st;
 }
 
-/* Reads all owner files of a disk. If the disk was used by a WebDAV server, it may still have files
- * of a previous store. The store of the lowest shard wins, and the other stores' owners are dropped
- * from the list. */
+/* Reads all owner files of a disk. A disk that a WebDAV server has used may still have owner files
+ * of a previous store. If the files name different stores, only the owners from the same store as
+ * the lowest-numbered shard stay in the list. */
 static enum status read_files(int root, const char *subvolume, struct shard_owner **first)
 {
     DIR *meta = disk_list(root, ".larder", 0);
@@ -222,9 +222,9 @@ void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root,
     (void)pthread_rwlock_unlock(&owners->changes);
 }
 
-/* A higher number is saved only if the owner changed the disk recently, because otherwise nothing
- * on the disk depends on it. Holding `changes` prevents a concurrent claim, whose file this
- * function would overwrite. */
+/* Unless `now` is set, a higher epoch number is saved only if the owner changed the disk recently,
+ * because otherwise nothing on the disk depends on that number. `changes` is held so that no claim
+ * can run meanwhile, because this function could overwrite the owner file that the claim wrote. */
 void disk_owner_save(struct disk_owner *owners, int root, bool now)
 {
     uint64_t ms = loop_now_ms();
@@ -304,8 +304,9 @@ static bool note_request(struct subvolume *sub, const struct epoch *epoch)
     return allowed;
 }
 
-/* A request also passes if its epoch owns the volume and its shard has no owner on this disk yet.
- * owners_begin_change() then decides whether the shard may inherit the disk. */
+/* A request also passes if its epoch owns the volume's own directory (subvolume 0), and its shard
+ * has no owner on this disk yet. owners_begin_change() then decides whether the epoch becomes this
+ * disk's owner too (see inherit_owner()). */
 bool owners_note_request(struct subvolumes *disks, unsigned subvolume, const struct epoch *epoch)
 {
     struct owner owner;
@@ -366,12 +367,13 @@ void owners_each(struct subvolumes *disks, unsigned subvolume,
 /* --- Finding objects on a disk without an owner --- */
 
 /*
- * Returns true if a file at or below the directory entry `name` counts as an object. `inside` is
- * this function's result for the parent directory.
+ * Returns true if any file at or below the directory entry `name` would count as an object.
+ * `inside` is this function's result for the parent directory.
  *
  * Objects are stored below directories with names like "3e" or "sv00". Such a directory can be at
- * any depth, because the volume's URL may have had a path. A subvolume's lost+found is exempt,
- * because it belongs to the file system.
+ * any depth, because the volume's URL may have included a path prefix, as in http://host/data.
+ * Files in a subvolume's lost+found do not count, because that directory belongs to the file
+ * system.
  */
 static bool may_hold_objects(const char *name, bool inside, bool in_subvolume)
 {
@@ -413,9 +415,10 @@ static bool has_objects(int root, const char *path, unsigned depth, bool inside)
 
 /* --- Changes --- */
 
-/* Makes the owner of the volume the owner of this disk too. This happens at each shard's first
- * change to a subvolume that was just created, or to an empty disk that was just mounted. Returns
- * ST_NOT_LEADER if the disk belongs elsewhere, or has objects but no owner. */
+/* If the change's epoch owns the volume's own directory (subvolume 0), makes it an owner of this
+ * disk too. This happens at each shard's first change to a subvolume that was just created, or to
+ * an empty disk that was just mounted. Returns ST_NOT_LEADER if the disk's owners name another
+ * store or another place, or if the disk has objects but no owner. */
 static enum status inherit_owner(const struct owners_change *change, struct disk_owner *owners)
 {
     struct owner owner;
@@ -443,8 +446,9 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
 }
 
 /* Returns true if `file` was written by a request with an epoch. For other requests, writing.c puts
- * a leading '0' in the attribute that holds the creation time. A file without a creation time was
- * put there by other means, or is on a file system without extended attributes. */
+ * a leading '0' in the attribute that holds the creation time. Returns false if the file has no
+ * creation time, which means that larder did not write it or that the file system has no extended
+ * attributes. */
 static bool is_owned_object(int root, const char *file)
 {
     char path[PATH_LIMIT + 32];
@@ -678,8 +682,9 @@ enum status owners_release(struct subvolumes *disks, const struct owner_claim *c
 
 /* --- Shards that have left --- */
 
-/* Finds a departed shard whose owner must change, and stores its replacement in *next. Returns the
- * shard, or 0 if there is none. */
+/* Finds a shard that has left the store and whose owner entry must still be changed. Stores the new
+ * entry in *next. That is no owner if a remaining shard is using the disk, and otherwise the old
+ * owner marked as released. Returns the shard, or 0 if there is none. */
 static unsigned find_departed(struct disk_owner *owners, owners_has_left *has_left, void *arg,
                               struct owner *next)
 {

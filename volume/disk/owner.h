@@ -26,10 +26,15 @@
 struct subvolume;
 struct subvolumes;
 
-/* owners_note_request() notes that a request from `epoch` has arrived for one disk. It returns
- * false if another epoch owns the disk, and the request must then be refused. A request without an
- * epoch always passes. owners_note_health_check() notes a health check, which counts for all disks.
- * Neither function blocks. */
+/*
+ * owners_note_request() notes that a request from `epoch` has arrived for one disk. It returns
+ * false if the disk has owners but `epoch` is not one of them, and the request must then be
+ * refused. The exception is an epoch that owns the volume, if its shard has no owner on this disk
+ * yet. A request without an epoch always passes.
+ *
+ * owners_note_health_check() notes a health check, which counts for all disks. Neither function
+ * blocks.
+ */
 bool owners_note_request(struct subvolumes *disks, unsigned subvolume,
                          const struct epoch *epoch) MUST_CHECK;
 void owners_note_health_check(struct subvolumes *disks, const struct epoch *epoch);
@@ -58,8 +63,9 @@ void owners_stop_changes(struct subvolume *sub);
 
 /* A master's request to change the owner of a disk. */
 struct owner_claim {
-    struct owner owner;    /* the new owner; if its `store` is "", the owner is removed */
-    struct epoch epoch;    /* the sender; the current owner's claims need no further check */
+    struct owner owner; /* the new owner; if its `store` is "", the owner is removed */
+    /* the sender's epoch; if it already owns the disk, `expected` is not checked */
+    struct epoch epoch;
     struct epoch expected; /* the current owner as the master last saw it; empty if none */
     bool only_if_empty;    /* refuse the claim if the disk holds objects */
     unsigned shard;        /* 0 for a store without shards, which is treated as shard 1 */
@@ -73,8 +79,10 @@ enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
 
 /*
  * Releases all disks that the claim's epoch owns. They still belong to the store, and a master with
- * that store's index can claim them at once. If the claim's owner has no store, the ownership is
- * removed instead, along with that of inactive shards.
+ * that store's index can claim them at once.
+ *
+ * If claim->owner.store is "", the epoch's owner entry is deleted from those disks instead, and so
+ * are the entries of other shards that are not active.
  *
  * A failure on one disk does not stop the others from being released. The results are those of
  * owners_claim().
@@ -82,15 +90,20 @@ enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
 enum status owners_release(struct subvolumes *disks, const struct owner_claim *claim,
                            char why[OWNERS_WHY]) MUST_CHECK;
 
-/* owners_remove_departed() ends the epochs of shards that have left the store. It removes such an
- * owner only from disks that another shard is using, because a disk must still record which store
- * its objects belong to. It blocks if it has anything to change. `has_left` must not block. */
+/* owners_remove_departed() handles owners whose shard has left the store. If another shard is using
+ * the disk, such an owner is removed. Otherwise it is only marked as released, because a disk must
+ * still record which store its objects belong to. The function blocks if it has anything to change.
+ * `has_left` must not block. */
 typedef bool owners_has_left(void *arg, const char *store, unsigned shard);
 void owners_remove_departed(struct subvolumes *disks, owners_has_left *has_left, void *arg);
 
-/* Copies the disk's owner for this shard to *owner, and sets *active if that owner was seen within
- * the last second. Returns false if the shard has no owner there. *owner is then the owner of
- * another shard, or has no store. Never blocks. */
+/*
+ * Copies the disk's owner for this shard to *owner, and sets *active if that owner was seen within
+ * the last second. Never blocks.
+ *
+ * Returns false if the shard has no owner on the disk. The results then describe another shard's
+ * owner if there is one, and otherwise owner->store is "".
+ */
 bool owners_report(struct subvolumes *disks, unsigned subvolume, unsigned shard,
                    struct owner *owner, bool *active);
 
@@ -120,11 +133,11 @@ struct disk_owner {
 };
 void disk_owner_init(struct disk_owner *owner);
 void disk_owner_destroy(struct disk_owner *owner);
-/* Reads the owners from the disk whose directory is `root`. It does so only if the disk `is_new` or
- * the previous read failed. */
+/* Reads the owners from the disk whose directory is `root`. It does so only if this is the first
+ * check of that disk (`is_new`), or if the previous read failed. */
 void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root, bool is_new);
-/* Saves the epochs' numbers that have risen. Unless `now` is set, it does so only every few
- * seconds. */
+/* Saves each owner's epoch number if it has risen since the last save. Unless `now` is set, it does
+ * so only every few seconds, and only for an owner that has changed the disk recently. */
 void disk_owner_save(struct disk_owner *owners, int root, bool now);
 
 #endif

@@ -5,15 +5,16 @@
  * has not synced aa yet. The second finds aa/bb, writes its file there, syncs the file and aa/bb,
  * and responds with 201. A power failure now removes aa/bb, and with it an acknowledged object.
  *
- * So an operation that creates directories is in the list `creators` from before its first mkdir
- * until all of them are synced. Before any operation responds, it waits for the creators that may
- * have created part of its path. A creator syncs its directories even if its own work fails. If
- * that sync fails, the subvolume is marked as failed, and the waiters find out through
- * subvolume_failed().
+ * So an operation that creates directories joins the list `creators` before its first mkdir, and
+ * stays in it until all of those directories are synced. Before any operation responds, it waits
+ * for the creators that may have created part of its path. A creator syncs its directories even if
+ * its own work fails. If that sync fails, the subvolume is marked as failed, and the waiters find
+ * out through subvolume_failed().
  *
- * No wait is needed if the whole file system was synced (see disk_queue.h) after the file was put
- * into its directory. A symbolic link can lead to a directory on another file system, but no object
- * can be renamed into such a directory, so it is never `changed`.
+ * An operation need not wait if the whole file system was synced (see disk_queue.h) after its file
+ * was put into the directory. That is safe even if a symbolic link in the path leads to another
+ * file system. Renaming an object into such a directory fails, so `changed` is not set and the
+ * operation does not skip the wait.
  *
  * The list's lock is never held during disk I/O. An operation never waits while it is in the list,
  * so there can be no deadlock.
@@ -100,7 +101,7 @@ static void wait_for_others(const struct parents *p)
     (void)pthread_mutex_unlock(&lock);
 }
 
-/* Opens the directory that the first `len` bytes of the path name, or the subvolume's directory if
+/* Opens the directory named by the first `len` bytes of the path, or the subvolume's directory if
  * `len` is 0. Returns -1 and sets errno on failure. */
 static int open_prefix(const struct parents *p, size_t len)
 {

@@ -3,8 +3,8 @@
  * acknowledged.
  *
  * Syncing a directory does not make its own entry in its parent durable. So an operation that
- * creates directories syncs each of their parents. An operation that finds a directory that another
- * has just created waits until that has been done. Nothing is cached beyond that, so other
+ * creates directories syncs the parent of each. Any other operation that uses such a new directory
+ * waits until those syncs are done. The module does not remember which directories exist, so other
  * processes may remove directories at any time.
  */
 #ifndef LARDER_VOLUME_PARENTS_H

@@ -76,7 +76,7 @@ struct subvolume {
     uint64_t writes; /* number of calls of subvolume_note_written() */
     struct write_stamp stamp;
     bool stamping;           /* a thread is updating the stamp */
-    bool stamp_failed;       /* a failed update was logged; cleared when the stamp rises */
+    bool stamp_failed;       /* a failed update was logged; reset when the stamp rises again */
     uint64_t checking_since; /* loop_now_ms() when the current check began, or 0 */
     enum subvolume_state state;
 };
@@ -318,9 +318,10 @@ enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use, uint6
     return admit(sub, use, bytes, false);
 }
 
-/* Repeats the admission just before the disk is used. An admitted write waits for a hung disk
- * instead of failing, because its sender cannot start over. Such a write often resumes as soon as
- * the disk does, before the hung check has finished. */
+/* Repeats the checks of subvolume_admit() just before the disk is used. A write that has already
+ * been admitted waits for a hung disk instead of failing, because its sender cannot start over. It
+ * must also ignore a hung check, because the write often resumes as soon as the disk does, before
+ * that check has finished. */
 static enum status admit_again(struct subvolume *sub, enum subvolume_use use)
 {
     return admit(sub, use, 0, use == SUBVOLUME_WRITE);
@@ -509,9 +510,9 @@ void subvolume_recount_quarantined(struct subvolume *sub, int root)
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
-/* Publishes the result of a check that found the disk missing, unusable or unreadable. A directory
- * that was never created is not a problem, so a later problem with it is still logged as a new
- * one. */
+/* Publishes the result of a check that found the disk missing, unusable or unreadable. If the
+ * directory has simply never been created, `problem_logged` stays false, so that the first real
+ * problem is still logged as an error. */
 static void publish_absent(struct subvolume *sub, const struct check *check)
 {
     bool unreadable = check->result == IDENTITY_UNREADABLE;
@@ -634,8 +635,8 @@ static void test_read(const struct subvolume *sub)
     (void)close(fd);
 }
 
-/* Syncs a temporary file. A stalled disk gets no new objects, so only this sync can show that it
- * has recovered. */
+/* Syncs a temporary file to find out whether a stalled disk has recovered. Such a disk gets no new
+ * objects, so no other sync would show that. */
 static void probe_sync(struct subvolume *sub)
 {
     char name[SUBVOLUME_TEMP_NAME];
@@ -764,7 +765,8 @@ static enum status ensure_identity(struct subvolume *sub, int fd, const char *re
     return st;
 }
 
-/* Creates a subvolume's directory on the disk of the volume's own directory. */
+/* Creates the subvolume's directory in DIR. Nothing is mounted there yet, so the time that this
+ * takes counts against DIR's disk. */
 static enum status make_directory(const struct subvolume_home *home, const char *name)
 {
     struct stat dir;
@@ -822,8 +824,9 @@ bool subvolume_is_at(struct subvolume *sub, int root)
     return fstat(root, &directory) == 0 && is_known(sub, &directory, &has_id);
 }
 
-/* Verifies that the open directory is on the right disk. If that takes a new check, the operation
- * must pass admission again. */
+/* Verifies that the open directory is on the right disk. If it is not the directory that the last
+ * check found, the disk is checked again. That can change the state, so admit_again() is then
+ * repeated too. */
 static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
                           const char *request)
 {

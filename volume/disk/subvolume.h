@@ -85,8 +85,9 @@ void subvolume_free(struct subvolume *sub);
  * Checks the disk's identity, free space and mount flags. The first check of a disk also reads its
  * owners, removes the temporary files of earlier processes, and syncs it. Blocks.
  *
- * If another thread is checking the subvolume, or its disk hangs, the function returns false at
- * once unless `wait` is set. Only calls without `wait` make a test read and update the write stamp.
+ * With `wait`, the function first waits for any other thread that is checking the subvolume.
+ * Without `wait`, it returns false at once if there is such a thread or the disk hangs. Only a
+ * check without `wait` also tests the disk with an uncached read and updates the write stamp.
  */
 bool subvolume_check(struct subvolume *sub, bool wait);
 

@@ -86,8 +86,9 @@ static enum status open_dir(struct subvolumes *disks, char **error)
     return ST_OK;
 }
 
-/* Returns true if DIR is really a subvolume of another volume, whose .larder has an identity but no
- * lock file. Serving it would expose its objects under the wrong paths. */
+/* Returns true if DIR is really a subvolume of another volume. A subvolume's .larder has an
+ * identity but no lock file. Serving a subvolume as DIR would expose its objects under the wrong
+ * paths. */
 static bool is_a_subvolume(const struct subvolumes *disks)
 {
     return faccessat(disks->meta_fd, "id", F_OK, 0) == 0 &&
@@ -201,7 +202,8 @@ static enum status open_all(struct subvolumes *disks, char **error)
     return st;
 }
 
-/* Replaces the error with the cause and its remedy, if the file system shows one. */
+/* If the file system reveals why DIR is not writable, replaces *error with a message that gives
+ * that cause and its remedy. */
 static void add_advice(const char *dir, enum status st, char **error)
 {
     struct buf cause = BUF_INIT, remedy = BUF_INIT;

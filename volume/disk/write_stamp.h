@@ -5,8 +5,10 @@
  * in milliseconds. The volume raises it when it first sees the disk, and soon after objects are
  * written. A stamp is reported only once it is durable, so a crash cannot lower it.
  *
- * The disk never had a stamp between `found` and `first`. If a master remembers a stamp in that
- * range, the disk has lost part of its history.
+ * When the volume first sees a disk, it raises the stamp in one step from the value that it read
+ * (`found`) to a new one (`first`). So this copy of the disk never had a stamp between those two.
+ * If a master remembers such a stamp, that stamp came from a newer copy, and the disk has been
+ * rolled back.
  */
 #ifndef LARDER_VOLUME_WRITE_STAMP_H
 #define LARDER_VOLUME_WRITE_STAMP_H
@@ -20,11 +22,12 @@ struct disk_queue;
 
 /* A zeroed struct is the initial state. */
 struct write_stamp {
-    uint64_t found;                       /* the stamp that the disk came with, or 0 */
-    uint64_t first;                       /* the first stamp that this process wrote, or 0 */
-    uint64_t last;                        /* the current stamp */
-    uint64_t writes_covered, writes_seen; /* `writes` at the last raise and at the last update */
-    uint64_t tried_ms;                    /* loop_now_ms() of the last attempt to raise the stamp */
+    uint64_t found; /* the stamp that the disk came with, or 0 */
+    uint64_t first; /* the first stamp that this process wrote, or 0 */
+    uint64_t last;  /* the current stamp */
+    /* the `writes` argument at the last raise, and at the last call */
+    uint64_t writes_covered, writes_seen;
+    uint64_t tried_ms; /* loop_now_ms() of the last attempt to raise the stamp */
     uint64_t unsynced; /* the stamp that a failed attempt left in the file, or 0 */
 };
 

@@ -3,7 +3,8 @@
  * only they may make this volume copy a replica from another volume. These addresses count as
  * masters:
  * - All addresses of the hosts in --master.
- * - Without --master, the first host that ever assigned the volume its name, which only masters do.
+ * - Without --master, the first host that ever assigned the volume its name. Only masters assign
+ *   names.
  * - The masters of all shards, once a known master has sent their list.
  *
  * The module also tracks which masters are alive, from the health checks that they send twice a
@@ -48,8 +49,8 @@ void access_list_master(struct access_list *masters, size_t i, char address[ACCE
 
 /* Returns true if `peer` is a master, according to the addresses that are already known. */
 bool access_list_contains(struct access_list *masters, const char *peer) MUST_CHECK;
-/* Returns true if access_list_resolve_peer() would resolve the names now, so that an unknown peer
- * could still turn out to be a master. */
+/* Returns true if the masters' host names are due to be resolved again. Only then can
+ * access_list_resolve_peer() recognize a peer that access_list_contains() does not. */
 bool access_list_may_resolve(struct access_list *masters) MUST_CHECK;
 /* Like access_list_contains(), but resolves the names again for an unknown peer, because addresses
  * can change. That is skipped if it was done in the last few seconds or another thread is doing it.

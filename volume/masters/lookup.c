@@ -23,7 +23,7 @@
 
 enum {
     THREADS = 8,
-    TIMEOUT_MS = 2500,     /* below the timeout of a volume server that copies the file */
+    TIMEOUT_MS = 2500,     /* short, so that a volume that is copying the file does not time out */
     QUEUED_MAX_MS = 10000, /* after this wait, the file is served without a lookup */
     SKIP_MASTER_MS = 10000,
     SKIP_FILE_MS = 60000,
@@ -157,7 +157,7 @@ static int send_to(struct lookups *lookups, struct http_fetcher *fetcher, const 
         skip(lookups, hash, SKIP_MASTER_MS, status);
         log_event(LOG_WARN, "lookup",
                   "url=%.*s status=%d error=\"files without an MD5 attribute are not verified, "
-                  "because the master does not describe them\" advice=\"check that it responds, "
+                  "because the master does not supply their MD5\" advice=\"check that it responds, "
                   "has the same --secret, and is not an older release\"",
                   (int)len, url, status);
     }

@@ -21,9 +21,11 @@ struct lookup {
     struct store_object *object; /* receives the MD5 and the stored headers that it lacks */
     /* The result: */
     bool found;
-    bool failed;     /* No master gave a definite response, so a retry may succeed. */
-    bool has_size;   /* The index has a size. */
-    bool other_size; /* The index has a different size, possibly taken from a bad replica. */
+    bool failed;   /* No master gave a definite response, so a retry may succeed. */
+    bool has_size; /* The index has a size. */
+    /* The index's size differs from the file's. Either one may be wrong, because the master may
+     * have taken its size from a truncated replica. */
+    bool other_size;
     /* Private: */
     struct lookups *lookups;
     uint64_t queued_ms;

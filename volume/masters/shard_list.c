@@ -104,8 +104,8 @@ bool shard_list_admits(struct shard_list *shards, const struct owner_claim *clai
 /* --- Changing the list --- */
 
 /* Replaces the list, on the disk and in memory. An empty list removes the file. If the disk is
- * full, the new list applies until a restart. Its masters enter the access list only if it is
- * `trusted`. The caller holds `writing`. */
+ * full, the new list applies until a restart. `trusted` means that a known master sent the list,
+ * and only then are the masters in it added to the access list. The caller holds `writing`. */
 static enum status replace(struct shard_list *shards, const struct owner_list *list, bool trusted)
 {
     struct buf text = BUF_INIT, masters = BUF_INIT;
@@ -179,11 +179,13 @@ enum status shard_list_set(struct shard_list *shards, const char *text, const st
 {
     struct owner_list list;
     if (!owner_parse_list(&list, text)) {
-        (void)snprintf(why, OWNERS_WHY, "expected STORE NUMBER LAST NAME=host:port,... ...");
+        (void)snprintf(why, OWNERS_WHY,
+                       "invalid shard list; see larder-protocol(7) for its format");
         return ST_BAD_REQUEST;
     }
     bool known = secret_is_set() || access_list_resolve_peer(shards->masters, peer);
-    shard_list_enforce(shards); /* apply the old list first; the new one may reuse shard numbers */
+    /* apply the old list first; a shard that left may be in the new one */
+    shard_list_enforce(shards);
     (void)pthread_mutex_lock(&shards->writing);
     const char *refused = refusal(shards, &list, epoch);
     enum status st = refused ? ST_CONFLICT : replace(shards, &list, known);

@@ -18,8 +18,9 @@ struct shard_list;
 struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters) MUST_CHECK;
 void shard_list_free(struct shard_list *shards);
 
-/* Appends the list, if there is one, to `out`. Returns true if a known master should send the list
- * again, because the access list may lack its masters. */
+/* Appends the list, if there is one, to `out`. Returns true if no known master has sent the list
+ * since the process started. The access list may then lack the shards' masters, so a known master
+ * should be asked to send the list again. */
 bool shard_list_get(struct shard_list *shards, struct buf *out);
 
 /* Replaces the list with `text`, which the master with this epoch sent from `peer`. Returns

@@ -15,16 +15,16 @@
 struct backfills;
 struct block_reader;
 
-/* Creates a reader for an open object, which may block. The arguments must outlive the reader.
- * Returns NULL if there is no memory. */
+/* Creates a reader for an open object. This function may block. The arguments must outlive the
+ * reader. Returns NULL if there is no memory. */
 struct block_reader *block_reader_new(struct backfills *backfills, const struct store_op *op,
                                       const struct store_object *object) MUST_CHECK;
 /* Frees the reader. It may be called on an event loop, and accepts NULL. */
 void block_reader_free(struct block_reader *reader);
 
-/* Reads and verifies a range of the object, which blocks. The range must start on a block boundary
- * (CHECKSUM_BLOCK), and must end on one or at the end of the object. The bytes in `to` may be used
- * only if the result is CHECK_GOOD. */
+/* Reads and verifies a range of the object. The call may wait for the disk. The range must start on
+ * a block boundary (CHECKSUM_BLOCK), and must end on one or at the end of the object. The bytes in
+ * `to` may be used only if the result is CHECK_GOOD. */
 enum check_result block_reader_read(struct block_reader *reader, uint64_t offset, char *to,
                                     size_t len) MUST_CHECK;
 

@@ -20,8 +20,9 @@
 
 #define DIRECTORY ".larder/checksums"
 
-/* The first digit of a file's name selects one of 16 subdirectories. A single directory could not
- * hold the files of a large ext4 disk, and more would waste space in a small store. */
+/* The first hex digit of a file's name selects one of 16 subdirectories. On ext4, a single
+ * directory could not hold all the checksum files of a large disk. More than 16 subdirectories
+ * would waste space in a small store. */
 enum {
     SUBDIRECTORIES = 16,
     SUBDIRECTORY_LEN = sizeof DIRECTORY + 1,

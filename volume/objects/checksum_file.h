@@ -28,7 +28,8 @@ struct checksum_draft {
     bool failed;
 };
 
-/* Moves `output` to the draft if it has grown large, which bounds the memory for huge objects. */
+/* If `output` has grown large, appends it to the draft and empties it. This limits the memory that
+ * the checksums of a huge object take. */
 void checksum_file_spill(struct checksum_draft *draft, const struct store_op *op,
                          struct buf *output);
 /* Appends the rest of the output and makes the draft the checksum file of the object that `op`

@@ -97,8 +97,9 @@ int store_enter(const struct store_op *op, int use, struct subvolume **sub,
 enum status store_begin_change(const struct store_op *op, int root) MUST_CHECK;
 
 /* Reads the file's attributes, except for the Content-Type and the other stored headers. An
- * attribute that is unavailable or invalid is treated as absent. Returns an error only if a read
- * fails unexpectedly, for example with an I/O error. */
+ * attribute that is unavailable or invalid is left unset, and an invalid MD5 or size also sets
+ * `malformed`. An attribute that is empty or longer than 63 bytes just counts as missing. Returns
+ * an error only if a read fails unexpectedly, for example with an I/O error. */
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
                                   struct store_attributes *attributes) MUST_CHECK;
 
@@ -121,9 +122,10 @@ enum status store_open(const struct store_op *op, struct store_object *object) M
 bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
                        struct store_object *object) MUST_CHECK;
 
-/* Writes the MD5, size and stored headers in `object` to a file that lacked the MD5 attribute and
- * has been verified. It does nothing if the file has changed since it was opened, or cannot be
- * written. It does not use object->fd. */
+/* Restores the attributes of a file that lacked its MD5 attribute, using the MD5, size and stored
+ * headers in `object`. The caller must have verified the file against that MD5. The function does
+ * nothing if the file has changed since it was opened, or cannot be written. It does not use
+ * object->fd. */
 void store_restore_attributes(const struct store_op *op, const struct store_object *object);
 
 /* Removes an object durably. Returns ST_NOT_FOUND if the object did not exist, and its absence is

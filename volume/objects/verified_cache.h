@@ -44,7 +44,8 @@ bool verified_cache_attributes(struct verified_cache *cache, const struct verifi
  * lifetime. */
 void verified_cache_describe(struct verified_cache *cache, const struct verified_file *file,
                              const struct store_attributes *attributes);
-/* Removes the file's entry. Call this when the file's data has left the page cache. */
+/* Removes the file's entry. Call this when the file's data has left the page cache, because the
+ * data will then be read from the disk again and must be verified again. */
 void verified_cache_remove(struct verified_cache *cache, const struct verified_file *file);
 
 #endif

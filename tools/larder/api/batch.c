@@ -117,9 +117,10 @@ static void job_free(void *state)
     free(job);
 }
 
-/* Creates the thread's client when the thread gets its first item. A small operation then opens few
- * connections, and the threads wait for an unresponsive master in parallel. Aborts the operation
- * and returns false on failure. */
+/* Creates the thread's client when the thread gets its first item, so that a small operation opens
+ * few connections. Creating a client also probes the master. If that is unresponsive, the threads
+ * wait for it at the same time instead of one after another. Aborts the operation and returns false
+ * on failure. */
 static bool job_connect(struct batch_job *job)
 {
     if (!job->client) {

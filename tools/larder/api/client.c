@@ -95,7 +95,8 @@ static bool add_master(struct client *client, const char *text, size_t len)
     const char *why = client->count == MASTERS_MAX ? "at most 16 masters can be listed"
                                                    : address_parse(&address, text, len, 0);
     if (why) {
-        /* A password may contain a comma, so the rest of the list is redacted as a whole. */
+        /* The entry may be a URL whose password contains a comma. So the whole rest of the list is
+         * redacted, and not just this entry. */
         const char *shown = options_redact(text);
         output_error("'%.*s' is not a valid master address: %s. Use %sHOST:PORT",
                      (int)(shown == text ? len : strlen(shown)), shown, why, url_scheme());
@@ -355,9 +356,13 @@ static unsigned long shard_of_response(const struct client *client)
     return header ? strtoul(header, NULL, 10) : 0;
 }
 
-/* Sets `other` to the master that the last response redirects to. Returns false if that master does
- * not respond. `home` is the shard of the current master. A redirect within that shard names its
- * leader, which then also becomes the current master. */
+/*
+ * Sets `other` to the master that the last response redirects to. Returns false if that master does
+ * not respond.
+ *
+ * `home` is the shard of the current master. If the target is in that same shard, it is the shard's
+ * leader, and it also becomes the current master.
+ */
 static bool switch_shard(struct client *client, unsigned long home)
 {
     const struct http_call_spec health = {.method = "GET", .timeout_ms = PROBE_MS};
@@ -429,7 +434,8 @@ static enum status send_following(struct client *client, const struct http_call_
             st = follow_shards(client, spec, path);
             if (st != ST_SHARD_UNAVAILABLE || loop_now_ms() > until)
                 break;
-            /* The shards detect a failed master within seconds. */
+            /* Pause and start over. The shards detect a failed master within seconds, and then stop
+             * redirecting to it. */
             interrupt_sleep(ELECTION_PAUSE_MS);
             st = interrupt_seen() ? ST_CLOSED : ST_OK;
         }
@@ -499,8 +505,8 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
 {
     enum status st =
         client_request(client, "GET", client->sharded ? "/admin/status?own" : "/admin/status");
-    /* The access key lacks the admin permission. Followers redirect any POST to the leader, and
-     * this POST has no effect there. */
+    /* If the access key may not read the status, find the leader with a POST instead. Followers
+     * redirect any POST to the leader, and this one has no effect there. */
     if (!st && (client_status(client) == 401 || client_status(client) == 403))
         st = client_request(client, "POST", "/admin/health");
     struct json *json = st ? NULL : client_json(client);

@@ -73,8 +73,8 @@ enum status client_send_retrying(struct client *client, const struct http_call_s
 /* Returns whether a response to /admin/status came from the leader. A single master counts as the
  * leader. */
 bool client_is_leader(const struct json *status);
-/* Finds the leader, so that the next request goes directly to it. Changes nothing if there is only
- * one master. */
+/* Finds the leader, so that the next request goes directly to it. Changes nothing if the master is
+ * not part of a cluster. */
 void client_find_leader(struct client *client);
 
 /* --- The last response. These results are valid until the next request. --- */

@@ -208,8 +208,9 @@ static bool output_finish(struct output *output)
  * STALL_MS limits the time without data, and TRIES limits the attempts that make no progress. */
 enum { TRIES = 8, PAUSE_MS = 200, CONNECT_MS = 3000, STALL_MS = 20 * 1000, ETAG_SIZE = 100 };
 
-/* A volume server reads all of an object that has no block checksums before it responds. Each
- * timeout therefore doubles the next one, up to this many times. */
+/* If an object has no block checksums, the volume server reads all of it before it responds, which
+ * can take longer than STALL_MS. The limit is therefore doubled after each timeout, up to this many
+ * times. */
 enum { STALL_DOUBLINGS = 4 };
 
 enum get_outcome {
@@ -272,7 +273,7 @@ static bool is_lost(struct get *get)
  * replaced, so the data received so far is discarded. */
 static enum get_outcome get_locate(struct get *get)
 {
-    /* Either query gets a redirect even from a master that runs with --relay. */
+    /* With ?avoid or ?redirect, the master redirects even if it runs with --relay. */
     const char *query = get->avoid.len ? buf_text(&get->avoid) : "?redirect";
     enum status st;
     unsigned tries = 0;
@@ -284,8 +285,8 @@ static enum get_outcome get_locate(struct get *get)
     int http = st ? 0 : client_status(get->client);
     const char *location = http == 302 ? client_header(get->client, "Location") : NULL;
     if (!location) {
-        /* No replica is left, so the next attempt may use all of them again. Keep the error of the
-         * last replica, which is more useful than this 503. */
+        /* Every available replica has been tried. Clear `avoid`, so that the next attempt can try
+         * them again. Keep the error of the last replica, which is more useful than this 503. */
         if (http == 503 && get->why[0]) {
             buf_clear(&get->avoid);
             get->lost = get->received && is_lost(get);
@@ -414,8 +415,9 @@ static enum get_outcome get_fetch(struct get *get)
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&get->location),
                                         .headers = headers,
-                                        /* Do not sign the request: the URL has a ticket, or belongs
-                                         * to a fallback store. */
+                                        /* Do not sign the request. The URL either carries its own
+                                         * signature (a ticket), or points to the master's
+                                         * --fallback server. */
                                         .no_signing = true,
                                         .write = on_data,
                                         .arg = get,
@@ -491,8 +493,9 @@ static enum get_outcome get_once(struct get *get)
     return outcome;
 }
 
-/* Retries until the download succeeds, and prints an error if it does not. The attempts are
- * limited, so that a script does not hang if every replica is bad. */
+/* Retries until the download succeeds, and prints an error if it does not. It gives up after about
+ * TRIES attempts in a row that make no progress, so that a script does not hang if every replica is
+ * bad. */
 static bool get_all(struct get *get)
 {
     enum get_outcome outcome = GET_AGAIN;

@@ -20,7 +20,8 @@ struct download {
      * requests to a busy master are retried, and an interruption is not reported. */
     const char *name;
     int dir;
-    /* Retry only if the master does not respond, and not if it responds with an error. */
+    /* If `name` is set, retry only when the master does not respond, and not when it responds that
+     * it is busy (such as 503). */
     bool no_busy_retry;
     /* Fail if the object is not text, and filter control characters for a terminal. */
     bool text_only;

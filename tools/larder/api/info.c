@@ -291,16 +291,16 @@ bool info_is_elsewhere(const struct info *info)
            !same_strings(record->places, record->place_count, info->wanted, info->wanted_count);
 }
 
-/* The record's flag is needed because the replicas can be in all the wanted locations and still be
- * fewer than --replicas. */
+/* Comparing the locations is not enough. If the store has fewer usable volumes than --replicas, an
+ * object can be in every wanted location and still be under-replicated. */
 bool info_is_misplaced(const struct info *info)
 {
     const struct record *record = &info->record;
     return info_is_elsewhere(info) || (info_is_visible(record) && record->under_replicated);
 }
 
-/* `wanted` is not compared, because it changes whenever a volume goes up or down, even if the key
- * does not. */
+/* `wanted` is not compared, because it can change while the key does not, for example when a volume
+ * is added, drained or lost. */
 bool info_same(const struct info *a, const struct info *b)
 {
     const struct record *x = &a->record;

@@ -31,8 +31,8 @@ void info_free(struct info *info);
 /* Fetches a key's record into an initialized, empty `info`. Pending and deleted keys have records
  * too. Returns ST_NOT_FOUND if there is no record, and prints an error for any other failure. */
 enum status info_fetch(struct client *client, const struct key *key, struct info *info) MUST_CHECK;
-/* Like info_fetch(), but prints nothing, and returns whether it got the record. `*st` is ST_OK if
- * the master responded with an HTTP error. */
+/* Like info_fetch(), but prints nothing, and returns whether it got the record. If it returns false
+ * and `*st` is ST_OK, the master responded with an HTTP error; see client_status(). */
 bool info_fetch_quietly(struct client *client, const struct key *key, struct info *info,
                         enum status *st) MUST_CHECK;
 

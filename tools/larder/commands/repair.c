@@ -32,10 +32,11 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    /* The pause before a job is restarted, so that all shards learn that a move has ended. */
+    /* The pause before a job is restarted. If keys were moving between shards, it gives all shards
+     * time to learn that the move has ended. */
     RESTART_PAUSE_MS = 500,
-    /* How often the master may restart its count of replicas, which it does whenever a volume goes
-     * down or comes back. */
+    /* How many times the master may restart its count of replicas before the command gives up. The
+     * count restarts whenever a volume goes down or comes back. */
     RECOUNTS_MAX = 10
 };
 
@@ -182,8 +183,8 @@ static enum wait_result repair(struct repair_task *task)
             break;
         if (!state.sweep_keys && !info_confirm_empty(task->client, "repair"))
             return WAIT_STUCK;
-        /* The sweep does not flag keys with a replica on a disk that is down, but `below` includes
-         * them. */
+        /* The sweep does not flag keys with a replica on a disk that is down, but the master's
+         * count of under-replicated keys includes them. The larger number is printed. */
         uint64_t under_replicated = state.under_replicated > state.sweep_flagged
                                         ? state.under_replicated
                                         : state.sweep_flagged;
@@ -218,10 +219,10 @@ struct scan_totals {
 /*
  * A volume on which the scrub has been started.
  *
- * One poll cannot show that the scrub has finished, because it may take a moment to start, and the
- * volume server may restart in the middle. Only IDLE_POLLS idle polls in a row count as the end. A
- * volume is idle if it is not running the requested scrub (`forced`); `running` alone may refer to
- * its slow background scrub.
+ * A volume is idle if it is not running the requested scrub. Its slow background scrub does not
+ * count; see update_scan(). One idle poll does not show that the scrub has finished, because the
+ * scrub may take a moment to start, and the volume server may restart in the middle. Only
+ * IDLE_POLLS idle polls in a row count as the end.
  */
 struct volume_scan {
     const struct inventory_volume *volume;
@@ -293,11 +294,12 @@ static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
     char why[VOLUME_WHY];
     struct json *json = NULL;
     enum status st = ST_BAD_REQUEST;
-    /* An older master reports no kind or state. report_unavailable() has reported lost volumes. */
+    /* Skip the volume if the master is too old to report its kind or state. Also skip a lost
+     * volume, which report_unavailable() has already printed. */
     if (!*volume->kind || !*state || !strcmp(state, "lost"))
         return false;
     if (is_unavailable(state)) {
-        if (!scrub->incomplete) /* Otherwise report_unavailable() has printed it. */
+        if (!scrub->incomplete) /* If set, report_unavailable() has normally printed this. */
             output_error("%s is %s, so it is not scrubbed", name, state);
         scrub->incomplete = true;
     } else if (strcmp(volume->kind, "larder") != 0) {
@@ -321,7 +323,8 @@ static void update_scan(struct volume_scan *scan, const struct json *json)
                                         .corrupt = json_unsigned(json, "damaged"),
                                         .total = json_unsigned(json, "total_bytes_estimate"),
                                         .unreported = json_unsigned(json, "untold")};
-    /* The volume's slow background scrub also sets `running`, but not `forced`. */
+    /* The response has `running` set during any scrub, including the slow background one. It has
+     * `forced` set only during a requested scrub. */
     bool running = json_bool(json_member(json, "running"), false);
     bool forced = json_bool(json_member(json, "forced"), running);
     scan->failing_since_ms = 0;
@@ -330,8 +333,8 @@ static void update_scan(struct volume_scan *scan, const struct json *json)
 }
 
 /* Polls one volume. A volume that does not respond counts as still scrubbing until
- * RESPONSE_TIMEOUT_MS has passed. ST_NOT_FOUND ends the wait immediately, because it means that an
- * older version has replaced the server. */
+ * RESPONSE_TIMEOUT_MS has passed. ST_NOT_FOUND ends the wait immediately, because it means that the
+ * server was downgraded to a version that cannot scrub. */
 static void poll_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
                       struct volume_scan *scan)
 {
@@ -492,8 +495,9 @@ static enum wait_result wait_for_repairs(const struct repair_task *scrub)
     return end;
 }
 
-/* Runs `larder scrub`. The audit must run after the volumes have finished, so that it finds the
- * replicas that they have quarantined. */
+/* Runs `larder scrub`. With --wait, the audit starts after the volumes have finished, so that it
+ * finds the replicas that they have quarantined. Without --wait, the audit starts while they are
+ * still reading. */
 static enum wait_result scrub(struct repair_task *scrub)
 {
     enum wait_result end = report_unavailable(scrub) ? WAIT_DONE : WAIT_FAILED;
@@ -565,7 +569,7 @@ static const char repair_summary[] =
     "The master also does this automatically. Interrupting this command only stops the wait.\n\n"
     "Replicas on a volume or disk that is down are replaced only after the master's\n"
     "--down-after; until then, --wait reports them and fails. To find individual files that\n"
-    "are missing or corrupt, run 'larder scrub' instead, or run 'larder verify' first.\n"
+    "are missing or corrupt, run 'larder scrub' instead, or 'larder verify' before the repair.\n"
     "Exit status: 0 the repair has started (with --wait: every object has all its replicas),\n"
     "1 it failed, 2 usage error.";
 

@@ -41,7 +41,7 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
             continue;
         }
         enum status st = client_key_request(client, deletion->verb->method, &key, "");
-        /* A larder master never returns 200 or 202 here. */
+        /* A larder master reports success only with 204, so even 200 and 202 count as failures. */
         if (!st && client_status(client) == 204)
             continue;
         client_explain(client, st, deletion->verb->action, &key);

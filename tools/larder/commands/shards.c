@@ -25,7 +25,7 @@ struct removal {
     char *master;
     struct client *client;
     unsigned name;
-    uint64_t final_version; /* The version of the shard map from which the shard is absent. */
+    uint64_t final_version;        /* The first version of the shard map without the shard. */
     char last_reason[REASON_SIZE]; /* The reason for waiting that was printed last. */
 };
 
@@ -128,8 +128,8 @@ static bool start_removal(struct removal *removal)
 }
 
 /* Returns whether the shard is gone and every remaining shard has the final version of the shard
- * map. The master that responded then has that version too, even if it belongs to the removed
- * shard. */
+ * map. `shards` may come from a master of the removed shard. If this function returns true, that
+ * master has the final version too. */
 static bool has_ended(const struct removal *removal, const struct json *shards)
 {
     for (size_t i = 0; i < json_count(shards); i++) {

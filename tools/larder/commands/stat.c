@@ -121,8 +121,8 @@ static bool print_replicas(struct http_fetcher *fetcher, const struct inventory 
     (void)fflush(stdout); /* A volume server may take seconds to respond. */
     for (size_t i = 0; i < record->place_count; i++)
         probe_replica(fetcher, volumes, info, record->places[i], &replicas[i]);
-    /* If the sizes differ, the index cannot decide which is right, because its size may have come
-     * from the corrupt replica. */
+    /* If the replicas differ in size, do not compare them with the size in the index, because the
+     * index may have taken it from the corrupt replica. */
     bool differ = sizes_differ(replicas, record->place_count);
     bool ok = !differ;
     for (size_t i = 0; i < record->place_count; i++)
@@ -177,8 +177,8 @@ static void print_pending_work(const struct info *info)
 }
 
 /* Prints the error for a key that has no record. If the index was restored from a backup, the key
- * may exist anyway. Only an ordinary read distinguishes the two cases, by returning 503 instead of
- * 404. */
+ * may exist even though it has no record. Only an ordinary read reveals that uncertainty: it
+ * returns 503 instead of 404. */
 static void explain_missing(struct client *client, const char *master, const struct key *key)
 {
     struct client *reader = client_new(master);

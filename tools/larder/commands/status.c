@@ -107,9 +107,9 @@ static void add_repair(struct buf *out, const struct json *repair)
     }
 }
 
-/* Appends the number of keys, followed by one line for each number of available replicas. Lines for
- * under-replicated keys are marked. The master's highest category includes keys with more
- * replicas. */
+/* Appends the number of keys, followed by lines such as "2 replicas  15 keys", which group the keys
+ * by how many of their replicas are available. Lines for under-replicated keys are marked. The
+ * highest group that the master reports also includes all keys with more replicas. */
 static void add_census(struct buf *out, const struct json *census)
 {
     const struct json *copies = json_member(census, "copies");
@@ -467,8 +467,9 @@ int status_run(int argc, char **argv)
         "(wrong identity, or a duplicate of another volume). Disks can be stalled or given-up.\n"
         "'repair' is the queue of under-replicated keys, and 'sweep' scans the index for them.\n"
         "'audit' compares the index with the volumes. 'scrub' reads and checks a volume's files.\n"
-        "Exit status: 0 if nothing is refused, all volumes and disks are up, and no key is\n"
-        "under-replicated (with --json: if the master responds); 1 otherwise; 2 for a usage error.",
+        "Exit status: 0 if nothing is refused, all volumes are up, no disk is down or foreign,\n"
+        "and no key is under-replicated (with --json: if the master responds); 1 otherwise;\n"
+        "2 for a usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 0, show_status, &settings);
 }

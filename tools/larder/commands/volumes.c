@@ -157,8 +157,9 @@ static int64_t keys_left(void *arg, const struct wait_state *state, struct progr
  * Waits until the volume is empty, and returns whether it is.
  *
  * It also waits for the old replicas to be deleted. They stay for a while for readers that were
- * redirected to them, and unplugging the disk would cut those readers off. That wait may time out
- * because of work for other volumes that are offline, so a final count decides the result.
+ * redirected to them, and unplugging the disk would cut those readers off. This second wait ends
+ * when the master has no work left at all, so work for another volume that is offline can make it
+ * time out. A timeout is therefore not a failure, and a final count of the keys decides the result.
  */
 static bool wait_until_empty(struct change *drain)
 {
@@ -180,7 +181,7 @@ static bool wait_until_empty(struct change *drain)
                      "again, or add --stop to cancel it",
                      drain->name);
     if ((end != WAIT_DONE && end != WAIT_STUCK) || count_keys(drain) != 0)
-        return false; /* The reason has already been printed. */
+        return false; /* Any error has been printed, but a count above 0 has not. */
     say("no key has a replica on %s any more; remove it with 'larder remove-volume %s'\n",
         drain->name, drain->name);
     return true;

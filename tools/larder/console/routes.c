@@ -5,9 +5,10 @@
  *   GET  /keys?prefix=&start=   shows one page of a folder
  *   GET  /download?key=         sends an object as an attachment
  *   GET  /events?prefix=        forwards the master's ?watch stream
- *   POST a path in `changes`    performs the action and redirects to the overview
+ *   POST /repair, /scrub, ...   performs an action and redirects to the overview
  *
- * Keys are passed in the query, because browsers would resolve "." and ".." in a path.
+ * The table `changes` lists the actions. Keys are passed in the query, because browsers would
+ * resolve "." and ".." in a path.
  */
 #include "tools/larder/console/routes.h"
 

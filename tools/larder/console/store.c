@@ -3,8 +3,8 @@
  * requests, because each one remembers which master responded.
  *
  * Counting the keys on a draining volume requires a scan of the whole index. The count therefore
- * runs in the background, only while the overview is being viewed, and for at most one part in
- * COUNT_SHARE of the time.
+ * runs in the background, and only while the overview is being viewed. Pauses between counts limit
+ * it to 1/COUNT_SHARE of the time.
  */
 #include "tools/larder/console/store.h"
 
@@ -25,7 +25,8 @@
 enum {
     IDLE_MAX = 4,
     MASTER_MS = 10 * 1000,
-    /* The timeout for a scrub query. No further query starts after this long. */
+    /* The timeout for asking one volume for its scrub status. A survey also skips the remaining
+     * volumes once it has spent this long on such requests. */
     SCRUB_QUERY_MS = 1500,
     SCRUB_START_MS = 5 * 1000, /* The timeout for starting a scrub on one volume. */
     COUNT_SHARE = 10

@@ -28,7 +28,9 @@
 #include "tools/larder/terminal/interrupt.h"
 
 enum {
-    HEADERS_MAX = 64 * 1024, /* Browsers send the cookies of every port on localhost. */
+    /* The limit is high because browsers also send the cookies of all other servers on
+     * localhost. */
+    HEADERS_MAX = 64 * 1024,
     BODY_MAX = 4096,
     REQUEST_TIMEOUT_S = 10,
     WRITE_TIMEOUT_S = 120,

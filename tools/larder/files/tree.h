@@ -20,8 +20,9 @@ struct tree_entry {
 /* Called for each entry. Returns false to end the walk. */
 typedef bool tree_visit(void *arg, const struct tree_entry *entry);
 
-/* Visits everything below `top` except readable directories, in no particular order. Memory use
- * depends only on the depth of the tree. */
+/* Calls `visit` for everything below `top` that is not a directory, in no particular order. A
+ * directory is passed to `visit` only if it cannot be read. Memory use depends only on the depth of
+ * the tree. */
 void tree_walk(const char *top, tree_visit *visit, void *arg);
 
 /* Creates a directory and its parents, like `mkdir -p`. Returns its descriptor, or -1 with errno
@@ -40,7 +41,8 @@ int tree_enter(int top, const char *path, const char **name) MUST_CHECK;
 /* Returns the part of the path after the last '/', or the entire path if it has none. */
 const char *tree_name(const char *path);
 
-/* Returns whether the path is relative and has no ".", ".." or empty components. */
+/* Returns whether the path is relative and has no ".", ".." or empty components. A trailing '/' is
+ * allowed. */
 bool tree_is_normalized(const char *path);
 
 #endif

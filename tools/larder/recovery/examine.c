@@ -4,7 +4,8 @@
  * examine_compare() makes three checks:
  *
  * 1. Each replica in the record must exist, be intact, and match the others.
- * 2. No tombstone may cover the current version.
+ * 2. No tombstone may cover the current version, that is, record its generation or a later one as
+ *    deleted.
  * 3. Each file must be either a replica or on the record's garbage list. The garbage list accounts
  *    for the files of writes and deletions that are in progress.
  *
@@ -96,8 +97,8 @@ static void add_finding(struct comparison *comparison, enum problem problem, con
     va_end(args);
 }
 
-/* Checks a replica's size against its attribute, and its MD5 against the index. Returns true if
- * both match, and adds a finding otherwise. */
+/* Compares a replica's size with the size recorded in the file's extended attribute, and its MD5
+ * with the one in the index. Returns true if both match, and adds a finding otherwise. */
 static bool check_replica(struct comparison *comparison, const struct scan_file *file)
 {
     const char *md5 = comparison->record->md5;
@@ -129,8 +130,9 @@ static void check_against(struct comparison *comparison, const struct scan_file 
                     other->md5);
 }
 
-/* Returns the first of the replicas that match the most others. That replica is not necessarily
- * intact, but using it as the reference makes the output name the odd one out. */
+/* Returns the replica that matches the largest number of other replicas, or the first of them in a
+ * tie. That replica is not necessarily intact, but using it as the reference makes the output name
+ * the odd one out. */
 static const struct scan_file *most_common(const struct scan_file *const *files, size_t count)
 {
     const struct scan_file *best = NULL;

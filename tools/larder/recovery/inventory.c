@@ -306,8 +306,9 @@ static enum status check_exclusions(const struct inventory *inventory)
     return st;
 }
 
-/* Fails if the master reports a volume as foreign and gives a reason. Every object on such a volume
- * would otherwise be listed as a problem. Only the first foreign volume is reported. */
+/* Fails if the master reports a volume as foreign, because every object on that volume would
+ * otherwise be listed as a problem. Only the first such volume is reported. A foreign volume passes
+ * this check if the master gives no reason for its state. */
 static enum status check_owners(const struct inventory *inventory)
 {
     for (size_t i = 0; i < inventory->count; i++) {
@@ -398,7 +399,8 @@ enum {
     WEBDAV_WAIT_MS = 2500      /* Long enough for a running master to rewrite its owner file. */
 };
 
-/* Adds an epoch. Disks may report different numbers for the same epoch, and the highest is kept. */
+/* Adds an epoch. Each disk reports an epoch together with a sequence number of the index. If disks
+ * report different sequence numbers for the same epoch, the highest is kept. */
 static enum status add_epoch(struct inventory *inventory, const struct epoch *epoch)
 {
     for (size_t i = 0; i < inventory->epoch_count; i++)
@@ -483,9 +485,14 @@ static enum status read_shards(const struct probe *probe, const struct json *hea
     return st;
 }
 
-/* Reads the relevant owner files of a WebDAV volume, and appends their lines to `lines`. `before`
- * is NULL or holds the lines of an earlier call; an owner whose line has changed since then is
- * active. Returns true if any owner has not released the volume. */
+/*
+ * Reads the owner files of a WebDAV volume, and appends their lines to `lines`. If the inventory is
+ * for one shard, it reads only that shard's file. Otherwise, it reads the files of shard 1 and of
+ * every shard in `list`. Returns true if any owner has not released the volume.
+ *
+ * `before` is NULL or holds the lines of an earlier call. An owner whose line has changed since
+ * then is active.
+ */
 static bool read_owners(struct probe *probe, const struct owner_list *list, const char *before,
                         struct buf *lines)
 {
@@ -636,8 +643,8 @@ static enum status check_unlisted(const struct inventory *inventory)
 }
 
 /* The volumes are probed one at a time. Probing continues after a volume that is down, so that all
- * such volumes are reported together. It stops at a volume that is in use or belongs to another
- * store. */
+ * such volumes are reported together. It stops early if the first failure is a volume that is in
+ * use or belongs to another store. */
 enum status inventory_probe(struct inventory *inventory)
 {
     enum status first = check_exclusions(inventory);
@@ -675,8 +682,9 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
                     (!probed || !*reported->expected_identity ||
                      strcmp(probed->identity, reported->expected_identity) == 0);
         if (!probed) {
-            output_error("%s has the volume %s, which was not in the store's list; add it with "
-                         "'larder add-volume', and run this command again",
+            output_error("the master %s has the volume %s, which was not in the store's list when "
+                         "this command started; add it to the store with 'larder add-volume', and "
+                         "run this command again",
                          client_masters(client)[0], reported->name);
             st = ST_CONFLICT;
         }

@@ -21,7 +21,8 @@
 enum {
     TIMEOUT_MS = 5000,
     DEPTH_MAX = 16, /* The maximum depth of directories on a volume. */
-    /* The maximum number of update rounds. A volume that was just added may have a newer list. */
+    /* The maximum number of times that members_update() reads the lists. It reads them again after
+     * adding a volume, because that volume may have a newer list. */
     ROUNDS = 8
 };
 
@@ -179,8 +180,8 @@ static enum status remove_volume(struct client *client, const char *name)
 }
 
 /* Removes the volumes that the master has but the newest list does not. A volume stays, with a
- * warning, if it may have joined after the list was written. It also stays if --without names it,
- * because inventory_probe() rejects unknown names in that option. */
+ * warning, if it may have joined after the list was written. It also stays if --without names it.
+ * If it were removed, inventory_probe() would reject that option for naming an unknown volume. */
 static enum status remove_unlisted(struct client *client, const struct lists *lists)
 {
     const struct json *members = json_member(lists->newest, "volumes");

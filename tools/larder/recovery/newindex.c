@@ -314,7 +314,8 @@ enum status newindex_old_volumes(const struct newindex *index, struct inventory 
     return index->fresh ? ST_OK : read_old(index, read_volumes, inventory);
 }
 
-/* Sets the bool `to` if the index has any key. A key that has only work counts too. */
+/* Sets the bool at `to` if the index has any key. That includes a key that has no visible version
+ * but still has work for the janitor. */
 static enum status read_any_key(struct ldb_iter *iter, void *to)
 {
     bool *any = to;
@@ -440,7 +441,8 @@ static enum status put_number(struct newindex *index, const char *prefix, const 
     return put_text(index, prefix, name, text);
 }
 
-/* Writes the version and the work as two entries, as the master does. */
+/* Writes up to two entries, as the master does: one for the key's visible version, and one for the
+ * janitor's pending work. */
 enum status newindex_add(struct newindex *index, const struct key *key, const struct record *record)
 {
     struct buf value = BUF_INIT;
@@ -551,9 +553,9 @@ static enum status swap(struct newindex *index, char **old)
     return st;
 }
 
-/* Gives a rebuilt index a new ID, and a sequence number above any that the lost index can have
- * given to watchers (larder-files(5), 'Index'). For a restore, checkpoint_load.c takes care of
- * this. */
+/* Gives a rebuilt index a new ID and a sequence number. The number is the current time in
+ * microseconds, so that it is higher than any that `larder watch` clients received from the lost
+ * index (larder-files(5), 'Index'). For a restore, checkpoint_load.c takes care of this. */
 static enum status add_identity(struct newindex *index)
 {
     enum status st = put_text(index, INDEX_ID, "", index->id);

@@ -34,7 +34,8 @@ enum status newindex_restore(struct newindex **made, const char *dir) MUST_CHECK
 enum status newindex_old_volumes(const struct newindex *index,
                                  struct inventory *inventory) MUST_CHECK;
 
-/* Returns the load that receives a backup's entries. `index` owns it. */
+/* Returns the loader (checkpoint_load.h) to which a restore passes the backup's entries. `index`
+ * owns it. */
 struct checkpoint_load *newindex_load(struct newindex *index);
 
 /* Adds a key's record. An empty record adds nothing. Keys may be added in any order, but each only
@@ -44,16 +45,16 @@ enum status newindex_add(struct newindex *index, const struct key *key,
 /* Adds a volume with its name and address. `identity` is "" if the volume has none. */
 enum status newindex_add_volume(struct newindex *index, const char *name, const char *address,
                                 const char *identity) MUST_CHECK;
-/* Records the store's ID ("" if unknown), and the earlier epochs whose changes this index accounts
- * for (common/format/owner.h). */
+/* Records the store's ID ("" if unknown), and the epochs in which that store wrote to the volumes.
+ * A master needs these epochs to take over the disks with the new index (common/format/owner.h). */
 enum status newindex_add_owners(struct newindex *index, const char *store,
                                 const struct epoch *epochs, size_t count) MUST_CHECK;
-/* Adds volumes from the list that shards exchange, which has the form [[NAME,FACTS],...]. */
+/* Adds volumes from the list that shards exchange, which has the form [[NAME,FACTS],...]. FACTS is
+ * a string that holds the volume's index entry (larder-files(5), 'Index'). */
 enum status newindex_add_volume_list(struct newindex *index, const struct json *volumes) MUST_CHECK;
-/* Adds the shard map. Unless the map's standing is SHARD_NORMAL, also marks the index as
- * restored. */
+/* Adds the shard map. Unless map->state is SHARD_NORMAL, also marks the index as restored. */
 enum status newindex_add_map(struct newindex *index, const struct shard_map *map) MUST_CHECK;
-/* Returns the ID of a rebuilt index. It is not valid for a restore. */
+/* Returns the ID of a rebuilt index. Do not call this for a restore. */
 const char *newindex_id(const struct newindex *index);
 
 /* Makes the new index durable and moves it to DIR. Sets *old to the old index's new path, which the

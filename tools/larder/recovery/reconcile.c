@@ -201,8 +201,9 @@ static enum status stop_writes(struct client *client)
     return post(client, "/admin/reconcile?begin", NULL, "stop writes");
 }
 
-/* Returns the name of a target shard that has not yet recovered its positions (see shard_map.h) or
- * received the first shard's volume list. Returns 0 if all targets are ready. */
+/* Returns the number of a target shard that is not ready, or 0 if all are ready. A shard is ready
+ * once it has determined which keys it owns (SHARD_PLACED in shard_map.h), and has the same volume
+ * list as the first shard. */
 static unsigned find_unready(const struct reconciler *reconciler)
 {
     const struct topology *topology = reconciler->options.topology;
@@ -216,8 +217,9 @@ static unsigned find_unready(const struct reconciler *reconciler)
     return 0;
 }
 
-/* Waits until every target shard has determined which keys it owns. It then repeats ?begin, so that
- * each master records the owners of any volumes that it has added in the meantime. */
+/* Waits until every target shard has determined which keys it owns. A master may have added volumes
+ * in the meantime. So this function then calls stop_writes() again, which makes each master record
+ * the owners of those volumes too. */
 static enum status wait_for_positions(struct reconciler *reconciler)
 {
     const struct reconcile_options *options = &reconciler->options;
@@ -240,8 +242,9 @@ static enum status wait_for_positions(struct reconciler *reconciler)
     return st;
 }
 
-/* Writes are stopped on all targets before waiting for any of them, because a destination shard
- * derives its positions from those of its source shards. */
+/* Writes are stopped on all targets before this function waits for any of them. If keys were moving
+ * between shards, a destination shard needs its source shards to tell it how far the move had
+ * got. */
 enum status reconcile_begin(struct reconciler **created, const struct reconcile_options *options)
 {
     *created = NULL;

@@ -6,7 +6,8 @@
  * chooses a version and makes each file either a replica or garbage.
  *
  * Every file must end up in the record, or it would never be removed from its disk. The exception
- * is a key without any intact replica, for which only obsolete files become garbage.
+ * is a key without any intact replica. Its files become garbage only if they are known to have been
+ * deleted or overwritten, so some may be left out of the record.
  *
  * When in doubt, the code keeps information rather than dropping it. The janitor corrects a record
  * that lists a nonexistent file. By contrast, an omitted location loses a replica, and an omitted
@@ -171,10 +172,14 @@ static bool contradicts(const struct scan_file *file, const struct scan_file *ch
 
 /* --- Reuse of generation 0 --- */
 
-/* The amount by which a volume's clock may lag behind the master's. If this is too small, an
- * acknowledged object can be lost. If it is too large, a deleted object can reappear if it was
- * written just before the backup and has no tombstone. Synchronized clocks differ by much less than
- * this. */
+/*
+ * The amount by which a volume's clock may lag behind the master's. Synchronized clocks differ by
+ * much less than this.
+ *
+ * If the value is too small, a new object can be mistaken for an old one, and an acknowledged write
+ * can be lost. If it is too large, a file written just before the backup can be mistaken for a new
+ * object. A deleted object without a tombstone could then reappear.
+ */
 enum { CLOCK_SKEW_MS = 10 * 1000 };
 
 /* Returns whether the file may have been created after the time `made_ms`. A key that has been
@@ -283,8 +288,9 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     record->naming = resolution->none_intact    ? chosen->naming
                      : mkv_names > larder_names ? NAMING_MKV
                                                 : NAMING_LARDER;
-    /* A key that was deleted and written again can have the same generation and MD5 but different
-     * stored headers. Only a replica that predates the earlier index rules that out. */
+    /* A key that was deleted and written again can have the same generation and MD5 as before, but
+     * different stored headers. So the headers must be read again, unless some replica is older
+     * than the earlier index. */
     resolution->reread = chosen->md5[0] && info_is_visible(resolver->known);
     for (size_t i = 0; i < version->count; i++)
         resolution->reread &= is_newer(&version->files[i], resolver->options.index_ms);
@@ -341,9 +347,10 @@ static enum status apply_tombstones(const struct resolver *resolver, const struc
     return st;
 }
 
-/* Sets the state of a key that has no visible version. If the earlier index had a version and older
- * files remain, a tombstone covers them until they are removed. A tombstone is dropped if there is
- * no garbage and no volume holds it. */
+/* Sets the state of a key that has no visible version. If the earlier index had a version and the
+ * key still has garbage, the record gets a tombstone, which keeps those files from counting as a
+ * version until they are removed. The record needs no tombstone if there is no garbage and no
+ * volume holds one. */
 static void set_absent(const struct resolver *resolver, struct record *record)
 {
     if (!record->has_tombstone && record->garbage.count && info_is_visible(resolver->known)) {
@@ -398,8 +405,9 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
         if (!is_excluded(resolver, place))
             continue;
         st = record_add_garbage(record, record->tombstone, NAMING_LARDER, place);
-        /* Only generation 0 can have a minikeyvalue name, and the garbage list has one entry per
-         * location and generation. */
+        /* The volume may also have a file with a minikeyvalue name, which only generation 0 can
+         * have. If the tombstone's generation is 0, that file cannot be added as well, because the
+         * garbage list allows only one entry per location and generation. */
         if (!st && record->tombstone > 0 && !name_is_same_in_both(key))
             st = record_add_garbage(record, 0, NAMING_MKV, place);
     }
@@ -412,7 +420,8 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
  * - A replica of the visible version stays a replica. Other replicas become garbage.
  * - Garbage stays garbage, unless it has the visible generation. Such a file was being written when
  *   the index was saved, and may be a replica by now.
- * - A location that held a tombstone becomes one that may hold a tombstone.
+ * - A location that had a tombstone file, or may have had one, is added to the record's `maybes`,
+ *   so that the janitor later asks it to remove that file.
  */
 static enum status keep_excluded(const struct resolver *resolver, const struct record *known,
                                  struct record *record)

@@ -6,9 +6,10 @@
  * 2. Of the remaining generations, the highest with an intact replica is the visible version. Files
  *    of other generations are garbage. A replica is corrupt if its size differs from its size
  *    attribute, or if it is empty and has no such attribute.
- * 3. If the version's replicas differ, the majority decides. Replicas without an MD5 count only if
- *    none has one. A tie goes to the newer content, and then to placement order. The losing
- *    replicas are corrupt and become garbage. The majority also decides the naming scheme.
+ * 3. If the version's replicas differ, the majority decides. Replicas without an MD5 get a vote
+ *    only if no replica has an MD5. A tie goes to the newer content, and then to placement order.
+ *    The losing replicas are corrupt and become garbage. The majority also decides whether the
+ *    record uses larder's or minikeyvalue's file names (the naming scheme).
  * 4. The object is unlinked if any of its replicas is marked as unlinked.
  * 5. Replica locations are listed in placement order. The object is under-replicated if they are on
  *    fewer volumes than --replicas.
@@ -33,8 +34,10 @@
  *   any volume, a generation 0 file that is newer than the earlier index is therefore a new object,
  *   and the earlier record does not apply to it.
  *
- * A replica that was moved after the backup also looks new. WebDAV volumes do not record unlinks,
- * so an unlinked object on them becomes live again if all its replicas have moved.
+ * The last rule has a limitation. Moving a replica creates a new file. If all replicas of a
+ * generation 0 object were moved after the backup, it is mistaken for a new object, and the earlier
+ * index's unlinked state is ignored. WebDAV volumes do not record that state either, so an unlinked
+ * object on them becomes live again.
  */
 #ifndef LARDER_TOOLS_RESOLVE_H
 #define LARDER_TOOLS_RESOLVE_H
@@ -79,7 +82,9 @@ struct resolution {
     enum resolve_change change; /* The change. It is set only if there is an earlier index. */
     unsigned corrupt;           /* The number of corrupt replicas of the chosen version. */
     bool conflict;              /* Whether replicas that appear intact differ in MD5 or size. */
-    bool reread; /* Whether the earlier index may have the stored headers of a different object. */
+    /* Whether the master must discard the key's stored headers and read them from a volume again,
+     * because those in the earlier index may belong to a different object. */
+    bool reread;
     bool fell_back; /* Whether a newer version was skipped because all its replicas are corrupt. */
     bool none_intact; /* Whether even the chosen version has no intact replica. */
     /* Whether the key's newest version is in quarantine. The key may have been deleted since, but

@@ -323,7 +323,8 @@ enum status scan_next(struct scan_reader *reader, struct scan_group *group)
     return check_read(st ? st : read_group(reader, group));
 }
 
-/* This moves the iterator, so a later scan_next() on the same reader continues after `key`. */
+/* This moves the iterator. If scan_next() has already been used on this reader, its next call
+ * continues after `key`. */
 enum status scan_lookup(struct scan_reader *reader, const struct key *key, struct scan_group *group)
 {
     group->key = *key;

@@ -50,8 +50,9 @@ static void count_braces(struct parser *parser, char c)
         parser->depth--;
 }
 
-/* Parses a complete item and passes it to visit(). The path supplies only the key, because a
- * tombstone always has the name of generation 0. Items that do not belong to a key are skipped. */
+/* Parses a complete item and passes it to visit(). Only the key is taken from the item's path,
+ * because a tombstone's file name does not contain its generation. Items that do not belong to a
+ * key are skipped. */
 static void parse_item(struct parser *parser)
 {
     struct json *item =

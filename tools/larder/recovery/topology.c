@@ -170,10 +170,14 @@ enum status topology_require_all(struct topology *topology, struct client *clien
     return ST_SHARD_UNAVAILABLE;
 }
 
-/* Masters with an outdated shard list would take over the keys of any shard that joined later. Two
- * differences are harmless. First, the volumes' list may be one version ahead if it has the same
- * number of shards, because the masters will create that version again. Second, a master needs no
- * map if shard 1 is the only shard left. */
+/*
+ * Masters with an outdated shard list would take over the keys of any shard that joined later. Two
+ * cases are harmless:
+ *
+ * - The volumes' list is one version ahead, but has the same number of shards. No shard has been
+ *   added or removed, and the masters will create that version themselves.
+ * - The master has no shard map, and the volumes' list contains only shard 1.
+ */
 enum status topology_check(const struct topology *topology, const struct owner_list *list)
 {
     const struct shard_map *map = topology->map;

@@ -51,9 +51,10 @@ static inline bool topology_is_current(const struct shard_report *report)
 /* Turns topology->map into the map of `shard`, whose new index has the ID `id`. The map is
  * SHARD_STALE until topology_announce() succeeds. */
 void topology_act_as(struct topology *topology, unsigned shard, const char *id);
-/* Announces the shard's new incarnation to all other shards, which reject its old index from then
- * on. It recovers the shard's positions from their responses, and makes the map SHARD_NORMAL. Call
- * topology_act_as() first. Prints an error on failure. */
+/* Tells all other shards that this shard has a new index, so that they reject its old index from
+ * then on. Their responses show how far any move of keys had got, and so which keys the shard owns.
+ * This function stores that in the map, and sets its state to SHARD_NORMAL. Call topology_act_as()
+ * first. Prints an error on failure. */
 enum status topology_announce(struct topology *topology) MUST_CHECK;
 
 #endif

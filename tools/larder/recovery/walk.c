@@ -3,12 +3,12 @@
  *
  * A replica's path within its location is aa/bb/NAME, in which aa and bb are pairs of hex digits.
  * The calling thread first reads each location's tombstones, quarantine list and top directory.
- * Worker threads then walk the aa directories. These are sorted by name rather than by location,
+ * Worker threads then walk the aa directories. They take 00/ of every location, then 01/ and so on,
  * which keeps all disks busy at the same time.
  *
- * Most bb directories hold only a few files, so a request for each would be slow. A larder volume
- * server includes their listings in that of aa, as long as that is cheap. The remaining directories
- * are listed individually.
+ * Most bb directories hold only a few files, so a request for each would be slow. When a larder
+ * volume server lists an aa directory, it therefore also returns the contents of as many bb
+ * directories as it can list cheaply. The remaining directories are listed individually.
  *
  * A directory may disappear during the walk, because clients keep deleting. That is an error only
  * for the top directory of a location, because it means that a disk has gone.
@@ -42,8 +42,9 @@ enum {
     DIRECTORY_MAX = 4096
 };
 
-/* The path lengths of a location's top directory ("") and of an "aa/" directory. Longer paths hold
- * replicas, and the subdirectories into which long names are split. */
+/* The length of a directory's path shows its level: 0 for a location's top directory (""), and 3
+ * for "aa/". A longer path is either "aa/bb/", which holds replicas, or a directory below it, which
+ * is part of a long file name that had to be split. */
 enum { AT_PLACE = 0, AT_AA = 3 };
 
 /* An "aa/" directory, which is the unit of work for a thread. */

@@ -49,8 +49,9 @@ bool arguments_folder(const char *text, bool raw, struct buf *out) MUST_CHECK;
 /* Returns whether the text ends in '/'. */
 bool arguments_is_folder(const char *text);
 
-/* Checks a destination in the store. Unless `raw` is set, it rejects one that looks like a local
- * path or a URL, because browsers, curl and `get -r` could not read the resulting keys. */
+/* Checks a destination in the store. Unless `raw` is set, it rejects one that contains "//" or a
+ * component "." or "..", as in "./photos" or a URL. Browsers, curl and `get -r` could not read the
+ * resulting keys. */
 bool arguments_check_destination(const char *text, bool raw) MUST_CHECK;
 
 /* Joins `prefix` and `rest` into a key. Returns NULL on success, or the reason why no object can be

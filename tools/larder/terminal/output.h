@@ -102,7 +102,7 @@ void progress_text(struct buf *out, const struct progress_figures *figures);
 /* Appends a number with commas between thousands. */
 void progress_number(struct buf *out, uint64_t number);
 
-/* Appends a size with at most three digits, such as "512B" or "1.5G", like `ls -h`. */
+/* Appends a size in a short form, such as "512B" or "1.5G", like `ls -h`. */
 void progress_bytes(struct buf *out, uint64_t bytes);
 
 /* Appends `text`, replacing each '#' with the next of `numbers`. A '~' becomes a plural "s", or

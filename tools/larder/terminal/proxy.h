@@ -23,9 +23,9 @@ bool proxy_sent_error(const struct http_fetcher *fetcher);
 /* Returns whether the request failed at the proxy, so that the server may well be running. */
 bool proxy_is_at_fault(const char *why);
 
-/* Returns ". " and a sentence to append to the error message if the request failed at the proxy,
- * or if a direct connection failed while http_proxy or a similar variable is set. Otherwise it
- * returns "". The text never contains a password. */
+/* Returns advice to append to an error message, or "" if there is none. There is advice if the
+ * request failed at the proxy, or if a direct connection failed while http_proxy or a similar
+ * variable is set. The advice starts with ". ", and never contains a password. */
 const char *proxy_advice(const char *why);
 
 #endif
