@@ -71,9 +71,9 @@ struct owner_claim {
     unsigned shard;        /* 0 for a store without shards, which is treated as shard 1 */
 };
 enum { OWNERS_WHY = 2 * VOLUME_NAME_MAX + 256 };
-/* Applies a claim to one disk. After ST_OK, the new owner is durable and all changes of the
- * previous owner have ended. After ST_CONFLICT, nothing has changed and `why` holds a message.
- * Blocks. */
+/* Applies a claim to one disk. After ST_OK, all changes of the previous owner have ended, and the
+ * new owner is durable unless the disk is too full to record it. After ST_CONFLICT, nothing has
+ * changed and `why` holds a message. Blocks. */
 enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
                          const struct owner_claim *claim, char why[OWNERS_WHY]) MUST_CHECK;
 

@@ -161,7 +161,7 @@ static void finish_text(const struct verify *verify, bool complete)
     struct buf text = BUF_INIT;
     progress_counts(&text, "# key~, # file~, # byte~; ",
                     (uint64_t[]){verify->keys, verify->found.files, verify->found.bytes});
-    buf_adds(&text, verify->deep ? "every replica was read; " : "");
+    buf_adds(&text, verify->deep && complete ? "every replica was read; " : "");
     if (verify->found.strays)
         progress_counts(&text, "# stray file~; ", (uint64_t[]){verify->found.strays});
     if (verify->found.unreadable)

@@ -7,6 +7,7 @@
  * index to count those records, so the command pauses between counts. The length of the repair
  * queue would be cheaper to get, but it includes only the keys that the master has found so far.
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -180,8 +181,12 @@ static bool wait_until_empty(struct change *drain)
         output_error("interrupted; the master continues the drain. Run 'larder drain %s' to wait "
                      "again, or add --stop to cancel it",
                      drain->name);
-    if ((end != WAIT_DONE && end != WAIT_STUCK) || count_keys(drain) != 0)
-        return false; /* Any error has been printed, but a count above 0 has not. */
+    int64_t left = end == WAIT_DONE || end == WAIT_STUCK ? count_keys(drain) : -1;
+    if (left > 0)
+        output_error("%" PRId64 " keys still have a replica on %s; run the command again", left,
+                     drain->name);
+    if (left != 0)
+        return false;
     say("no key has a replica on %s any more; remove it with 'larder remove-volume %s'\n",
         drain->name, drain->name);
     return true;
