@@ -47,8 +47,8 @@
 
 enum {
     DRAIN_POLL_MS = 10,
-    SCRUB_STOP_MS = 3000,   /* longer than a request to a master for an MD5 */
-    STAMP_STOP_MS = 3000,   /* extra time for a check that is syncing a write stamp */
+    SCRUB_STOP_MS = 3000,   /* wait for the scrub to stop; exceeds the timeout of an MD5 lookup */
+    STAMP_STOP_MS = 3000,   /* extra wait for a check that is syncing a stamp (write_stamp.h) */
     CHECKS = 64,            /* limit on concurrent checks; each hung disk occupies one */
     CHECK_EVERY_MS = 1000,  /* interval between checks */
     CHECK_SLOW_MS = 2000,   /* a check that runs this long no longer delays the next one */

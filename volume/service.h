@@ -42,10 +42,10 @@ struct service {
     struct lookups *lookups;     /* asks masters about files without an MD5 attribute */
     struct shard_list *shards;
     struct scrub *scrub;
-    struct verified_cache *verified; /* objects that were verified recently */
-    struct backfills *backfills;     /* block checksums that are being computed for readers */
-    struct memory_budget *budget; /* limits memory for responses that are not in the page cache */
-    struct buffer_pool *chunks;   /* buffers for uploads */
+    struct verified_cache *verified;  /* objects that were verified recently */
+    struct backfills *backfills;      /* block checksums that are being computed for readers */
+    struct memory_budget *budget;     /* limits the memory for GET buffers and for batches */
+    struct buffer_pool *chunks;       /* buffers for uploads */
     const struct service_lane *lanes; /* the first lane of the list */
     struct service_counters counters;
     struct fence fence;  /* refuses changes from former leaders */

@@ -146,9 +146,9 @@ static void count_on_same_disk(void *arg, struct subvolume *sub)
         subvolume_note_written(sub, w->written - w->counted);
 }
 
-/* Updates the free space and starts writeback. Free space is measured only once per second, so a
- * large object is counted while it grows, on every disk that shares its file system. Otherwise,
- * fast writers could use up the reserve between two measurements. */
+/* Updates the free space and starts writeback. Free space is measured only once per second, and
+ * fast writers could use up the reserve between two measurements. So while a large object is being
+ * written, its bytes are subtracted from the free space of every disk on the same file system. */
 static enum status after_write(struct writing *w)
 {
     if (w->written - w->counted >= WRITEBACK_BYTES) {
@@ -225,10 +225,14 @@ static enum status set_headers(struct writing *w, const char *headers)
     }
 }
 
-/* Sets all attributes, in an order that is tuned for ext4. A 256-byte inode has space for the size
- * and the creation time, and only the MD5 goes to a separate block. If the MD5 came first, the
- * other two would go to that block one at a time. Because ext4 shares identical attribute blocks
- * between files, that order would allocate and free an extra block for each file. */
+/*
+ * Sets all attributes, in an order that is tuned for ext4. A 256-byte inode has space for the size
+ * and the creation time, so only the MD5 goes to a separate block.
+ *
+ * If the MD5 came first, it would fill the inode, and the other two would go to the separate block
+ * one at a time. ext4 would allocate a block for the size. Adding the creation time could then make
+ * that block identical to another file's, so ext4 would share the other block and free the new one.
+ */
 static enum status set_attributes(struct writing *w, const struct writing_end *end)
 {
     char number[32];

@@ -45,7 +45,8 @@ struct writing_end {
     const char *expected; /* Input: the expected MD5 in hexadecimal, or NULL. */
     char md5[MD5_HEX + 1]; /* Output: the MD5 of the data. */
     bool replaced;         /* Output: true if an existing object was replaced. */
-    /* Output: the identity of the new file. Its inode is 0 if the identity is not certain. */
+    /* Output: identifies the new file for the verified cache. Its inode is 0 if the file could not
+     * be identified, for example because another write has already replaced it. */
     struct verified_file stored;
 };
 
@@ -71,7 +72,8 @@ struct writing_item {
 };
 
 /* writing_finish_many() is like writing_finish() for up to WRITING_MANY objects, each of which gets
- * its own result. If they are on one file system, two syncs can cover all of them. */
+ * its own result. If they are on one file system, they can share one sync for the files and one for
+ * the directories. */
 enum { WRITING_MANY = 64 };
 void writing_finish_many(struct writing_item *list, unsigned count);
 

@@ -115,7 +115,9 @@ static uint64_t device_id(dev_t device)
     return hash_bytes((uint64_t)device, text, len > 0 ? (size_t)len : 0);
 }
 
-/* Appends two JSON members: `name`, with the owner in the format of the owner file, and "heard". */
+/* Appends two JSON members. The first is called `name`, and holds the owner in the format of the
+ * owner file. The second, "heard", is true if the owner has sent a request within the last
+ * second. */
 static void add_owner(struct buf *text, const char *name, const struct owner *owner, bool heard)
 {
     struct buf line = BUF_INIT;
@@ -128,7 +130,9 @@ static void add_owner(struct buf *text, const char *name, const struct owner *ow
     buf_free(&line);
 }
 
-/* The distinct epochs that own at least one disk, each with the highest number seen for it. */
+/* The distinct epochs that own at least one disk. An epoch carries the number of the last durable
+ * change to its index (volume/disk/owner.h). If the disks record different numbers for an epoch,
+ * the highest is kept. */
 struct epoch_set {
     struct seen_epoch {
         unsigned shard;
@@ -234,9 +238,9 @@ static void add_health(void *arg, struct subvolume *sub)
     }
 }
 
-/* Advertises support for batches, and includes the part of the request's path that precedes
- * /admin/. The requests in a batch bypass a proxy that rewrites paths, so the master must be able
- * to detect such a proxy. */
+/* Appends "batch_base", which announces support for batches. Its value is the part of this
+ * request's path that precedes /admin/. The master uses it to detect a proxy that rewrites paths,
+ * because such a proxy would not rewrite the paths inside a batch. */
 static void add_base_path(struct buf *text, const struct http_request *req)
 {
     size_t len;
@@ -366,7 +370,8 @@ static bool read_claim(const struct http_request *req, struct claim_request *req
     claim->only_if_empty = http_request_header(req, "Larder-Empty") != NULL;
     request->releases = gone || (owner && strcmp(owner, "none") == 0);
     if (gone)
-        /* Any non-empty name keeps the disks assigned to their store. */
+        /* After `gone`, the disks still belong to their store. owners_release() only checks that
+         * this name is not empty, so a placeholder is enough. */
         claim->owner.store[0] = '-';
     return owner && (request->releases || owner_parse(&claim->owner, owner)) &&
            (!saw || owner_parse_epoch(&claim->expected, saw)) && epoch_header &&

@@ -48,7 +48,8 @@ static void delete_with_tombstone(void *arg)
 {
     struct delete_request *del = arg;
     enum status st = tombstone_put(&del->flow.op, &del->key, del->generation);
-    /* A temporary file or directory vanished, so no tombstone was written. */
+    /* Here ST_NOT_FOUND means that a temporary file or directory vanished, and no tombstone was
+     * written. It must not be mistaken for a missing object below. */
     if (st == ST_NOT_FOUND)
         st = ST_IO;
     if (!st)

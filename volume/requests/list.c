@@ -30,7 +30,8 @@ struct list {
     struct flow flow;
     enum list_kind kind;
     enum listing_form form; /* Used only for LIST_DIRECTORY. */
-    /* `kind` selects one of the next three members, which is created for the first piece. */
+    /* Only one of the next three members is used, depending on `kind`. The first call of
+     * list_fill() creates it. */
     struct listing *listing;
     struct tombstone_walk *tombstones;
     struct quarantine_walk *quarantine;

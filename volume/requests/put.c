@@ -309,7 +309,7 @@ static void put_written(void *arg)
 {
     struct put *put = arg;
     put->working = false;
-    drop_chunk(put, &put->flushing); /* A client that pauses now does not tie up this chunk. */
+    drop_chunk(put, &put->flushing); /* Release it now, in case the client pauses. */
     if (put->failure || put->flow.result)
         put_fail(put, put->failure ? put->failure : put->flow.result);
     else if (put->last)

@@ -38,9 +38,10 @@ void response_headers(const struct response_plan *plan, struct http_request *req
  * copies'). Use this if the file is missing or corrupt. Returns false, without sending a response,
  * in these cases:
  *
- * - No master is available.
+ * - No master is known.
  * - The file name does not encode a key.
  * - The request has `Larder-Internal: 1`, which asks for this particular replica.
+ * - The request has no Host header, or its `avoid` parameter is invalid.
  * - The client has already been redirected from this location.
  */
 bool redirect_to_replica(struct flow *flow) MUST_CHECK;

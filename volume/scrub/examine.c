@@ -71,10 +71,15 @@ static enum examine_result unreadable(struct examine *examine, int err)
     return EXAMINE_CORRUPT;
 }
 
-/* Classifies a failure of store_open(), which has already checked the size. A shortage of memory or
- * descriptors, or an offline disk, is temporary. ST_IO covers many errors, so it counts as
- * corruption only if it has made the disk fail. A permission error, for example, is not the disk's
- * fault and must not make it read-only. */
+/*
+ * Classifies a failure of store_open():
+ *
+ * - If store_open() found that the file has the wrong size, the object is corrupt.
+ * - ST_IO covers many errors, so it counts as corruption only if the disk is now marked as failed.
+ *   A permission error, for example, is not the disk's fault and must not make it read-only.
+ * - Other errors are treated as temporary, such as an offline disk or a shortage of memory or
+ *   descriptors. The exception is a file that is gone.
+ */
 static enum examine_result open_failed(struct examine *examine, struct subvolume *sub,
                                        const struct store_object *object, enum status st)
 {
@@ -137,8 +142,9 @@ static enum examine_result compare(struct examine *examine, struct md5 *md5,
 }
 
 /* Makes one pass: reads the whole object and compares it with its MD5. An empty object also takes
- * one step, which opens it. If the file is replaced or truncated during the pass, the result is
- * EXAMINE_GONE, and the next round checks the file again. */
+ * one step, which opens it. If the file is replaced or changes its size during the pass, the result
+ * is EXAMINE_GONE, and the next round checks the file again. But a size that contradicts the size
+ * attribute always gives EXAMINE_CORRUPT. */
 static enum examine_result read_all(struct examine *examine, struct subvolume *sub,
                                     struct pass *pass, struct description *description, bool direct)
 {

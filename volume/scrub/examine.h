@@ -1,7 +1,8 @@
 /*
  * This module checks whether an object is intact, by reading all of it and comparing it with its
- * attributes. An intact object gets any attributes that it lacks and, if it is large, new block
- * checksums. Nothing else on the disk is changed.
+ * attributes. If the file has no MD5 attribute, a master is asked for the MD5, and the file's
+ * attributes are restored if it matches. An intact large object gets new block checksums. Nothing
+ * else on the disk is changed.
  *
  * examine_object() blocks. It may run on several threads at once if each has its own buffer.
  */

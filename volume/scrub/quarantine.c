@@ -37,7 +37,7 @@
 
 enum {
     PIECE_BYTES = 64 * 1024,
-    PATH_PART = 200, /* The limit on the path within a file name, in bytes. */
+    PATH_PART = 200, /* How many bytes of the original path go into the quarantined file's name. */
     FILE_NAME = 256, /* Includes the NUL. */
     FILE_PATH = 300
 };

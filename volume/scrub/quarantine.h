@@ -1,7 +1,7 @@
 /*
  * The quarantine holds replicas that were found to be corrupt. It is the directory
- * `.larder/quarantine` on each disk. Each replica has an ID, and a note that is in one of two
- * states:
+ * `.larder/quarantine` on each disk. Each replica gets an ID and is stored with a note. The note's
+ * name shows whether the replica has been reported:
  *
  *   ID.aa%bb%NAME   the replica, with its attributes; a long name is truncated
  *   ID.untold       the note (JSON with the path, reason and time), not yet reported

@@ -24,9 +24,13 @@ enum {
     URL_SIZE = 1024 /* a master's name has at most 255 bytes */
 };
 
-/* Posts the report to one URL. Returns the HTTP status, or 0 if there is no response. If there are
- * several masters, a URL that timed out is skipped for a while. Otherwise, each report for a hung
- * shard would delay the reports for the other shards. */
+/*
+ * Posts the report to one URL. Returns the HTTP status, or 0 if there is no response.
+ *
+ * If a request fails after TIMEOUT_MS / 4 or longer, and more than one master is known, its URL is
+ * skipped for HANGS_MS. Reports are sent one at a time, so a master that hangs would otherwise
+ * delay the reports for all other shards.
+ */
 static int post(struct report_damage *reporter, const char *url, const struct buf *body)
 {
     static const char *const headers[] = {"Content-Type: application/json", NULL};

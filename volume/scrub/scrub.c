@@ -5,8 +5,8 @@
  * that they do not compete for the device. A round visits a disk's files in order of their names
  * (read_round, read_directory, read_object), so the last path is enough to resume it. Files are
  * read in steps of EXAMINE_STEP bytes. Between steps, the lane sleeps to limit its read rate and to
- * yield to client requests. It also does its chores, which are to handle findings and to refresh
- * its disks' positions and quarantines.
+ * yield to client requests. It also does its chores: it handles findings, loads the saved position
+ * of a disk that has come online, and scans the quarantines for unreported replicas.
  *
  * A finding is a replica that is, or may be, corrupt. All findings are in one list, in these
  * states:
@@ -56,8 +56,9 @@
 
 enum {
     LANES = 64, /* The maximum number of threads. Further file systems share them. */
-    /* The limit on suspects, and separately on all other findings. If one is dropped, the next
-     * round finds it again. */
+    /* The list holds up to this many suspects, plus this many other findings. A finding that does
+     * not fit is dropped. The next round or the next scan of the quarantine finds the replica
+     * again. */
     FINDINGS = 1024,
     DEPTH = 16,                   /* The limit on directory nesting. The longest keys need 8. */
     REFRESH_EVERY_MS = 60 * 1000, /* How often the quarantine is scanned for unreported replicas. */
@@ -106,7 +107,7 @@ struct lane {
     char *buffer;            /* Allocated before the thread starts, and freed by scrub_free(). */
     struct scrub_disk *disk; /* The disk whose files or quarantine the lane is reading. */
     struct scrub_pace pace;
-    uint64_t cost;     /* The cost of opening the file, in bytes, not yet charged to `pace`. */
+    uint64_t cost;     /* SCRUB_PACE_FILE_COST until the file's first step is charged, then 0. */
     uint64_t step_us;  /* When the current step began. */
     uint64_t requests; /* The number of client requests at the end of the previous step. */
 };
@@ -470,8 +471,8 @@ static void refresh_all(struct lane *lane)
         if (!disk || !disk->present || disk->lane != lane)
             continue;
         bool loaded = disk->loaded, busy = disk->busy, done = false;
-        /* If another lane is using the disk, or its position must be reloaded while a round is in
-         * progress, retry after that round has stopped. */
+        /* The disk can be refreshed if it is idle, or if this lane is reading it and its position
+         * need not be reloaded. Otherwise, try again after RETRY_MS. */
         if (!busy || (loaded && disk == lane->disk)) {
             disk->busy = true;
             (void)pthread_mutex_unlock(&scrub->lock);
@@ -711,8 +712,9 @@ static bool may_clean_up(void *arg)
 }
 
 /* Removes checksum files that are older than the round. A complete round has rewritten the checksum
- * file of every large object, so older files belong to objects that were removed by hand, by an
- * earlier release, or just before a crash. The margin allows for coarse file timestamps. */
+ * file of every large object that it verified. Older files therefore belong to objects that were
+ * removed by hand, by an earlier release, or just before a crash. An object that the round skipped
+ * loses its checksum file too. The margin allows for coarse file timestamps. */
 static void remove_stale_checksums(struct lane *lane, const struct scrub_disk *disk,
                                    uint64_t started_ms)
 {

@@ -36,8 +36,9 @@ struct scrub_options {
 struct scrub_report {
     bool running, forced;
     uint64_t objects, bytes, corrupt; /* Totals for the current or last round. */
-    uint64_t skipped; /* Files that those rounds could not examine. A restart resets this count. */
-    uint64_t total;   /* The number of bytes that a round is expected to read. */
+    /* Files that the current or last round skipped. A restart resets this count. */
+    uint64_t skipped;
+    uint64_t total;             /* The number of bytes that a round is expected to read. */
     uint64_t started, finished; /* Unix times in milliseconds, or 0 for never. */
     /* Corrupt replicas found since startup, by rounds or among the suspects. */
     uint64_t corrupt_total;

@@ -9,8 +9,8 @@
 enum {
     /* Opening a file is assumed to cost as much as reading this many bytes. */
     SCRUB_PACE_FILE_COST = 16 * 1024,
-    /* The lowest rate, in bytes per second. A small store finishes its round in hours, and its
-     * disks are then idle. */
+    /* The lowest rate, in bytes per second. It lets a small store finish its round in hours instead
+     * of taking the whole period, so that its disks can then be idle. */
     SCRUB_PACE_FLOOR = 1024 * 1024
 };
 
