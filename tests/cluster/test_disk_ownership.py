@@ -278,7 +278,7 @@ class OwnersTest(ClusterTest):
         for volume in cluster.volumes:
             volume.start()
         poll("it is said", 20 * SLOW, lambda: any(
-            "is %s/%s: mount it there" % (first.address, disk) in v["why"]
+            "its location is %s/%s: mount it there" % (first.address, disk) in v["why"]
             for v in cluster.admin("/admin/volumes")["volumes"]))
         self.scrub(cluster.master)
         self.assertEqual(len(cluster.files(second)), count)

@@ -453,7 +453,9 @@ static void pull_work(void *arg)
     struct pull *pull = arg;
     enum status *st = &pull->flow.result;
     const char *peer = http_request_peer(pull->flow.req); /* Valid until the response is sent. */
-    if (!pull->authorized && !access_list_resolve_peer(pull->flow.service->masters, peer)) {
+    pull->authorized =
+        pull->authorized || access_list_resolve_peer(pull->flow.service->masters, peer);
+    if (!pull->authorized) {
         *st = ST_FORBIDDEN;
         return;
     }
@@ -485,7 +487,7 @@ static void pull_finish(void *arg)
     struct http_request *req = pull->flow.req;
     struct service *service = pull->flow.service;
     struct pull **link = &service->pulls->first;
-    if (pull->flow.result == ST_FORBIDDEN) {
+    if (pull->flow.result == ST_FORBIDDEN && !pull->authorized) {
         /* After a 403, the master silently falls back to copying objects itself. So explain the
          * fix, both in the log and in the response. */
         char advice[ACCESS_LIST_ADVICE];
