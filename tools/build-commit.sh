@@ -6,7 +6,7 @@ root=$(cd "$(dirname "$0")/.." && pwd)
 commit=$(git -C "$root" rev-parse --verify "$1^{commit}") || exit 2
 tree=$root/build/base/$commit${2:+-quick}
 if [ ! -e "$tree/built" ]; then
-    # What a make above this one was given is not meant for that tree; nor are a later compiler's warnings.
+    # Ignore the variables of a calling make, and the warnings that newer compilers give for old code.
     mkdir -p "$tree" && git -C "$root" archive "$commit" | tar -x -C "$tree" &&
         MAKEFLAGS='' make -s -C "$tree" -j2 SAN= PLANTED= WARN= ${2:+OPT=-O0 HARDEN=-fPIE} all >&2 &&
         : >"$tree/built" || exit 1

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Looks for mistakes in the scripts: shellcheck, and ruff by tests/ruff.toml. Where there is no ruff it is
-# fetched from PyPI into build/ruff; where that cannot be, it says so and goes on without.
+# Checks the scripts with shellcheck, and with ruff as configured in tests/ruff.toml. If ruff is missing, it
+# is installed from PyPI into build/ruff. If that fails, the script prints a warning and skips ruff.
 cd "$(dirname "$0")/.." && mkdir -p build || exit 1
 failed=0
-# SC1007: `CDPATH= cd` is meant so. Notes are matters of taste.
+# SC1007 is excluded because `CDPATH= cd` is intentional. Notes below the level of a warning are ignored.
 if command -v shellcheck >/dev/null; then
     shellcheck --severity=warning --exclude=SC1007 tools/*.sh tools/package/*.sh tools/package/*.bash \
         tools/package/debian/* .ci/run || failed=1

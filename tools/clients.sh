@@ -1,7 +1,8 @@
 #!/bin/sh
 # Installs the S3 clients that tests/clients takes from PyPI, in their current versions, into
-# ${XDG_CACHE_HOME:-~/.cache}/larder-tests/clients. What is there stays: remove it to get newer ones.
-# Where they cannot be had, this says so and is no error: only the step `clients` fails then.
+# ${XDG_CACHE_HOME:-~/.cache}/larder-tests/clients. Clients that are there already are kept; remove
+# the directory to get newer ones. If PyPI cannot be reached, this script prints a warning and succeeds,
+# so that only the test step `clients` fails.
 set -u
 PACKAGES="awscli boto3 pyarrow"
 

@@ -1,14 +1,14 @@
 #!/bin/sh
-# Builds the etcds that tests/cluster/test_etcd_versions.py tries beside the installed one, as Go modules, into
-# ${XDG_CACHE_HOME:-~/.cache}/larder-tests. What is there stays. Without Go, or without its modules,
-# they are left out, which is said and no error. The limits keep a machine without a way out from waiting.
+# Builds the additional versions of etcd that tests/cluster/test_etcd_versions.py uses, into
+# ${XDG_CACHE_HOME:-~/.cache}/larder-tests. Versions that are there already are kept. If Go or its modules
+# are not available, the script prints a warning and succeeds. The timeouts are for machines that are offline.
 set -u
-VERSIONS="3.5.16 3.6.17" # of Debian 13; the newest line that is kept up for long
+VERSIONS="3.5.16 3.6.17" # Debian 13's version, and the newest series with long-term support
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests
 export GOTOOLCHAIN=local GOFLAGS=-buildvcs=false CGO_ENABLED=0
 
-# build VERSION: the program appears under its name only when it is whole.
+# build VERSION: the program gets its final name only once it is complete.
 build()
 {
     cat >main.go <<'END' &&
