@@ -83,7 +83,8 @@ class Disks:
         # What is unmounted below a shared mount is so in all namespaces that others have made
         # meanwhile; else theirs would keep the file system, with what it has in memory.
         run("mount", "--bind", folder, folder)
-        self.undo = means.undo_later(run, "umount", folder)
+        # The kernel releases a loop device, and its image in this folder, some time after the unmount.
+        self.undo = means.undo_later(run, "umount", "--lazy", folder)
         run("mount", "--make-shared", folder)
 
     def place(self, name):
