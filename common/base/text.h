@@ -30,15 +30,16 @@ static inline int hex_value(char c)
 static inline MUST_CHECK bool decimal_parse_bytes(const char *text, size_t len, uint64_t *number)
 {
     uint64_t value = 0;
+    if (len == 0)
+        return false;
     for (size_t i = 0; i < len; i++) {
         unsigned digit = (unsigned)(text[i] - '0');
         if (digit > 9 || __builtin_mul_overflow(value, 10, &value) ||
             __builtin_add_overflow(value, digit, &value))
             return false;
     }
-    if (len)
-        *number = value;
-    return len > 0;
+    *number = value;
+    return true;
 }
 
 /* Parses a string that consists only of decimal digits. `text` may be NULL, which is an error. */

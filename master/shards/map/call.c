@@ -26,7 +26,7 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
 
 uint64_t shards_response_version(const struct http_call *call, unsigned shard)
 {
-    uint64_t name, number;
+    uint64_t name = 0, number = 0;
     const char *header = http_call_header(call, "Larder-Shard");
     bool matches = header && decimal_next(&header, &name) && name == shard && *header++ == ' ';
     return matches && decimal_next(&header, &number) ? number : 0;
