@@ -129,8 +129,9 @@ void secret_add_ticket(struct buf *url, enum ticket_for target, const struct htt
         return;
     char proof[PROOF_SIZE];
     struct subject s = subject_of(request);
-    /* The new ticket must not outlast the request's own. Otherwise a client could renew it forever,
-     * by being redirected between a volume server and a master. */
+    /* If the request came with a ticket, the new ticket must expire no later than that one.
+     * Otherwise a client could renew its ticket forever, by being redirected back and forth between
+     * a volume server and a master. */
     if (split_ticket(s.query, &s.query_len, proof) && strtoull(proof, NULL, 10) < s.until)
         s.until = strtoull(proof, NULL, 10);
     s.kind = ticket_kinds[target];

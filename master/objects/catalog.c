@@ -1,12 +1,14 @@
 /*
  * Builds a page of the catalog (catalog.h).
  *
- * To read a page from the local index, read_page() scans the records and their metadata side by
- * side, on the thread pool. page_read() then asks the volume servers for any metadata that the
- * index lacks.
+ * A page is read from the local index in two steps:
  *
- * In a store with shards, each shard does the same for GET /admin/catalog, and returns its part of
- * the page as rows. add_merged_row() builds the page from those rows.
+ * 1. On the thread pool, read_page() scans the records and their metadata side by side.
+ * 2. Back on the event loop, the completion callback page_read() asks the volume servers for any
+ *    metadata that the index lacks.
+ *
+ * In a store with shards, each shard takes these steps when it receives GET /admin/catalog, and
+ * returns its part of the page as rows. add_merged_row() builds the page from those rows.
  */
 #include "master/objects/catalog.h"
 
@@ -62,9 +64,9 @@ struct scan {
     enum status st;
 };
 
-/* Fills in the entry from the metadata of the current key, if the index has any. Records and
- * metadata usually have the same keys, so advancing the metadata cursor afterwards makes the next
- * seek cheap. */
+/* Fills in the entry from the metadata of the current key, if the index has any. It then advances
+ * the metadata cursor by one entry. Most records have metadata, so the cursor is usually at the
+ * next key's metadata already, which makes the next seek cheap. */
 static void read_metadata(struct scan *scan, struct catalog_entry *entry,
                           const struct record_view *view)
 {
@@ -123,7 +125,8 @@ static bool scan_key(struct scan *scan)
         return index_cursor_next(cursor);
     size_t folder = folder_length(page, cursor->key, cursor->key_len);
     if (folder && page->start.len > folder && !memcmp(page->start.data, cursor->key, folder))
-        /* The folder's name sorts before `start`, although this key does not. */
+        /* The page starts inside this folder. The folder's own name sorts before `start`, so it
+         * does not belong on this page. */
         return skip_prefix(scan, folder);
     struct catalog_entry *entry =
         add_entry(page, cursor->key, folder ? folder : cursor->key_len, folder);
@@ -255,8 +258,8 @@ static void page_read(void *arg, enum status st, const char *why)
     for (size_t i = 0; i < page->count && !st; name += page->entries[i++].len + 1)
         page->entries[i].key = name;
 
-    /* If there is nothing to look up, start a window with no objects anyway. It calls `done` later,
-     * from the event loop. */
+    /* The lookups run in a window (window.h). If there is nothing to look up, start an empty window
+     * anyway, so that `done` is called later from the event loop, and not from within this call. */
     struct worker *worker = page->pager.merge.worker;
     if (st || page->names_only || page->pager.merged)
         page->lookups =

@@ -49,7 +49,8 @@ struct health {
  * loop. */
 void health_assess(struct master *master, struct health *health);
 
-/* Works like health_assess(), but omits the other shards and the replica counts. */
+/* Works like health_assess(), but does not check whether other shards are unavailable, or whether
+ * keys are unreadable or under-replicated. */
 void health_of_master(struct master *master, struct health *health);
 
 /* Returns the effect of the worst finding, or HEALTH_OK if there is none. */

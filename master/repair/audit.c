@@ -10,7 +10,8 @@
  * 1. begin_pass() starts a walk over all keys (key_walk.h).
  * 2. For each key, begin_key() sends the requests, and replicas_checked() flags the key if a
  *    replica is bad.
- * 3. start_orphan_scan() searches the volumes for orphans.
+ * 3. start_orphan_scan() searches the volumes for orphans, which are files that the index does not
+ *    refer to.
  * 4. end_pass() schedules the next pass.
  */
 #include "master/repair/audit.h"
@@ -56,8 +57,10 @@ struct audit {
     struct orphans *orphans; /* The orphan scan that is in progress, or NULL. */
     bool stopped;
     enum status st; /* The result of reading the index in this pass. */
-    /* begin_pass() sets `running` before it clears `demanded`. Other threads therefore see at least
-     * one of them set from the time of a request until the requested pass ends. */
+    /* `demanded` is true from audit_request() until the requested pass begins, and `running` is
+     * true during any pass. begin_pass() sets `running` before it clears `demanded`, so that the
+     * two are never both false between the request and the end of that pass. Other threads rely on
+     * this. */
     _Atomic bool demanded, running, forced; /* `forced` is true during a requested pass. */
     _Atomic uint64_t keys, suspects, files, orphan_count; /* Counts for the current or last pass. */
     /* The number of complete passes, and the wall-clock time at which the last pass ended (or

@@ -148,8 +148,8 @@ static int parse_global_option(int argc, char **argv)
 }
 
 /* Opens /dev/null on any standard descriptor that is closed. Otherwise a file opened later, such as
- * part of an index, could get that descriptor and receive messages. Each is opened in the wrong
- * direction, so using it still fails. */
+ * part of an index, could get that descriptor, and messages would be written into it. Standard
+ * input is opened write-only and the two outputs read-only, so using them still fails. */
 static void reserve_standard_fds(void)
 {
     for (int fd = 0; fd <= 2; fd++)

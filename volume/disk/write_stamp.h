@@ -1,14 +1,15 @@
 /*
  * Lets a master notice that a disk was restored from an older copy of itself.
  *
- * The stamp is a number in `.larder/stamp` on each disk. It only rises, and follows the Unix time
- * in milliseconds. The volume raises it when it first sees the disk, and soon after objects are
- * written. A stamp is reported only once it is durable, so a crash cannot lower it.
+ * The stamp is a number in `.larder/stamp` on each disk. The volume server raises it when it first
+ * sees the disk, and soon after objects are written. The new stamp is the Unix time in
+ * milliseconds, or the old stamp plus 1 if that is greater. A stamp is reported only once it is
+ * durable, so a crash cannot lower it.
  *
- * When the volume first sees a disk, it raises the stamp in one step from the value that it read
- * (`found`) to a new one (`first`). So this copy of the disk never had a stamp between those two.
- * If a master remembers such a stamp, that stamp came from a newer copy, and the disk has been
- * rolled back.
+ * When the volume server first sees a disk, the stamp jumps from the value on the disk (`found`) to
+ * a new one (`first`). This copy of the disk has therefore never had a stamp between those two. If
+ * a master remembers such a stamp, it saw that stamp on a newer copy, so the disk has been rolled
+ * back.
  */
 #ifndef LARDER_VOLUME_WRITE_STAMP_H
 #define LARDER_VOLUME_WRITE_STAMP_H
@@ -25,10 +26,11 @@ struct write_stamp {
     uint64_t found; /* the stamp that the disk came with, or 0 */
     uint64_t first; /* the first stamp that this process wrote, or 0 */
     uint64_t last;  /* the current stamp */
-    /* the `writes` argument at the last raise, and at the last call */
+    /* the `writes` argument of write_stamp_update() when it last raised the stamp
+     * (`writes_covered`), and when it last read the stamp (`writes_seen`) */
     uint64_t writes_covered, writes_seen;
     uint64_t tried_ms; /* loop_now_ms() of the last attempt to raise the stamp */
-    uint64_t unsynced; /* the stamp that a failed attempt left in the file, or 0 */
+    uint64_t unsynced; /* a stamp that a failed write may have left in the file, or 0 */
 };
 
 /* Reads the stamp of the disk whose directory is `root`, and raises it if that is due. `writes` is

@@ -140,11 +140,13 @@ static enum status fetch_settings(struct rebuild *rebuild)
 }
 
 /*
- * Prepares to rebuild the index of one shard. The new index is announced to the other shards last,
- * after all checks have passed, because the announcement makes the old index permanently outdated.
+ * Prepares to rebuild the index of one shard. The last step tells the other shards that this shard
+ * has a new index. That step comes after all checks, because the other shards reject the old index
+ * from then on.
  *
  * If another shard is down or outdated, there is no way to determine which keys this shard owns.
- * The map then stays SHARD_STALE, and the new index gets no keys.
+ * The last step is then skipped, the map's state stays SHARD_STALE, and the new index is left
+ * without keys.
  */
 static enum status rebuild_join(struct rebuild *rebuild)
 {
@@ -177,9 +179,9 @@ static bool gets_keys(const struct rebuild *rebuild)
 
 /* --- Scanning the volumes --- */
 
-/* Scans the volumes into the scratch database DIR.rebuild-scan. Because it is next to the index, it
- * needs no space on another file system. The fixed name lets the next run remove what a killed run
- * left behind. */
+/* Scans the volumes into the scratch database DIR.rebuild-scan. The database is next to the index,
+ * so that no space is needed on another file system. Its name is fixed, so that the next run can
+ * remove what a killed run left behind. */
 static enum status rebuild_scan(struct rebuild *rebuild)
 {
     char *path;
@@ -268,9 +270,9 @@ static enum status rebuild_write(struct rebuild *rebuild)
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
-/* Writes the store's ID, its epochs, the shard map and the volumes to the new index. Volumes that
- * are in both --volumes and --without are included, because omitting a volume would change the
- * placement of objects. */
+/* Writes the store's ID, its epochs, the shard map and the volumes to the new index. A volume in
+ * --volumes is written even if --without excludes it from the scan, because omitting a volume would
+ * change the placement of objects. */
 static enum status write_volumes(struct rebuild *rebuild)
 {
     size_t volumes, epoch_count;
@@ -294,8 +296,8 @@ static enum status write_volumes(struct rebuild *rebuild)
 
 /* --- The summary --- */
 
-/* Prints the summary to standard output. Rows that have an explanation are omitted if their count
- * is 0. */
+/* Prints the summary to standard output. progress_row() omits a row whose count is 0, unless its
+ * explanation (the last argument) is empty. */
 static void rebuild_report(const struct rebuild *rebuild)
 {
     say("The new index is in %s.\n", rebuild->db);
@@ -320,7 +322,7 @@ static void rebuild_report(const struct rebuild *rebuild)
     progress_row(16, "live keys", rebuild->live, "");
     progress_row(16, "unlinked keys", rebuild->unlinked, "");
     progress_row(16, "deleted keys", rebuild->deleted,
-                 "keys whose replicas may not all be removed yet");
+                 "keys that may still have replicas to remove");
     progress_row(16, "files", rebuild->found.files, "");
     progress_row(16, "quarantined", rebuild->quarantined,
                  "keys whose newest version is corrupt and in quarantine");
@@ -335,7 +337,7 @@ static void rebuild_report(const struct rebuild *rebuild)
     progress_row(16, "lost", rebuild->lost, "keys without an intact replica");
     progress_row(16, "strays", rebuild->found.strays, "files that are not replicas");
     progress_row(16, "unreadable", rebuild->found.unreadable,
-                 "files that their volumes cannot read; their keys are in the index");
+                 "files that a volume cannot read; the keys were indexed anyway");
     if (rebuild->note_count)
         say("Keys that need attention%s:\n%s",
             rebuild->note_count == NOTES_SHOWN ? " (first 20)" : "", buf_text(&rebuild->notes));
@@ -418,8 +420,8 @@ static const char summary[] =
     "--replicas and --subvolumes then come from the store. See larder-recovery(7).\n\n"
     "Prints a summary, the first 20 keys whose replicas differ or are corrupt, and the first 20\n"
     "files that are not replicas.\n"
-    "Exit status: 0 the new index is in place, 1 it is not, or some files were unreadable,\n"
-    "2 usage error, including a volume that is missing from --volumes.";
+    "Exit status: 0 success; 1 the rebuild failed, or it finished but some files were\n"
+    "unreadable; 2 usage error, including a volume that is missing from --volumes.";
 
 int rebuild_run(int argc, char **argv)
 {
