@@ -90,7 +90,7 @@ static int help(void)
 static int reject_unknown(const char *name)
 {
     if (*name == '-')
-        output_error("'%s' is not an option that can precede the command; see 'larder help'",
+        output_error("'%s' lacks its value, or cannot precede the command; see 'larder help'",
                      options_redact(name));
     else
         output_error("there is no command '%s'; see 'larder help'", options_redact(name));
