@@ -170,9 +170,9 @@ static void add_decoded(struct buf *out, const char *value)
         buf_add(out, bytes, (size_t)len);
 }
 
-/* Finds the next x-amz- header in sorted order, which is the one with the smallest name that is
- * greater than `after`. The candidates are the entries of `headers`, and `first` unless it is NULL.
- * `first` wins a tie. Returns NULL if there is no next header. */
+/* Returns the x-amz- header whose name follows `after` in sorted order, or NULL if there is none.
+ * `first` is the result of searching an earlier array, or NULL. It is returned unless `headers` has
+ * a name that follows `after` and sorts before the name of `first`. */
 static const struct http_header *first_amz(const struct http_header *first,
                                            const struct http_header *headers, size_t count,
                                            const char *after)
@@ -222,7 +222,9 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
         if (!canonical_list_has(subresources, p->name))
             continue;
         if (strncmp(p->name, "response-", 9) != 0 && strstr(p->value, "%26"))
-            return ST_BAD_REQUEST; /* An '&' would look like the start of another parameter. */
+            /* A decoded '&' would look like the start of another parameter. The response-
+             * parameters are exempt, because their values may contain a file name with an '&'. */
+            return ST_BAD_REQUEST;
         buf_addf(out, "%c%s%s", added++ ? '&' : '?', p->name, *p->value ? "=" : "");
         add_decoded(out, p->value);
     }

@@ -1,6 +1,7 @@
 /*
- * The accounts in the --credentials file. Each line gives an access key, its secret key, its
- * permissions, and optionally the key prefixes to which those are limited:
+ * The accounts in the --credentials file. Each line gives an access key, its secret key and its
+ * permissions. If prefixes follow, the permissions apply only to objects whose keys start with one
+ * of the prefixes:
  *
  *   # ACCESS-KEY SECRET PERMISSIONS [PREFIX...]
  *   backup    s3cr3t read,write /backups/ /my%20files/
@@ -44,8 +45,9 @@ void account_release(struct account *a);
 const char *account_name(const struct account *a);
 const char *account_secret(const struct account *a); /* `a` must not be NULL. */
 bool account_is_anonymous(const struct account *a) MUST_CHECK;
-/* Returns whether the account has the permission for `key`, and thus for all keys that start with
- * it. `key` includes the leading '/'. */
+/* Returns whether the account has the permission for `key`, which includes the leading '/'.
+ * Permissions are granted by prefix, so a true result also holds for every key that starts with
+ * `key`. */
 bool account_may(const struct account *a, enum right right, const char *key, size_t len) MUST_CHECK;
 /* Returns whether the account has any permission for at least one key that starts with `prefix`. */
 bool account_may_see(const struct account *a, const char *prefix, size_t len) MUST_CHECK;

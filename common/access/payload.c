@@ -257,7 +257,8 @@ static enum status read_checksum(struct payload *p, const struct http_head *head
         return st;
     if (p->expected.trailing && !p->framed) {
         *why = "a trailing checksum can only be verified in an aws-chunked body; set "
-               "x-amz-content-sha256 to STREAMING-UNSIGNED-PAYLOAD-TRAILER, or send it as a header";
+               "x-amz-content-sha256 to STREAMING-UNSIGNED-PAYLOAD-TRAILER, or send the checksum "
+               "as a header";
         return ST_BAD_REQUEST;
     }
     return p->expected.value.parts ? ST_CHECKSUM

@@ -2,9 +2,10 @@
  * A payload is the body of a request without its aws-chunked framing. It is verified against the
  * hash, chunk signatures and checksums that the client sent.
  *
- * All bytes, including the last ones, reach the caller's sink before they are verified. The caller
- * must therefore commit nothing until the sink's `end` reports success. Verification fails with
- * ST_INCOMPLETE, ST_PAYLOAD_HASH, ST_SIGNATURE or ST_CHECKSUM.
+ * The caller receives the body through a sink, which is a pair of callbacks named `data` and `end`
+ * (http_request.h). All bytes, including the last ones, reach the sink before they are verified.
+ * The caller must therefore commit nothing until the sink's `end` reports success. Verification
+ * fails with ST_INCOMPLETE, ST_PAYLOAD_HASH, ST_SIGNATURE or ST_CHECKSUM.
  */
 #ifndef LARDER_COMMON_PAYLOAD_H
 #define LARDER_COMMON_PAYLOAD_H

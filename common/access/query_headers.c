@@ -8,8 +8,9 @@
 #include "common/http/allow_list.h"
 
 /* The parameters that belong to a signature, and never become headers. A Content-Type parameter
- * must not become a header, because a version 2 signature does not cover it. Ignoring it loses
- * nothing: S3 requires a real Content-Type header in that case, so clients send one too. */
+ * must not become a header, because a version 2 signature does not cover the parameter. Ignoring it
+ * loses nothing. If a URL was signed with a content type, S3 requires a real Content-Type header,
+ * so clients send that header too. */
 static const char signature_parameters[] =
     "X-Amz-Algorithm X-Amz-Credential X-Amz-Date X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature "
     "X-Amz-Security-Token AWSAccessKeyId Expires Signature Content-Type content-type "
@@ -20,7 +21,8 @@ static const char defaults[] = "X-Amz-Content-Sha256 Content-MD5 content-md5 Cac
                                "Content-Disposition Content-Encoding Content-Language ";
 
 /* The JavaScript SDK adds the CRC32 of an empty body to every presigned upload, because it does not
- * know the body yet. */
+ * know the body yet. The real body would not match this placeholder. The placeholder is therefore
+ * ignored, and so is the parameter that names its algorithm. */
 static const char placeholder[] =
     "x-amz-checksum-crc32=AAAAAA%3D%3D x-amz-checksum-crc32=AAAAAA== ";
 static const char placeholder_algorithm[] = "x-amz-sdk-checksum-algorithm=CRC32 ";

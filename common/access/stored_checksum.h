@@ -10,9 +10,12 @@
  * and the checksum type if the client stated one.
  *
  * Earlier releases stored "x-amz-checksum-crc32: y/Q5Jg==" in the index, and that form is still
- * read. The new name starts with "Larder-" so that older volume servers can still verify signed
- * requests. When they compute the signature, they skip any header that they do not know, unless it
- * has that prefix.
+ * read.
+ *
+ * The new name starts with "Larder-" for the sake of older volume servers. The signature of a
+ * request from the master (secret.h) covers all stored headers. An older volume server includes an
+ * unknown header in the signature only if the name starts with "Larder-". With any other name, it
+ * would compute a different signature and refuse the request.
  */
 #ifndef LARDER_COMMON_STORED_CHECKSUM_H
 #define LARDER_COMMON_STORED_CHECKSUM_H

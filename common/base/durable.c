@@ -126,8 +126,8 @@ int durable_lock(int dir_fd, const char *name, enum status *st)
     return fd;
 }
 
-/* getentropy() waits until the kernel's random generator is seeded. That matters because two disks
- * with the same identity would be treated as one. */
+/* getentropy() waits until the kernel's random generator is seeded. An unseeded generator could
+ * give two disks the same identity, and they would then be treated as one disk. */
 enum status durable_new_identity(char id[IDENTITY_SIZE + 1])
 {
     unsigned char bytes[IDENTITY_SIZE / 2];

@@ -62,10 +62,14 @@ struct loop_message {
 };
 void loop_post(struct loop *loop, struct loop_message *message);
 
-/* A group collects messages and posts them together, so that each loop receives all of its messages
- * in one iteration. If they were posted one by one, a loop could wake up for the first message and
- * send its response alone, instead of batching it with the other responses. A zeroed group is
- * empty, and loop_group_post() empties it again. */
+/*
+ * A group collects messages and posts them together, so that each loop receives all of its messages
+ * in one iteration. The responses that their callbacks produce can then be sent in one batch. If
+ * the messages were posted one by one, a loop could wake up after the first and send that response
+ * alone.
+ *
+ * A zeroed group is empty, and loop_group_post() empties it again.
+ */
 struct loop_group {
     struct loop_message *first, *last;
 };

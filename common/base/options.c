@@ -256,10 +256,10 @@ static bool is_utf8(const char *text)
     return n > 0;
 }
 
-/* Checks an unquoted directory name. A name that contains " #" or bytes that are not UTF-8 is
- * accepted only if it exists. If it does not exist, it is probably a mistake, and the program would
- * create an empty directory with that name. This function then prints an error and returns
- * false. */
+/* Checks an unquoted directory name. A name that contains " #" or invalid UTF-8 is probably a
+ * mistake, and the program would create an empty directory under the wrong name. This function
+ * therefore prints an error and returns false for such a name, unless the directory already
+ * exists. */
 static bool check_directory(const struct option_program *program, const char *where, char *value)
 {
     const char *problem = NULL;

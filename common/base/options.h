@@ -4,9 +4,10 @@
  * are parsed with getopt_long_only(), so "-port 3000", "--port 3000" and "-p 3000" are equivalent.
  *
  * A config file has one "name = value" per line. Names are case-insensitive, and values may be
- * quoted. A '#' starts a comment if it begins the line or follows white space, except in a quoted
- * value or an unquoted directory name. The file may be UTF-8 or UTF-16, with any kind of line
- * ending.
+ * quoted. The file may be UTF-8 or UTF-16, with any kind of line ending.
+ *
+ * A '#' starts a comment at the beginning of a line, or after a value and white space. To put a
+ * comment after a directory name, quote the name. Otherwise the '#' counts as part of the name.
  *
  * The parser keeps global state, so use it only at startup, before other threads exist.
  */

@@ -4,9 +4,10 @@
  * fail.
  *
  * Only one thread is woken at a time. When that thread takes a job, it wakes the next thread if
- * more jobs are waiting. If the cores are busy, a woken thread has to wait for one, and meanwhile
- * the running threads take several jobs in a row. That avoids two context switches per job, which
- * would make up a third of the cost of a small PUT. A new thread is started only if none is idle.
+ * more jobs are waiting. If all cores are busy, the woken thread has to wait for a core. No other
+ * thread is woken meanwhile, so the running threads take several jobs in a row. That avoids two
+ * context switches per job, which would make up a third of the cost of a small PUT. A new thread is
+ * started only if none is idle.
  *
  * A job belongs to the pool from its submission until loop_post(), and to the caller before and
  * after that. Both handovers go through a mutex, which makes each side's writes visible to the
@@ -74,7 +75,9 @@ static void wait_for_work(struct pool *pool)
     pool->idle++;
     (void)thread_wait(&pool->work, &pool->lock, &until);
     pool->idle--;
-    pool->waking = false; /* After a timeout, this at worst causes one extra wakeup. */
+    /* After a timeout, `waking` may have been set for another thread. Clearing it then causes at
+     * worst one extra wakeup. */
+    pool->waking = false;
 }
 
 /* Waits for a job and removes it from the queue. Returns NULL if the pool is stopping and the queue

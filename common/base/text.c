@@ -90,8 +90,9 @@ long base64_decode(char *to, size_t max, const char *text, size_t len)
 
 /* --- Unicode --- */
 
-/* The rules are those of RFC 3629, section 4. They must be applied strictly, because a JSON parser
- * rejects a whole document for one invalid character. */
+/* The rules are those of RFC 3629, section 4. They must be applied strictly, because json.c relies
+ * on this check when it writes a string. A client's JSON parser would reject the whole document if
+ * one invalid character got through. */
 size_t text_utf8(const void *bytes, size_t len)
 {
     const unsigned char *s = bytes;

@@ -30,8 +30,9 @@ static const char magic[MAGIC_SIZE + 1] = "LARDERCP";
 
 /* The part of the checkpoint that a reader expects next. */
 enum phase {
-    /* The magic string, the version and the header are consumed together, because a download cannot
-     * be resumed without the header. */
+    /* The magic string, the version and the header block, which are consumed together. A download
+     * can be resumed only with the ID from the header, so one that is interrupted earlier must
+     * start again at the first byte. */
     PHASE_HEAD,
     PHASE_DATA,
     PHASE_COMPLETE

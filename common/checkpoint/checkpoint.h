@@ -1,12 +1,14 @@
 /*
- * A checkpoint is a copy of the entire index at one sequence number, encoded as a stream of bytes.
- * A master that joins a cluster downloads one, and a backup file contains one (larder-files(5),
- * 'Backups'). This module implements only the format, and does no I/O.
+ * A checkpoint is a copy of the entire index, encoded as a stream of bytes. Each change of the
+ * index has a sequence number, and a checkpoint includes all changes up to one such number. A
+ * master that joins a cluster downloads a checkpoint, and a backup file contains one
+ * (larder-files(5), 'Backups'). This module implements only the format, and does no I/O.
  *
- * Each block ends with a digest of its content and of the previous block's digest. A reader
- * therefore detects a block that is corrupt, missing, duplicated, out of order or from another
- * checkpoint as soon as it reaches that block. The last digest also lets a client resume an
- * interrupted download.
+ * The stream consists of blocks. Each block ends with a digest of its content and of the previous
+ * block's digest. A reader therefore detects a block that is corrupt, missing, duplicated, out of
+ * order or from another checkpoint as soon as it reaches that block. To resume an interrupted
+ * download, a client sends the last digest that it has received, and the master continues the chain
+ * from there.
  */
 #ifndef LARDER_COMMON_CHECKPOINT_H
 #define LARDER_COMMON_CHECKPOINT_H

@@ -37,11 +37,12 @@ struct checkpoint_fetch {
  * Downloads a checkpoint. Returns ST_OK when it is complete, or one of these errors:
  *
  * - ST_CLOSED if the `stopped` callback returned true.
- * - ST_UNAVAILABLE if a master is unreachable, and either the timeout has expired, or it is the
- *   last in the list and the download has not started.
+ * - ST_UNAVAILABLE if a master is unreachable when the timeout expires. If the download has not
+ *   started and the last master in the list is unreachable, this error is returned at once.
  * - ST_PEER or ST_PEER_TIMEOUT if the download was refused, or failed repeatedly.
  * - ST_CORRUPT or ST_NOT_IMPLEMENTED; see checkpoint_reader_error().
- * - An error from the reader's sink.
+ * - ST_NO_MEMORY.
+ * - An error from the reader's sink or from the `restart` callback.
  *
  * Except for an error from the sink, a message is appended to `why`, which may be NULL. Nothing is
  * logged.

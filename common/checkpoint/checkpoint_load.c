@@ -224,7 +224,8 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
     if (load->kind == CHECKPOINT_LOAD_RESTORE && is_dropped_by_restore(key, key_len))
         return ST_OK;
     if (key_len == strlen(INDEX_STORE) && memcmp(key, INDEX_STORE, key_len) == 0)
-        load->head.store[0] = '\0'; /* Tells put_restore_entries() to keep this store ID. */
+        /* The backup has the store's ID, so put_restore_entries() must not write one. */
+        load->head.store[0] = '\0';
     return put(load, key, key_len, value, value_len);
 }
 
@@ -233,10 +234,11 @@ const struct checkpoint_sink checkpoint_load_sink = {load_head, load_entry, NULL
 /*
  * Writes the entries that mark the index as restored.
  *
- * The lost index may have assigned more sequence numbers after the backup. They must not be reused,
- * or a watcher would mistake a new change for one that it has seen. The current time in
- * microseconds is higher than all of them, provided that no index makes a million changes per
- * second.
+ * The lost index may have assigned more sequence numbers after the backup was taken. The restored
+ * index must not reuse them, or a client that watches for changes (?watch) would mistake a new
+ * change for one that it has seen. The numbering therefore continues from the current time in
+ * microseconds. That number is higher than all earlier ones, provided that no index makes a million
+ * changes per second.
  */
 static enum status put_restore_entries(struct checkpoint_load *load)
 {
@@ -294,8 +296,9 @@ static enum status verify(struct checkpoint_load *load, struct buf *why)
     return st;
 }
 
-/* Once the new index has been verified, it is kept even if a later step fails, because it may have
- * taken hours to build. */
+/* Once the new index has been verified, checkpoint_load_free() keeps it even if a later step fails,
+ * because it may have taken hours to build. The next load or the next start of a master still
+ * removes it. */
 enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why)
 {
     enum status st = load->kind == CHECKPOINT_LOAD_RESTORE ? put_restore_entries(load) : ST_OK;
@@ -363,9 +366,9 @@ static enum status remove_leftover(const char *path, struct buf *why)
                            : explain(st, why, "could not remove %s; remove it by hand", path);
 }
 
-/* Returns true if another process has locked DIR, as a master or for a restore. In that case
- * DIR.checkpoint-new may still be needed, even if it is not open at the moment. The lock is only
- * tested, never taken. */
+/* Returns true if another process has locked DIR, as a master or for a restore. That process may
+ * still need DIR.checkpoint-new, even at a moment when it does not have the new database open. This
+ * function only tests the lock, and never takes it. */
 static bool is_locked(const char *dir)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -379,13 +382,14 @@ static bool is_locked(const char *dir)
 }
 
 /*
- * There are three cases:
+ * Below, `fresh` is DIR.checkpoint-new and `old` is DIR.checkpoint-old. If either exists and
+ * another process has locked DIR, a load may still be running, so the function changes nothing and
+ * returns ST_LOCKED. Otherwise there are three cases:
  *
- * - `fresh` alone is left from a load that was killed, and is removed. If a load is still running,
- *   DIR is locked and nothing is done.
- * - `old` together with DIR is left from a completed swap, and is removed.
- * - `old` without DIR is left from an interrupted swap. It is moved back, because `fresh` cannot be
- *   assumed to be complete.
+ * - If `fresh` exists without `old`, a load was killed. `fresh` is removed.
+ * - If `old` and DIR both exist, a swap was completed. `old` is removed.
+ * - If `old` exists without DIR, a swap was interrupted. `old` is moved back to DIR, and `fresh` is
+ *   removed because it cannot be assumed to be complete.
  */
 enum status checkpoint_load_clean(const char *dir, struct buf *why)
 {

@@ -158,9 +158,10 @@ const char *address_parse(struct address *address, const char *text, size_t len,
     return why ? why : check_scheme(address->scheme, flags);
 }
 
-/* A name may not contain anything that has a special meaning in a list, a URL or a header.
- * Otherwise two different names could refer to the same volume, and two replicas of an object could
- * end up on one disk. */
+/* Volume names appear in lists, URLs and headers, so a name may not contain anything that has a
+ * special meaning there. For example, "host:1/a", "host:1/%61" and "host:1/./a" would be three
+ * names for one volume. Placement would treat them as different volumes, and two replicas of an
+ * object could end up on one disk. */
 const char *address_volume_name(const char *text, size_t len, char name[VOLUME_NAME_MAX + 1])
 {
     struct address address;

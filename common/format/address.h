@@ -60,9 +60,9 @@ const char *address_parse_listener(struct address *address, const char *text) MU
 /* Removes surrounding spaces and brackets from the host in --listen, in place. */
 void address_trim_host(char *host);
 
-/* Returns whether two names of the form "HOST:PORT[/PATH]" are equal, apart from the case and a
- * final dot of the host. Such names reach the same server, but placement treats them as
- * different. */
+/* Returns whether two names of the form "HOST:PORT[/PATH]" are equal. The comparison ignores the
+ * case of the host, and a dot at the end of the host. Names that differ only in those ways reach
+ * the same server, but placement treats them as different volumes. */
 bool address_same(const char *a, const char *b) MUST_CHECK;
 
 /* Writes "HOST:PORT", with brackets around an IPv6 address. Returns what snprintf() returns. */

@@ -13,7 +13,8 @@
 #define INDEX_VOLUME "!v"      /* The JSON that describes a volume. */
 #define INDEX_DISKS  "!mdisks" /* What this master last saw of a volume's disks. */
 #define INDEX_EPOCHS "!t"      /* The last sequence number of an earlier epoch. */
-/* An event for watchers. It travels with a commit, but is never written to LevelDB. */
+/* An event for clients that watch for changes (?watch). It is one of the operations of a commit, so
+ * it reaches every master of a cluster, but it is never written to LevelDB. */
 #define INDEX_EVENT "!e"
 
 /* Entries with this prefix describe the index itself, and may differ between the masters of a
@@ -29,7 +30,8 @@
 #define INDEX_CLOSED   "!mclosed"   /* The last sequence number, after a clean shutdown. */
 #define INDEX_EPOCH    "!mturn"     /* The ID of the current or most recent epoch. */
 #define INDEX_OWNING   "!mowning"   /* When the first epoch began, in Unix milliseconds. */
-/* The --volumes list, saved when an older store was adopted; see index_listed(). */
+/* The --volumes list, saved when larder first opened an index from minikeyvalue or from an early
+ * release. Those indexes do not record their volumes; see index_listed(). */
 #define INDEX_LISTED   "!mlisted"
 #define INDEX_CLUSTER  "!mcluster"  /* Present if the index has followed a cluster's log. */
 #define INDEX_SYNCED   "!msynced"   /* In a cluster, the last sequence number that is on disk. */
@@ -39,10 +41,11 @@
  * restored from a backup has the backup's details there instead. */
 #define INDEX_OUTDATED "{}"
 
-/* An empty entry that sorts after all internal entries and before the keys of objects. A scan of
- * INDEX_WORK stops when it reaches this entry. Without it, LevelDB would look for the next live
- * entry, and would have to skip the deletion markers of all keys that have moved to another
- * shard. */
+/* An empty entry that sorts after all internal entries and before the keys of objects. It gives a
+ * scan of INDEX_WORK an entry to stop at. Without it, LevelDB would search among the objects for
+ * the next entry that is not deleted. That search is slow after many keys have moved to another
+ * shard, because LevelDB keeps a deletion marker for each of them and has to skip those markers one
+ * by one. */
 #define INDEX_LAST "!z"
 
 #endif

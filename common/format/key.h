@@ -21,8 +21,8 @@ enum {
     /* The maximum length in bytes. As in S3, a leading "/BUCKET/" does not count. */
     KEY_MAX = 1024,
     KEY_BUCKET_MAX = 63,
-    /* The size limit for all keys. It leaves space for "/BUCKET/", and for internal keys
-     * (KEY_INTERNAL), which may contain a client's key. */
+    /* The maximum total length of any key in bytes. It exceeds KEY_MAX to leave space for
+     * "/BUCKET/", and for internal keys (KEY_INTERNAL), which may contain a client's key. */
     KEY_CAPACITY = 1152
 };
 
@@ -36,7 +36,7 @@ static inline bool key_is_admin(const char *bytes, size_t len)
 /* Internal keys, which represent buckets and multipart uploads, have this prefix. They are stored
  * like other keys, but clients can neither see nor change them. */
 #define KEY_INTERNAL "/admin/s3/"
-#define KEY_UPLOADS  KEY_INTERNAL "u" /* The prefix of upload markers. */
+#define KEY_UPLOADS  KEY_INTERNAL "u" /* The prefix of the keys of open multipart uploads. */
 bool key_is_internal(const char *bytes, size_t len) MUST_CHECK;
 
 /* Compares two byte strings in the order of the index. The result has the same meaning as that of

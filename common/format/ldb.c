@@ -108,7 +108,7 @@ static void set_limits(void)
 
 /* Converts an error message to a status, because LevelDB's C interface reports errors only as text.
  * The text comes from LevelDB's util/status.cc and from strerror(). A full disk is tested first,
- * because its message also starts with "IO error". */
+ * because its message starts with "IO error" and could also match one of the later tests. */
 static enum status status_of_text(const char *text)
 {
     if (strstr(text, "No space left") || strstr(text, "Disk quota"))
@@ -170,10 +170,18 @@ static void set_options(struct ldb *db, const struct ldb_options *options)
     leveldb_writeoptions_set_sync(db->write_sync, 1);
 }
 
-/* After taking the flock(), this function checks whether an fcntl() lock would now be refused. If
- * so, either another LevelDB has the database open, or the file system (NFS) has turned the flock()
- * into an fcntl() lock, which would block LevelDB's own. In both cases the flock() is released
- * again, and LevelDB's own lock is sufficient. */
+/*
+ * After taking the flock(), this function checks whether an fcntl() lock would now be refused.
+ * There are two possible causes:
+ *
+ * - Another process has the database open with LevelDB.
+ * - The file system (NFS) has turned our flock() into an fcntl() lock, which would keep LevelDB
+ *   from taking its own.
+ *
+ * In both cases the function releases the flock() and returns ST_OK, because the fcntl() lock that
+ * is taken next is sufficient. In the first case that lock is refused. In the second case it also
+ * excludes another process's flock().
+ */
 enum status ldb_lock(int fd)
 {
     struct flock other = {.l_type = F_WRLCK, .l_whence = SEEK_SET};

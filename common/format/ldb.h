@@ -31,8 +31,11 @@ struct ldb_options {
 
 /*
  * Opens the database at `path`. This may take seconds, because the logs are checked with
- * ldb_log_check() and then replayed. While the database is open, no other process can open it with
- * LevelDB or goleveldb. A process must not open the same database twice.
+ * ldb_log_check() and then replayed. A process must not open the same database twice.
+ *
+ * While the database is open, no other process can open it. That includes minikeyvalue, the store
+ * whose index format larder supports (larder-minikeyvalue(7)). minikeyvalue uses goleveldb, a Go
+ * implementation of LevelDB.
  *
  * On failure, *to is NULL. If `error` is not NULL, *error receives a message that the caller must
  * free, or NULL if memory ran out. Returns ST_LOCKED if another process has the database open, and

@@ -45,8 +45,8 @@ bool meta_decode(struct meta *meta, const char *text, uint64_t generation, const
     return true;
 }
 
-/* An ETag that is not an MD5 contains a '-', which keeps S3 clients from comparing it with the
- * content. */
+/* S3 clients assume that an ETag without a '-' is the MD5 of the content, and may verify it. Every
+ * ETag that is not that MD5 therefore contains a '-'. */
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG])
 {
     size_t len;

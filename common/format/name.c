@@ -23,7 +23,8 @@ enum {
     COMPONENT_MAX = 255, /* The maximum length of a file name on common file systems. */
     SEGMENT_LEN = 250,   /* The bytes of a long name that go into each directory name. */
     BASE64_MAX = BASE64_LENGTH(KEY_CAPACITY),
-    GUESS_MAX = 40, /* The most slashes for which parse_mkv() tries to guess. */
+    /* parse_mkv() does not look for lost slashes in a name with more slashes than this. */
+    GUESS_MAX = 40,
     SUFFIX_MAX = 21 /* The length of a '.' and a 20-digit generation. */
 };
 
@@ -152,9 +153,14 @@ static enum status guess_slashes(char *text, size_t len, size_t from, unsigned m
     return ST_NOT_FOUND;
 }
 
-/* Parses a name in minikeyvalue's naming. A name without a slash is rejected, because it is the
- * same in larder's naming, which has already been tried. The length of base64 is a multiple of
- * four, so up to three missing slashes can be detected. */
+/*
+ * Parses a name in minikeyvalue's naming. A name without a slash is rejected, because it is the
+ * same in larder's naming, which has already been tried.
+ *
+ * A web server may have merged "//" into "/", which shortens the name. The length of complete
+ * base64 is a multiple of four, so the name's length shows how many slashes were lost, as long as
+ * they were at most three.
+ */
 static enum status parse_mkv(const char *name, size_t len, const unsigned char dirs[2],
                              struct key *key)
 {

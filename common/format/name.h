@@ -37,8 +37,9 @@ enum status name_dirs(const struct key *key, unsigned char dirs[2]) MUST_CHECK;
 enum status name_path_in(struct buf *out, const unsigned char dirs[2], const struct key *key,
                          uint64_t generation, enum naming naming) MUST_CHECK;
 
-/* Chooses the naming for a new version of an object. Generation 0 gets minikeyvalue's name if that
- * name is safe, so that a minikeyvalue master can find the files too. */
+/* Chooses the naming for a new version of an object. Generation 0 gets minikeyvalue's name, so that
+ * a minikeyvalue master can find the files too. The exception is a name that would not work
+ * reliably as a path; name.c lists those cases. */
 enum naming name_choose_naming(const struct key *key, uint64_t generation);
 
 /* Returns whether both namings give the same path for generation 0. That is the case if the base64

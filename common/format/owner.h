@@ -3,12 +3,16 @@
  * of a master on its index, or one term of a leader. On the wire, the epoch's ID is called TURN.
  * See 'Owners' in larder-protocol(7).
  *
- * The owner is written as one line, both in the disk's file `.larder/owner` and in requests:
+ * The owner is written as one line, both in the disk's file `.larder/owner` and in requests.
+ * `struct owner` describes the fields:
  *
  *   STORE TURN NUMBER PLACE MASTER
  *
- * In a store with shards, a disk has one owner line per shard. Each volume also keeps the shard
- * list, which is another single line:
+ * In a store with shards, a disk has one owner line per shard, each in its own file. A shard's name
+ * is a number, and a store without shards counts as shard 1.
+ *
+ * Each volume also keeps the shard list, which is another single line. In that line, NUMBER is the
+ * list's version, and LAST is the highest shard name that has ever been assigned:
  *
  *   STORE NUMBER LAST NAME=MASTERS NAME=MASTERS …
  */
@@ -57,8 +61,10 @@ static inline bool owner_has_released(const struct owner *owner)
 /* --- Shards --- */
 
 #define OWNER_LIST_FILE "shards" /* The name of the shard list's file in .larder. */
-/* A placeholder epoch ID, for an owner line that marks a disk as part of a store without claiming
- * it (plain_owner.c). No change is ever made in this epoch. */
+/* A placeholder epoch ID, in which no change is ever made. On a WebDAV volume, shard 1's owner file
+ * also identifies the store. If another shard finds that file missing, it creates the file with
+ * this ID (plain_owner.c). The disk is then marked as part of the store, but shard 1 can still
+ * claim it. */
 #define OWNER_NO_EPOCH "00000000000000000000000000000000"
 
 enum {

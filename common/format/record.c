@@ -14,10 +14,10 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 
-/* A transition that is not in the table is a bug, and continuing would write it to the index. A
- * state can lead to itself, when a version is replaced or only the work changes. A key that has a
- * version never becomes PENDING, because readers see the old version until the new one is
- * complete. */
+/* A transition that is not in the table is a bug, and continuing would write it to the index. Every
+ * state except ABSENT can lead to itself, when a version is replaced or only the work changes. A
+ * key that has a version never becomes PENDING, because readers see the old version until the new
+ * one is complete. */
 void record_move(struct record *rec, enum key_state to)
 {
     static const bool moves[5][5] = {
@@ -193,8 +193,9 @@ enum status record_add_maybe(struct record *rec, const char *place)
 }
 
 /* Turns all holders into maybes, because the tombstone now covers a later generation than their
- * files do. They are added to the maybes first. If memory runs out, some are then in both lists,
- * which costs an extra request but does not lose track of a tombstone file. */
+ * tombstone files do. The holders are copied to the list of maybes before their own list is
+ * cleared. If memory runs out in between, some locations are in both lists. That costs an extra
+ * request, but does not lose track of a tombstone file. */
 static enum status demote_holders(struct record *rec)
 {
     for (size_t i = 0; i < rec->holder_count; i++)

@@ -46,11 +46,13 @@ enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
  *
  * 1. A LIVE or UNLINKED record has between 1 and RECORD_REPLICAS_MAX replicas. Otherwise its text
  *    could not be parsed again.
- * 2. A record in any other state has no replicas. They would not be stored, so their files would
- *    never be removed.
- * 3. No file of a current replica is on the garbage list, where the janitor would remove it. The
- *    list may have the current generation at another location, or under another file name.
- * 4. No tombstone covers the current generation. A rebuild would treat the object as deleted.
+ * 2. A record in any other state has no replicas. Such a record has no entry KEY, so the index
+ *    would forget the replicas and never remove their files.
+ * 3. No file of a current replica is on the garbage list. Otherwise the janitor would remove that
+ *    file. The list may have the current generation at another location, or under another file
+ *    name.
+ * 4. No tombstone covers the current generation. Otherwise a rebuild would treat the object as
+ *    deleted.
  *
  * index_change_record() refuses a change that introduces a violation. A stored record can still
  * violate 3 or 4, because minikeyvalue replaces a key's version without updating its work. Such a
@@ -75,7 +77,9 @@ struct garbage_list {
 
 /* Replicas that are known to be bad. Bit N stands for the record's place N. */
 struct bad_replicas {
-    uint64_t missing; /* The file is absent, or its volume reports the wrong MD5. */
+    /* The file is absent. A file for which the volume reports a different MD5 is not this version,
+     * and also counts as missing. */
+    uint64_t missing;
     uint64_t corrupt; /* The file has the wrong size or content, but may still be served. */
 };
 
@@ -117,9 +121,13 @@ void record_init(struct record *rec);
 /* Frees the record's lists and makes it empty again. Does not free the struct itself. */
 void record_free(struct record *rec);
 
-/* Decodes a key's two entries into `rec`, which must be empty. `value` or `work` is NULL if that
- * entry does not exist, and the state depends on which ones do. Returns ST_CORRUPT if the text is
- * invalid, or ST_NO_MEMORY. After a failure the record is empty. */
+/*
+ * Decodes a key's two entries into `rec`, which must be empty. `value` or `work` is NULL if that
+ * entry does not exist. A key that has only a work entry is DELETED if the work includes a
+ * tombstone, and PENDING otherwise. A key with neither entry is ABSENT.
+ *
+ * Returns ST_CORRUPT if the text is invalid, or ST_NO_MEMORY. After a failure the record is empty.
+ */
 enum status record_decode(struct record *rec, const char *value, size_t value_len, const char *work,
                           size_t work_len) MUST_CHECK;
 
@@ -164,8 +172,9 @@ void record_move(struct record *rec, enum key_state to);
 enum status record_mark_deleted(struct record *rec) MUST_CHECK;
 
 /* Returns the generation for a new version. That is 0 if the key is absent. Otherwise it is higher
- * than every generation in the record and at least `now_ms`, so that it does not repeat one that a
- * lost index assigned. */
+ * than every generation in the record, and at least `now_ms`. The time is used because an index
+ * that was rebuilt may not know all the generations that the lost index assigned, and those must
+ * not be repeated. */
 uint64_t record_next_generation(const struct record *rec, uint64_t now_ms);
 
 /* Replaces the replica locations with copies of the given strings, and clears `bad`. */
@@ -183,10 +192,15 @@ enum status record_add_garbage(struct record *rec, uint64_t generation, enum nam
  * this generation at this location, the later of the two times applies. */
 enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
                                     const char *place, uint64_t due) MUST_CHECK;
-/* Returns true if the janitor has something to remove at `now`, in Unix milliseconds. If the record
- * has garbage, the result is true if any of it is due. If it has none, the result is true unless
- * the only work is a repair: what remains to be removed is then a tombstone and its files, or an
- * empty work entry. Only the work entry needs to have been decoded. */
+/*
+ * Returns true if the janitor has something to remove at `now`, in Unix milliseconds. Only the work
+ * entry needs to have been decoded.
+ *
+ * - If the record has garbage, the result is true if any of the garbage is due.
+ * - If it has no garbage and its only work is a repair, the result is false.
+ * - Otherwise the result is true. What remains to be removed is then a tombstone and its files, or
+ *   an empty work entry.
+ */
 bool record_has_due(const struct record *rec, uint64_t now) MUST_CHECK;
 /* Records that a location has an up-to-date tombstone file, and removes it from the maybes. */
 enum status record_add_holder(struct record *rec, const char *place) MUST_CHECK;
@@ -203,7 +217,8 @@ enum status record_add_maybe(struct record *rec, const char *place) MUST_CHECK;
 uint64_t record_place_bit(const struct record *rec, const char *place);
 /* Returns the bits of all replicas that are missing or corrupt. */
 uint64_t record_bad_bits(const struct record *rec);
-/* Returns when the key became suspect, in Unix milliseconds, or 0 if it is not suspect. */
+/* Returns when the key became suspect, in Unix milliseconds. Returns 0 if it is not suspect, and 1
+ * if it is suspect but the time is unknown. */
 uint64_t record_suspect_since(const struct record *rec);
 bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
 /* Computes a fingerprint of the current replicas: the MD5 of `md5` and of all `places`, each

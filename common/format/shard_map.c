@@ -97,8 +97,8 @@ static void compute_score(const char *key, size_t len, unsigned name, unsigned c
     size_t at = sizeof digits;
     for (; name; name /= 10)
         digits[--at] = (char)('0' + name % 10);
-    /* Routing has no error path, and a wrong score would put the key in the wrong shard. md5_pair()
-     * has logged the reason. */
+    /* Abort if MD5 fails, because routing cannot report an error, and a wrong score would put the
+     * key in the wrong shard. md5_pair() has logged the reason. */
     if (md5_pair(key, len, digits + at, sizeof digits - at, score))
         abort();
 }
@@ -202,14 +202,17 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
 }
 
 /*
- * The positions are recovered as follows:
+ * The positions are recovered from the other shards' reports:
  *
- * - A destination sets each `taken` to that source's `sent`. This counts the batch in flight as
- *   received, because the destination may have changed those keys before it lost its index.
+ * - A destination sets its `taken` for each source to that source's `sent`. The batch in flight
+ *   thus counts as received. The destination may have received that batch and changed its keys
+ *   before it lost its index, so the source's records of those keys may be outdated.
  * - A source sets `given` to the lowest and `sent` to the highest `taken` of its destinations. The
- *   keys between the two, which only some destinations have received, are in flight.
+ *   keys between the two, which only some destinations have received, are in flight. Destinations
+ *   that are stale are ignored.
  * - If a source and all its destinations have lost their indexes, the source recovers first, and
- *   keeps the `given` from its restored index. Each shard then keeps the records that it has.
+ *   keeps the `given` from its restored index. The destinations wait until the source is no longer
+ *   stale. The source thus keeps the keys that its restored index had not yet handed over.
  */
 unsigned shard_map_recover_positions(struct shard_map *map, const struct peer_status *news)
 {

@@ -38,8 +38,8 @@ enum {
 
 #define SHARD_MAP_ENTRY "!shards" /* the index entry that stores the map */
 
-/* The position that covers all keys, because every key starts with '/'. The position "" covers
- * none. */
+/* The position that covers all keys: every key starts with '/', which sorts before '0'. The
+ * position "" covers no keys. */
 #define SHARD_END "0"
 
 struct shard {
@@ -47,13 +47,14 @@ struct shard {
     char id[IDENTITY_SIZE + 1];  /* the ID of the shard's index */
     uint64_t incarnation;        /* increases when the shard's index is replaced */
     char masters[SHARD_MASTERS]; /* comma-separated addresses of the shard's masters */
-    /* The position up to which the map's own shard (`self`) has received keys from the shard that
-     * this entry describes, in the current move. */
+    /* How far the current move has got from the shard in this entry to the map's own shard
+     * (`self`). `self` has received the keys before this position. */
     char taken[SHARD_POSITION];
 };
 
-/* The recovery state of a shard. A restored index goes through the last three states in order, and
- * then returns to the first. */
+/* The recovery state of a shard. A shard whose index was restored goes through STALE, SEEKING and
+ * PLACED in that order. It returns to NORMAL when its records have been reconciled with the volumes
+ * (`larder verify --repair`). */
 enum shard_state {
     SHARD_NORMAL,
     SHARD_STALE,   /* the positions in the map cannot be trusted */
@@ -68,7 +69,9 @@ struct shard_map {
     unsigned last;   /* the highest shard name assigned so far */
     /* The shard that is joining or leaving. One is set during a move; otherwise both are 0. */
     unsigned joins, leaves;
-    /* Files older than this time are never removed as orphans; see index_owning_ms(). */
+    /* A time in Unix milliseconds. A file that no record refers to (an orphan) is never removed if
+     * it was created before this time, because it may belong to another store; see
+     * index_owning_ms(). */
     uint64_t since_ms;
 
     /* The name of this shard, or 0 before it has joined. After the shard has left, `shards` no
@@ -77,7 +80,8 @@ struct shard_map {
     enum shard_state state;
     char given[SHARD_POSITION]; /* the position up to which keys have left in this move */
     char sent[SHARD_POSITION];  /* like `given`, but including the batch in flight */
-    uint64_t passed, moved;     /* the number of keys before `given`, and how many of them left */
+    /* the number of keys before `given`, and how many of them were sent away */
+    uint64_t passed, moved;
     /* the options that all shards must share, as set on the first shard */
     char settings[SHARD_SETTINGS];
 
@@ -177,7 +181,8 @@ struct shard_report {
     char address[SHARD_ADDRESS];   /* the sender's address; "" if the sender is the CLI */
     char settings[SHARD_SETTINGS]; /* the shared options that the sender runs with */
     bool clustered;                /* true if the sender's shard is a master cluster */
-    /* False for a follower. A follower's map may be outdated, so only its address is used. */
+    /* False for a follower. A follower's map may be outdated, so the receiver records only the
+     * follower's address and does not adopt the map. */
     bool is_leader;
     bool stale; /* true if the positions in the map cannot be trusted */
     bool ready; /* true if the sender can send and receive keys */

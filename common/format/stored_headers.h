@@ -25,8 +25,8 @@ enum {
      * quotes this number. */
     STORED_HTTP_MAX = 2048,
     STORED_LINES_MAX = 72, /* The maximum number of lines of all kinds. */
-    /* The maximum total size of all lines. ext4 allows 4 KiB for all extended attributes of a
-     * file. */
+    /* The maximum total size of all lines. A volume server keeps the lines in an extended attribute
+     * of the object's file, and ext4 allows only 4 KiB for all attributes of a file. */
     STORED_HEADERS_MAX = 3328
 };
 
@@ -44,7 +44,8 @@ bool stored_headers_is_internal(const char *name);
  * appends nothing, if the line would exceed a limit. Use buf_ok() to detect a failed allocation. */
 enum status stored_headers_add(struct buf *lines, const char *name, const char *value);
 /* Calls stored_headers_add() as a callback for http_call_each_header(). Headers that exceed a limit
- * are dropped, because a WebDAV volume may send more than can be stored. */
+ * are dropped without an error. A volume that is a plain WebDAV server, such as nginx, may send
+ * more headers than larder can store. */
 void stored_headers_collect(void *lines, const char *name, const char *value);
 
 /* Returns the value of the first line with exactly this name, and sets *len to its length. Returns

@@ -1,17 +1,19 @@
 /*
- * A watch ID records how far a watch has read the changes of each shard. A client sends it back to
- * resume the watch.
+ * A watch is a request that streams changes to a client, one event per change; see larder-api(7),
+ * 'Watching for changes'. A watch ID records the watch's position in each shard, which is the
+ * number of the last change that the client has seen there. A client sends the ID back to resume
+ * the watch.
  *
  * For example, "1.120-3.55" means that the client has seen shard 1 up to change 120, and shard 3 up
  * to change 55. Shards appear in ascending order. A shard that the ID does not mention is treated
  * as follows:
  *
- * - If its number is lower than the last one in the ID, the shard has left the store, and all its
- *   events have been delivered.
+ * - If its number is lower than the last shard number in the ID, the shard has left the store, and
+ *   all its events have been delivered.
  * - If its number is higher, none of its events have been delivered.
  *
- * If the shard with the highest number has left, the ID ends in an item such as "4.left". A plain
- * number is a position in shard 1.
+ * If the shard with the highest number has left, the ID ends in an item such as "4.left". An ID
+ * that is just a number, such as "120", is short for "1.120".
  *
  * These functions keep no state, and may be called from any thread.
  */

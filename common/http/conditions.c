@@ -121,7 +121,7 @@ static int choose_range(const char *at, uint64_t size, uint64_t *offset, uint64_
             return 200;
         bool has_last = read_number(&at, &last);
         at += strspn(at, " \t");
-        /* One malformed or reversed range makes the whole header invalid (RFC 9110, 14.1.2). */
+        /* One malformed or reversed range makes the whole header invalid (RFC 9110, 14.1.1). */
         if ((*at && *at != ',') || (!has_first && !has_last) || last < first)
             return 200;
         if (!has_first) { /* "-500" means the last 500 bytes. */

@@ -8,8 +8,9 @@
  *   carrier_received  each call is finished as soon as its own response arrives
  *   carrier_done      the calls that got no response fail, or are sent again alone
  *
- * No call waits for others to join, and no batch waits for the previous one. The index commits in
- * groups, so a busy master has several calls ready at once anyway.
+ * No call waits for others to join, and no batch waits for the previous one. Batches still fill on
+ * a busy master: the index commits the changes of several requests together, so those requests
+ * start their next calls in the same iteration.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -17,9 +18,12 @@
 #include "common/http/http_batch_format.h"
 #include "common/http/http_call.h"
 
-/* The grace period before a carrier is aborted. It applies in two cases: a write in the carrier was
- * cancelled and the carrier has not reached the server yet, or all responses have arrived and the
- * carrier has not ended yet. */
+/*
+ * The grace period before a carrier is aborted. It applies in two cases:
+ *
+ * - A write in the carrier was cancelled. The carrier has this long to reach the server.
+ * - All responses have arrived. The carrier has this long to end.
+ */
 enum { GRACE_MS = 1000 };
 
 struct http_batch {
@@ -30,7 +34,7 @@ struct http_batch {
     unsigned remaining;                               /* The number of calls still in the batch. */
     size_t bytes;                                     /* An upper bound for the carrier's body. */
     struct loop_later departure;
-    /* The remaining members, except `url`, are set when the batch is sent. */
+    /* The members below, except `url`, are set when the batch is sent. */
     struct http_call *carrier;
     struct loop_timer *timer;
     uint64_t departed_ms;
@@ -122,10 +126,15 @@ static void review_in(struct http_batch *batch, unsigned ms)
     set_timer(batch);
 }
 
-/* A cancelled write must not reach the server much later, after the master has undone it. Resetting
- * the connection would prevent that, but would also fail the other calls. So the carrier is aborted
- * only if the server's machine has still not acknowledged all of it after GRACE_MS. The carrier is
- * also marked as not repeatable, so that it is not resent if the connection closes. */
+/*
+ * A cancelled write must not reach the server much later, after the master has undone it. Aborting
+ * the carrier resets its connection and so prevents that, but it also fails the other calls in the
+ * batch. So the carrier gets GRACE_MS, and is aborted only if the server's machine has still not
+ * acknowledged all of its bytes (in TCP). If no other calls remain, the carrier is aborted at once.
+ *
+ * The carrier is also marked as not repeatable, so that the cancelled write is not resent if the
+ * connection closes.
+ */
 void http_batch_remove(struct http_call *call)
 {
     struct http_batch *batch = call->batch;
@@ -151,7 +160,8 @@ static void timer_fired(void *arg)
             http_call_finish(call, ST_PEER_TIMEOUT);
         }
     }
-    /* The clock is read again, because a timeout above may have requested an immediate review. */
+    /* The clock is read again, because http_batch_remove() above may have set `review_ms` to a time
+     * after `now`. */
     if (batch->review_ms && loop_now_ms() >= batch->review_ms) {
         batch->review_ms = 0;
         if (!batch->remaining || !http_transfer_has_reached_server(batch->carrier->transfer)) {
@@ -202,9 +212,9 @@ static bool carrier_received(void *arg, const char *data, size_t len)
 }
 
 /* Handles the calls that got no response. If the batch as a whole was refused, none of its requests
- * was carried out, so they are sent again alone. That happens when the server is short of memory,
- * or when it was replaced by an older version. Other errors, such as a proxy's 504, leave the
- * outcome unknown, just like a broken connection. */
+ * was carried out, so they are sent again alone. A server refuses a batch when it is short of
+ * memory, or when it has been downgraded to a version without batches. Other errors, such as a
+ * proxy's 504, leave the outcome unknown, just like a broken connection, so the calls fail. */
 static void carrier_done(void *arg, struct http_call *carrier, enum status st)
 {
     struct http_batch *batch = arg;

@@ -34,10 +34,12 @@
 enum {
     /* The limit keeps one client's pipelined requests from delaying other connections. */
     STEPS_PER_RUN = 64,
-    /* The most bytes of a head that are read at once. A struct buf adds a NUL to them. */
+    /* The most bytes of a head that are read at once. One byte is left for the NUL that a struct
+     * buf appends, so that the buffer stays within HTTP_IDLE_BUFFER. */
     HEAD_READ_MAX = HTTP_IDLE_BUFFER - 1,
-    /* This budget is divided by the number of connections to give the size of one read from a body;
-     * see read_limit(). That limits the memory for input that full sinks have not accepted. */
+    /* One read from a body is limited to this budget divided by the number of connections; see
+     * read_limit(). A connection must keep the bytes that it has read but its sink has not
+     * accepted, so smaller reads save memory when there are many connections. */
     TOTAL_READ_MAX = 16 * 1024 * 1024
 };
 
@@ -234,8 +236,9 @@ static void on_readable(void *arg, bool readable UNUSED, bool writable UNUSED)
 {
     struct http_conn *conn = arg;
     if (!wants_input(conn)) {
-        /* The watch is removed only when it fires, which saves system calls: most responses are
-         * sent before more input arrives. */
+        /* The watch is removed here, and not as soon as the connection stops wanting input. Most
+         * responses are sent before more input arrives, so the watch can usually stay in place,
+         * which saves system calls. */
         loop_watch_free(conn->readable);
         conn->readable = NULL;
         return;
@@ -303,8 +306,9 @@ static void write_id(char id[HTTP_ID_MAX + 1], unsigned server, uint64_t count)
     memcpy(id, at, (size_t)(text + sizeof text - at));
 }
 
-/* Returns whether the request must be refused because there are too many connections. Connections
- * beyond the limit serve only /admin/. */
+/* Returns whether the request must be refused because there are too many connections. A connection
+ * that was accepted beyond the limit serves only /admin/, unless the number of connections has
+ * since fallen back to the limit. */
 static bool is_over_limit(const struct http_conn *conn)
 {
     return conn->reserve &&

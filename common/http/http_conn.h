@@ -1,6 +1,7 @@
 /*
  * The internals of the HTTP server: a connection and its current request. The "head" of a request
- * is its request line and headers. The server consists of these files:
+ * is its request line and headers. A "sink" is the pair of callbacks with which a handler receives
+ * the body; see http_request.h. The server consists of these files:
  *
  *   http_listen.c    opens the listening socket
  *   http_server.c    accepts connections, enforces timeouts and shuts down
@@ -8,10 +9,11 @@
  *   http_request.c   gives handlers access to a request, and passes its body to the sink
  *   http_reply.c     writes and sends responses
  *
- * Handlers, sinks and `drained` callbacks are called from the connection's state machine, or when a
- * timeout expires. The functions in http_request.h never run the connection's state machine
- * directly; they schedule a wakeup instead. So no callback is re-entered, and a connection is never
- * freed while one of its callbacks runs.
+ * Handlers, sinks and the `drained` callbacks of streamed responses are called from the
+ * connection's state machine, or when a timeout expires. The functions in http_request.h never run
+ * the state machine of the request's own connection directly; they schedule a wakeup instead. So no
+ * callback is re-entered for the same connection, and a connection is never freed while one of its
+ * callbacks runs.
  */
 #ifndef LARDER_COMMON_HTTP_CONN_H
 #define LARDER_COMMON_HTTP_CONN_H
@@ -117,7 +119,7 @@ struct http_conn {
     struct loop_watch *readable, *writable; /* NULL if the event is not being watched. */
     bool eof;     /* The client has finished sending, but may still read. */
     bool blocked; /* Sending must wait until `writable` fires. */
-    bool reserve; /* The connection exceeds max_connections, and serves only /admin/. */
+    bool reserve; /* Accepted beyond max_connections; see is_over_limit(). */
 
     /* The unconsumed input. It is in `backlog`, except while a body is passed on directly from the
      * server's buffer, or if the request is embedded. */

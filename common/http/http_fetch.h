@@ -34,9 +34,9 @@ enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec
  * the same way, until the fetcher's own thread calls http_fetcher_resume(). */
 void http_fetcher_interrupt(struct http_fetcher *fetcher);
 void http_fetcher_resume(struct http_fetcher *fetcher);
-/* Sets a function that all fetchers of the process poll during a call. If `stop` changes to true,
- * the calls in progress end with ST_CLOSED within 100 ms. Calls that start after that are not
- * affected, so that the process can clean up. Set the function before starting threads. It must be
+/* Sets a function that all fetchers of the process poll during a call. When `stop` starts to return
+ * true, the calls in progress end with ST_CLOSED within 100 ms. Calls that start after that are not
+ * affected, so that the process can clean up. Set `stop` before starting threads. `stop` must be
  * thread-safe. */
 void http_fetch_set_stop(bool (*stop)(void));
 /* Returns a message that says why the last call failed, such as "no connection (Connection

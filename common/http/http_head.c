@@ -41,7 +41,8 @@ static bool is_alnum(char c)
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
-/* '-' is tested separately, because it is the only punctuation in most names. */
+/* '-' is the only punctuation in most header names, so testing it first usually avoids the call of
+ * strchr(). */
 bool http_is_token_char(char c)
 {
     return is_alnum(c) || c == '-' || (c && strchr("!#$%&'*+.^_`|~", c));
@@ -62,8 +63,9 @@ bool http_is_value_char(char c)
     return byte == '\t' || (byte >= ' ' && byte != 0x7f);
 }
 
-/* Returns whether a byte may appear in the Host header. The value is used in the Location of a
- * redirect, so it must not be able to end the authority or to hide a different host in it. */
+/* Returns whether a byte may appear in the Host header. The value becomes the host in the Location
+ * URL of a redirect. So it must not contain a byte that ends the host part of a URL, such as '/',
+ * or an '@', which would make the text after it the real host. */
 static bool is_host(char c)
 {
     unsigned char byte = (unsigned char)c;
@@ -494,8 +496,8 @@ const char *http_malformed_why(const struct http_head *head)
                          "Content-Length";
     if ((head->method == HTTP_GET || head->method == HTTP_HEAD) && http_head_has_body(head))
         return MALFORMED "a GET or HEAD cannot have a body";
-    /* Parsing stops at the first bad line. If Host seems to be missing, it may follow such a line,
-     * so the message names both causes. */
+    /* Parsing stops at the first bad header line, so a Host header after that line is never seen. A
+     * missing Host cannot be told from a bad line here, so the message names both causes. */
     return MALFORMED "it needs exactly one Host header with a valid host name, and every header "
                      "line must have the form 'Name: value', without control characters";
 }

@@ -11,9 +11,14 @@
 #include "common/base/loop.h"
 #include "common/http/http_request.h"
 
-/* The upper bounds of the buckets. Times come from the coarse clock, so finer bounds would be
- * meaningless. The sum is still accurate on average, because the chance that the clock ticks during
- * a short request is proportional to its duration. */
+/*
+ * The upper bounds of the buckets. Times come from loop_coarse_ms(), which ticks only every few
+ * milliseconds, so finer bounds would be meaningless.
+ *
+ * A request that is shorter than a tick is measured as either 0 or one whole tick. `sum_ms` is
+ * still accurate on average, because the chance that the clock ticks during such a request is
+ * proportional to the request's duration.
+ */
 static const unsigned bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 10000, 60000};
 _Static_assert(sizeof bounds_ms / sizeof *bounds_ms == HTTP_LATENCY_BOUNDS, "one bound per bucket");
 

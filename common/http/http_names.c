@@ -81,7 +81,7 @@ static void *resolve_thread(void *arg)
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *list = NULL;
     char addresses[HTTP_NAMES_ADDRESSES] = "";
-    /* glibc does not find a name with a final dot in /etc/hosts. */
+    /* Look up "localhost." without its final dot, because glibc would not find it in /etc/hosts. */
     const char *host = strcasecmp(name->host, "localhost.") == 0 ? "localhost" : name->host;
     int error = getaddrinfo(host, NULL, &hints, &list);
     for (const struct addrinfo *at = error ? NULL : list; at; at = at->ai_next)

@@ -99,7 +99,9 @@ static bool is_bodiless(int status)
  * handler reads no more of the request body.
  *
  * Returns false if no body is to be sent, because the client is gone, the method is HEAD, or the
- * status allows none. This is most of the work for a redirect, so it avoids printf formats.
+ * status allows none.
+ *
+ * This function avoids printf formats, because writing the head is most of the work for a redirect.
  */
 static bool begin_response(struct http_request *req, int status, int64_t length, bool complete)
 {
@@ -153,7 +155,7 @@ static void finish(struct http_request *req, bool complete)
         http_conn_wake(conn);
         return;
     }
-    req->body = HTTP_BODY_BROKEN; /* If the caller is the sink, it must not be called again. */
+    req->body = HTTP_BODY_BROKEN; /* Prevents further calls of the sink, which may be the caller. */
     http_conn_close(conn);
 }
 
@@ -272,8 +274,9 @@ size_t http_reply_piece_now(struct http_request *req, const void *data, size_t l
         (void)http_output_flush(conn);
     size_t sent = http_conn_is_open(conn) ? len - (size_t)conn->out.left : 0;
     end_body(&conn->out, 0);
-    /* Unsent headers may share a TLS record with the first bytes of the body. OpenSSL requires the
-     * next write to repeat that whole record, so those bytes are copied. */
+    /* If headers are still unsent, the flush may have put them into one TLS record with the first
+     * bytes of `data`. OpenSSL requires the next write to repeat that whole record. So those bytes
+     * are copied to the output, after the headers, and count as accepted. */
     size_t headers = conn->out.text.len - conn->out.sent;
     if (headers && headers < HTTP_TLS_RECORD) {
         sent = len < HTTP_TLS_RECORD - headers ? len : HTTP_TLS_RECORD - headers;

@@ -113,8 +113,9 @@ void http_body_begin(struct http_request *req)
     http_chunk_init(&req->chunk);
     req->dropped = 0;
     req->pause_ms = req->conn->server->options.body_timeout_ms;
-    /* A client that has begun to send the body is not waiting for 100 Continue. botocore waits even
-     * before an empty body, and without the 100 it misreads the next response on the connection. */
+    /* A client that has begun to send the body is not waiting for 100 Continue. Otherwise, a client
+     * that asked for the 100 counts as waiting even if its body is empty. botocore does wait in
+     * that case, and without the 100 it misreads the next response on the connection. */
     req->awaits_continue = req->head.expects_continue && !req->conn->len;
 }
 
@@ -196,7 +197,8 @@ bool http_body_step(struct http_request *req)
         if (result == HTTP_CHUNK_DATA)
             deliver(req, data, len);
         else if (result == HTTP_CHUNK_END && req->head.chunked && req->chunk.has_digest)
-            /* A digest in a trailer arrives too late to be verified. */
+            /* The body is refused, because a digest in a trailer arrives too late to be
+             * verified. */
             http_body_end(req, ST_CHECKSUM);
         else
             http_body_end(req, result == HTTP_CHUNK_END   ? ST_OK

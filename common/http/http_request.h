@@ -98,8 +98,8 @@ void http_request_read_body(struct http_request *req, const struct http_body_sin
  * server uses this when the master relays a client's upload, because the master enforces the
  * timeout itself. */
 void http_request_allow_pause(struct http_request *req, unsigned ms);
-/* Resumes delivery to a sink that was full. It does nothing if the sink is not marked as full, so
- * it has no effect when called from within `data`. */
+/* Resumes delivery to a sink that was full, and does nothing otherwise. A sink counts as full only
+ * after its `data` callback has returned, so a call from within `data` has no effect. */
 void http_request_resume_body(struct http_request *req);
 
 /* --- The response --- */

@@ -56,8 +56,8 @@ static void abort_paused(struct http_conn *conn, const char *why)
 static void check_timeouts(struct http_conn *conn)
 {
     const struct http_server_options *limits = &conn->server->options;
-    /* The clock is read for each connection, because a handler may have updated `since` during this
-     * sweep. */
+    /* The clock is read for each connection, because a timeout on an earlier connection runs
+     * callbacks, which may have updated this connection's `since`. */
     uint64_t now = loop_coarse_ms();
     uint64_t since = now - conn->since;
     uint64_t pause = paused_ms(conn, now);
@@ -220,8 +220,8 @@ static void accept_some(void *arg, bool readable UNUSED, bool writable UNUSED)
 
 /* --- Starting and stopping --- */
 
-/* Fills in the default timeouts. The sweep interval is a quarter of the shortest timeout, within
- * SWEEP_MIN_MS and SWEEP_MAX_MS. */
+/* Fills in the default timeouts, and chooses how often sweep() checks them. That interval is a
+ * quarter of the shortest timeout, but between SWEEP_MIN_MS and SWEEP_MAX_MS. */
 static void set_limits(struct http_server *server)
 {
     struct http_server_options *options = &server->options;

@@ -40,7 +40,7 @@ struct http_server_options {
     http_handler on_response;
     void *arg;
     const char *name;         /* The name in the Server header, such as "larder-master". */
-    unsigned max_connections; /* The limit for this server. Further clients get a 503. */
+    unsigned max_connections; /* Further clients get a 503, or are disconnected. */
     unsigned admin_reserve;   /* The number of additional connections that may use only /admin/. */
     /* The time allowed for a TLS handshake, and for a head after its first byte. 0 means 10 s. */
     unsigned head_timeout_ms;

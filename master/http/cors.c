@@ -7,7 +7,8 @@
 #include "common/http/http_request.h"
 #include "master/config.h"
 
-/* Browsers take "*" literally if a request has credentials, so the headers are also named. */
+/* The response headers that a page may read. If a request has credentials, browsers do not treat
+ * "*" as a wildcard, so each header is also listed by name. */
 #define EXPOSED                                                                                    \
     "*, Accept-Ranges, Content-Disposition, Content-Encoding, Content-MD5, Content-Range, ETag, "  \
     "Location, Retry-After, Larder-Request-Id, Larder-Sequence, x-amz-request-id, "                \

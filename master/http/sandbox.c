@@ -44,8 +44,9 @@ static bool is_passive(const char *lines)
     return false;
 }
 
-/* A sandboxed page has the origin "null", so it needs CORS even for its own scripts, fonts and
- * data. It gets that only for objects that anonymous users may read. */
+/* A sandboxed page has the origin "null", so it needs CORS permission even to load its own scripts,
+ * fonts and data. This function grants that permission only to a request without an Authorization
+ * header. The page can therefore read only objects that anonymous users may read. */
 static void allow_public_read(const struct master *master, struct http_request *req)
 {
     const char *origin = http_request_header(req, "Origin");
@@ -63,7 +64,9 @@ void sandbox_response(const struct master *master, struct http_request *req, con
     if (!master->credentials || !(asks || has_password(req)))
         return;
     http_reply_header(req, "X-Content-Type-Options", "nosniff");
-    if (!asks || !is_passive(lines)) /* Always for S3, whose requests can override the type. */
+    /* `asks` is false for S3. An S3 request can override the stored type, so even a passive type is
+     * sandboxed there. */
+    if (!asks || !is_passive(lines))
         http_reply_header(req, "Content-Security-Policy", POLICY);
     if (asks)
         allow_public_read(master, req);

@@ -49,10 +49,14 @@ void changes_encode(struct buf *out, enum changes_event event, uint64_t size, co
  * changes_encode(). */
 void changes_stage(struct changes *changes, const char *key, size_t key_len, const char *value,
                    size_t value_len);
-/* Publishes the staged events, after their group has become visible. `sequence` is the number of
- * the group's last change. The events are numbered consecutively, so that the last one gets
- * `sequence`. No event therefore has a lower number than its change, and all masters assign the
- * same numbers. */
+/*
+ * Publishes the staged events, after their group has become visible. `sequence` is the number of
+ * the group's last change.
+ *
+ * The events get consecutive numbers that end at `sequence`, and these are the same on all masters.
+ * A change has at most one event, so an event's number is never lower than the number of its
+ * change.
+ */
 void changes_publish(struct changes *changes, uint64_t sequence);
 /* Drops all events, including staged ones, and continues at `sequence`. Watchers that have not
  * reached that number must start over. This is used when the preceding changes are unknown, such as

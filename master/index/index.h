@@ -32,9 +32,13 @@ struct record_cache_ticket;
 /* The shared log of a master cluster. The callbacks run on the thread that commits or applies
  * changes. */
 struct index_log {
-    /* Durably appends `count` changes, starting at the sequence number `first`. Blocks. Returns
-     * ST_OK if they are in the log. ST_OUTCOME_UNKNOWN means that they may be, and ends the term.
-     * After any other error, they will never be in the log. */
+    /*
+     * Durably appends `count` changes, starting at the sequence number `first`. Blocks. Returns:
+     *
+     * - ST_OK if the changes are in the log.
+     * - ST_OUTCOME_UNKNOWN if they may or may not be in the log. The index then ends the term.
+     * - Any other error if they are not in the log and never will be.
+     */
     enum status (*append)(void *arg, uint64_t term, uint64_t first, uint32_t count,
                           const struct buf *ops);
     /* Reports that the changes up to `sequence` have been applied. */
@@ -86,8 +90,9 @@ void index_cache_view(struct index *index, const struct key *key, const struct r
 /* Reads a key's version and its work. If neither exists, returns ST_OK and a KEY_ABSENT record. */
 enum status index_get_all(struct index *index, const struct key *key,
                           struct record *rec) MUST_CHECK;
-/* Returns false only if the key is certainly not suspect and has no bad replicas, so that its work
- * need not be read. True may be a false positive. */
+/* A key is "suspect" if one of its replicas may be missing or corrupt. Returns false only if the
+ * key is certainly not suspect and has no replica that is marked as bad. The caller then need not
+ * read the key's work. True may be a false positive. */
 bool index_may_be_suspect(const struct index *index, const struct key *key);
 /* Scans the work, and forgets the keys that are no longer suspect. Blocks. */
 void index_recheck_suspects(struct index *index);
@@ -96,9 +101,13 @@ void index_recheck_suspects(struct index *index);
 enum status index_get_meta(struct index *index, const struct key *key, const struct record *rec,
                            struct buf *text, struct meta *meta) MUST_CHECK;
 
-/* Starts a thread that fills the key filter, and the record cache too if all records fit. That
- * thread calls `stamp` for each record, and caches the result with it (see `stamp` in struct
- * record_cache_ticket). Call this at most once. index_stop() stops the thread. */
+/*
+ * Starts a thread that fills the key filter, and the record cache too if all records fit. Call this
+ * at most once. index_stop() stops the thread.
+ *
+ * The thread calls `stamp` for each record that it caches, and stores the returned value with the
+ * record. struct record_cache_ticket explains that value.
+ */
 void index_warm(struct index *index,
                 uint64_t (*stamp)(void *arg, const struct key *key, const struct record_view *view),
                 void *arg);
@@ -145,8 +154,9 @@ void index_change_volume(struct index_change *change, const char *name, const ch
  * NULL for CHANGES_RESET. */
 void index_change_event(struct index_change *change, enum changes_event event,
                         const struct key *key, uint64_t size, const char *md5);
-/* Marks the index as restored because it is an outdated copy (index_outdated()), or removes any
- * restored mark. An existing mark is not overwritten, so the details of its backup are kept. */
+/* If `restored` is true, sets the mark that index_restored() reports, with the reason that the
+ * index is an outdated copy (index_outdated()). An existing mark is kept, because it may hold the
+ * details of a backup. If `restored` is false, removes the mark, whatever its reason. */
 void index_change_restored(struct index_change *change, bool restored);
 /* Marks the index as restored at an operator's request, in which case index_outdated() returns
  * false. An existing mark is not overwritten. */
@@ -186,8 +196,8 @@ enum status index_apply(struct index *index, const struct entry *entry) MUST_CHE
 /* Writes all applied changes to disk, and sets *synced to the last sequence number that is durable.
  * Blocks. */
 enum status index_flush(struct index *index, uint64_t *synced) MUST_CHECK;
-/* Returns true if the index has no keys and had no changes when it was opened, so that replacing it
- * loses nothing. */
+/* Returns true if the index has no keys now, and its sequence number was 0 when it was opened.
+ * Replacing a blank index loses nothing. */
 bool index_is_blank(struct index *index);
 /* index_follows_log() returns true if the index has followed a cluster's log without interruption.
  * index_note_log() records that it does so from now on. */
@@ -215,16 +225,17 @@ bool index_epoch(struct index *index, struct epoch *epoch) MUST_CHECK;
  * restored. */
 void index_store(struct index *index, char id[IDENTITY_SIZE + 1]);
 /*
- * Appends the comma-separated list of adopted volumes to `out`. These are volumes whose files
- * belong to this store although the index has no entry for them, because minikeyvalue and early
- * releases of larder named a store's volumes only on the command line.
+ * Appends the comma-separated list of adopted volumes to `out`. An adopted volume has files that
+ * belong to this store, although the index has no entry for the volume. This happens because
+ * minikeyvalue and early releases of larder named a store's volumes only on the command line.
  *
- * The first call in the life of an index saves the list, which never changes afterwards. It is
- * `volumes` if the index already has data, and is otherwise empty.
+ * The first call in the life of an index saves the list, which never changes afterwards. If the
+ * index already has data at that time, the list is `volumes`. Otherwise the list is empty.
  */
 enum status index_listed(struct index *index, const char *volumes, struct buf *out) MUST_CHECK;
-/* Writes a volume's INDEX_DISKS entry, unless it has this value already. The entry is outside the
- * log, and the sequence number does not change. Blocks. */
+/* Saves what this master last saw of a volume's disks (INDEX_DISKS), unless the index already has
+ * this value. The write does not go through a cluster's log, and does not change the sequence
+ * number. Blocks. */
 enum status index_save_disks(struct index *index, const char *volume, const char *value) MUST_CHECK;
 /* These two functions are for a new leader. The first adds the operations that start the epoch
  * `id`. After that change is committed, the second records that this master holds the epoch during
@@ -279,14 +290,15 @@ enum status index_scan_volumes(struct index *index,
                                bool (*fn)(void *arg, const char *name, const char *value),
                                void *arg) MUST_CHECK;
 
-/* Computes the MD5, in hex, of a snapshot of the index without the INDEX_LOCAL entries. It is the
- * same on every master at the same *sequence. Sets *keys to the number of keys that have a
- * version. */
+/* Computes the MD5, in hex, of a snapshot of the index without the INDEX_LOCAL entries. Sets
+ * *sequence to the snapshot's sequence number, and *keys to the number of keys that have a version.
+ * Masters that are at the same sequence number get the same digest. */
 enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys,
                          char digest[MD5_HEX + 1]) MUST_CHECK;
-/* Returns true if the index was restored from a backup and has not been reconciled with the volumes
- * yet. Its replicas and garbage may be out of date, so nothing may be written or removed.
- * Thread-safe. */
+/* Returns true if the index is marked as restored. The mark is set if the index was restored from a
+ * backup, if it was found to be an outdated copy, or if an operator asked for a reconciliation. It
+ * stays until the index has been reconciled with the volumes. Until then, the records may list the
+ * wrong replicas and garbage, so no object may be written or removed. Thread-safe. */
 bool index_restored(const struct index *index);
 /* Returns true if the index is marked as restored because a master found it to be an outdated copy,
  * rather than at an operator's request. Thread-safe. */

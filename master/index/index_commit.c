@@ -285,7 +285,8 @@ static enum status reopen(struct index *index)
     /* Reopening may have made the failed write visible. */
     if (index->record_cache)
         record_cache_clear(index->record_cache);
-    /* While the database is closed, another process could replace it. */
+    /* If reopening failed, the database stays closed and another process could replace it. The
+     * filter would lack the new database's keys. */
     if (st && index->key_filter)
         key_filter_disable(index->key_filter);
     (void)pthread_rwlock_unlock(&index->db_lock);

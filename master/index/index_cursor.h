@@ -54,8 +54,8 @@ struct index_cursor {
  * before the prefix. Concurrent changes may or may not be seen. */
 void index_cursor_begin(struct index_cursor *cursor, struct index *index, const char *prefix,
                         size_t prefix_len, const struct buf *start);
-/* Limits read-ahead for a caller that expects to need this many entries, plus one to detect the
- * end. */
+/* Limits read-ahead for a caller that expects to need `entries` entries. The cursor reads one more
+ * than that, so that the caller can tell whether further entries follow. */
 void index_cursor_expect(struct index_cursor *cursor, uint64_t entries);
 /* Advances to the next entry. Returns false at the end, or if nothing more can be read. */
 bool index_cursor_next(struct index_cursor *cursor) MUST_CHECK;

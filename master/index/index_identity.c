@@ -21,9 +21,9 @@
 #include "master/index/index_state.h"
 
 enum {
-    /* The most changes that a power failure can lose. At most the logs of two LevelDB memtables (8
-     * MiB) are unsynced, and a change takes at least 16 bytes. With --sync=none there is no
-     * limit. */
+    /* An upper bound on the number of changes that a power failure can lose. Only the logs of two
+     * LevelDB memtables (8 MiB) can be unsynced, and a change takes at least 16 bytes. With
+     * --sync=none, this bound does not hold. */
     LOST_MAX = 1 << 20,
     NUMBER_SIZE = 24, /* The size of a buffer for a decimal number. */
     EPOCH_KEY = sizeof INDEX_EPOCHS + IDENTITY_SIZE
@@ -95,10 +95,14 @@ static enum status begin_epoch(struct index *index, bool closed)
     return st;
 }
 
-/* Handles an index that has followed a cluster's log. In a cluster, the log is applied again from
- * the last synced number, even if the database has later changes. A single master removes the
- * INDEX_CLUSTER entry, because its index will diverge from the log and must not rejoin the
- * cluster. */
+/*
+ * Handles an index that has followed a cluster's log:
+ *
+ * - If this master is in a cluster, sets the sequence number back to the last synced one. The log
+ *   is then applied again from there, even if the database has later changes.
+ * - If this is a single master, removes the INDEX_CLUSTER entry. The index will diverge from the
+ *   log, so it must not rejoin the cluster.
+ */
 static void load_log(struct index *index, struct buf *text, enum status *st)
 {
     if (!load_text(index, INDEX_CLUSTER, text, st))

@@ -121,8 +121,9 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
 {
     const struct index_log *log = index->options.log;
     struct buf *ops = &index->ops;
-    /* The group's records are valid only if its term is still current. etcd ensures that no other
-     * master appends between this check and the append. */
+    /* The group's changes are based on records that were read during `term`. If that term has
+     * ended, another master may have changed those records. etcd ensures that no other master
+     * appends between this check and the append. */
     if (term == 0 || term != index->term)
         return ST_NOT_LEADER;
     buf_clear(ops);
@@ -222,7 +223,9 @@ enum status index_note_log(struct index *index)
     /* This also makes the lazy changes of a single master durable. */
     enum status st = index_flush(index, &synced);
     (void)pthread_mutex_lock(&index->write_lock);
-    if (!st) /* Write this even if there was nothing to flush; see index_adopt(). */
+    /* Write INDEX_SYNCED even if there was nothing to flush, for the reason given in
+     * index_adopt(). */
+    if (!st)
         st = note_following(index, synced);
     (void)pthread_mutex_unlock(&index->write_lock);
     return st;
@@ -235,7 +238,9 @@ enum status index_adopt(struct index *index, const char *id, uint64_t born_ms)
     (void)pthread_mutex_lock(&index->write_lock);
     index_put_text(index, INDEX_ID, id);
     index_put_number(index, INDEX_BORN, born_ms);
-    /* Without INDEX_SYNCED, a power failure before the first flush could lose changes unnoticed. */
+    /* This also writes INDEX_SYNCED, from which the next start applies the log again. Without that
+     * entry, the next start would trust the stored sequence number, although a power failure before
+     * the first flush can lose changes below that number. */
     enum status st = note_following(index, index->sequence);
     if (!st) {
         (void)pthread_mutex_lock(&index->lock);

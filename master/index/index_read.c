@@ -98,8 +98,9 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
     struct buf value = BUF_INIT;
     struct buf work = BUF_INIT;
     record_init(rec);
-    /* Get the term first. If a new term begins after the read, another master may have changed the
-     * record in between. */
+    /* Get the term before reading the record. Otherwise, another master could lead and change the
+     * record after the read, and this master could then start a new term. The outdated record would
+     * carry that new term, and a change to it would be accepted. */
     uint64_t term = index_reading_term(index);
     enum status value_st = get(index, "", key, false, &value);
     enum status work_st = get(index, INDEX_WORK, key, false, &work);

@@ -1,8 +1,12 @@
 /*
  * This file tracks which keys may be suspect, or may have replicas that are marked as missing or
- * corrupt. That information is stored in a key's work, which an ordinary GET should not have to
- * read. A bitmap of key hashes rules out nearly all other keys. Writes set bits, and a scan of the
- * work clears them again.
+ * corrupt. A key is "suspect" if all its replicas must be checked, because one of them may be
+ * missing or corrupt.
+ *
+ * That information is stored in a key's work, which an ordinary GET should not have to read. A
+ * bitmap therefore has a bit set for the hash of each affected key. If a key's bit is clear, its
+ * work need not be read. Writes set bits, and a scan of the work clears those that are no longer
+ * needed.
  */
 #include <string.h>
 

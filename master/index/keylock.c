@@ -28,7 +28,8 @@ struct keylock {
     uint64_t seed;
     bool (*closed)(const void *arg, const struct key *key); /* May be NULL. */
     const void *closed_arg;
-    /* Protects the members below. A write holds it for a few hundred nanoseconds. */
+    /* Protects the members below. Locking or releasing a key holds it for a few hundred
+     * nanoseconds. */
     pthread_mutex_t lock;
     size_t count;
     struct held *buckets[BUCKETS];
@@ -84,8 +85,9 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
     *held = (struct held){.background = background, .len = key->len};
     memcpy(held->bytes, key->bytes, key->len);
     struct held **link = lock_and_find(locks, key);
-    /* Call closed() under the table's lock. A thread that closes keys and then counts the locks is
-     * thus sure to see every lock that was granted. */
+    /* Call closed() under the table's lock. Another thread may make closed() refuse some keys, and
+     * then call keylock_each() to find those that are still locked. That thread is thus sure to see
+     * every lock that was granted. */
     bool taken = !*link && !(locks->closed && locks->closed(locks->closed_arg, key));
     if (taken) {
         *link = held;

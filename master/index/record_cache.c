@@ -70,7 +70,7 @@ union draft {
 };
 
 _Static_assert(BYTES_MIN / SHARDS - BYTES_MIN / SHARDS / 8 >= sizeof(union draft),
-               "a shard has room for any");
+               "the smallest shard must have space for the largest entry");
 
 struct shard {
     pthread_mutex_t lock; /* Protects all members except next_changing. */

@@ -28,7 +28,8 @@ struct record_cache;
 /* State that a reader carries from record_cache_find() to record_cache_put(). */
 struct record_cache_ticket {
     uint64_t time; /* The value of record_cache_now() before the index was read. */
-    /* A value to cache with the record, or 0. A GET keeps the stamp of volumes_lookup() here. */
+    /* A value to cache with the record, or 0. A GET uses it to remember whether the key's replicas
+     * are on the right volumes, which is costly to compute; see volumes_lookup(). */
     uint64_t stamp;
     bool found; /* The key was found in the cache. */
 };

@@ -6,7 +6,8 @@
  * stays permanently. A HEAD is used only if a server cannot list directories.
  *
  * Some file names are split into directories (name.h), so a newer version may be in a different
- * directory from the current one. That directory is then listed first.
+ * directory from the version in the index. In that case, the directory of the newer version is
+ * listed first.
  *
  * A volume server cannot be queried for the tombstone of one key, so the disk's entire list of
  * tombstones is read. That is done only if some replicas are missing and others remain.
@@ -63,10 +64,14 @@ static void finish(struct confirmation *check, enum status st)
     free(check);
 }
 
-/* Returns the result of the check so far. If only some replicas are missing, they may have been
- * moved or lost, or the object may have been deleted without leaving a tombstone there. A restored
- * index serves the object anyway, because the operator chose to restore it. An index that turned
- * out to be outdated does not. */
+/*
+ * Returns the result of the check so far.
+ *
+ * If some replicas are missing and others remain, the cause is unclear. The missing ones may have
+ * been moved or lost. Or the object may have been deleted, without leaving a tombstone on their
+ * disks. If an operator chose to restore the index, the object is served anyway. If the index
+ * turned out to be an outdated copy, the object is not served.
+ */
 static enum status conclusion(const struct confirmation *check)
 {
     if (check->restored &&

@@ -13,9 +13,10 @@
  * jobs such as the janitor lock a key for a few milliseconds, which should not cause a 409 for a
  * client.
  *
- * If another client has locked the key, an exclusive edit fails at once. Any other edit waits,
- * because S3 clients do not retry after a 409. Waiting edits poll, so they do not run in order of
- * arrival. They hold no lock, and a request's body stays unread in its connection.
+ * If another client has locked the key, an edit with `exclusive` set (edit.h) fails at once with a
+ * 409. Any other edit waits for the lock. The S3 endpoint uses edits that wait, because S3 clients
+ * do not retry after a 409. Waiting edits poll, so they do not run in order of arrival. They hold
+ * no lock, and a request's body stays unread in its connection.
  */
 #include "master/objects/edit.h"
 

@@ -48,9 +48,9 @@ struct edit_operation {
      * Decides how this edit competes with other clients for the key:
      *
      * - If true, the edit fails with ST_CONFLICT if another client is changing the key. A PUT keeps
-     *   the key locked even while its source pauses.
-     * - If false, the edit waits for the other client. A PUT unlocks the key while its source
-     *   pauses, so that other clients can go first.
+     *   the key locked even while its upload is stalled.
+     * - If false, the edit waits for the other client. A PUT unlocks the key while its upload is
+     *   stalled, so that other clients can go first.
      */
     bool exclusive;
     edit_done *done;
@@ -105,9 +105,10 @@ void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enu
 void edit_publish(struct edit *edit, enum changes_event event, const struct meta *meta,
                   void (*committed)(void *edit, enum status st));
 
-/* edit_yield() unlocks the key and discards the record. edit_restart() then repeats all steps up to
- * the flow's `check` and `begin`, starting in the next iteration of the event loop. The flow must
- * not call edit_end() while that is in progress. */
+/* edit_yield() unlocks the key and discards the record. edit_restart() starts the edit over in the
+ * next iteration of the event loop: it locks the key, reads the record, calls the flow's `check`,
+ * checks the conditions and calls `begin`. After edit_restart(), the flow must not call edit_end()
+ * until its `begin` has been called again. */
 void edit_yield(struct edit *edit);
 void edit_restart(struct edit *edit);
 

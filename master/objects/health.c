@@ -115,8 +115,9 @@ void health_merge_shard(struct health *health, const struct json *problems, unsi
         if (effect >= HEALTH_WRITES)
             effect = effect == HEALTH_ALL ? HEALTH_SOME_KEYS : HEALTH_SOME_WRITES;
         const char *advice = json_text(json_member(problem, "advice"));
-        /* The shard advises giving up a volume that only it sees as down. Replace that advice,
-         * because the shard may just be unable to reach the volume. */
+        /* Do not pass on a shard's advice to give up a volume with --lost. This master has not
+         * reported the same problem, so the volume may be running, and only unreachable from that
+         * shard. */
         if (advice && strstr(advice, "--lost"))
             advice = "Check that the shard can reach these volumes (their --listen and --base)";
         health_add(health, effect, advice, "shard %u (%s): %s", shard, address, what);
@@ -252,7 +253,8 @@ static void check_index(struct master *master, struct health *health)
  * disks can therefore accept some keys but not others.
  */
 
-/* Volumes and disks are grouped by their state, or by one of two more specific reasons. */
+/* Volumes and disks are grouped by their enum volume_state. STALLED and GIVEN_UP are two extra
+ * groups for conditions that the state does not show. */
 enum { NAMES_MAX = 4, STALLED = VOLUME_FOREIGN + 1, GIVEN_UP, STATES };
 
 /* A buffer for part of a message. append() truncates text that does not fit. */
@@ -563,8 +565,9 @@ static void check_volumes(struct master *master, struct health *health)
     struct volume_summary summary = {.settling = volumes_settling(volumes, replicas)};
     enum index_doubt doubt = shards_doubt(master->shards);
     summarize_volumes(&summary, volumes);
-    /* Until a quorum of the volumes has responded since startup (trust.c), the master refuses
-     * writes even to healthy volumes. Add that finding first, so that it leads the summary. */
+    /* Until a quorum of the volumes has responded since startup (trust.c), the master writes to no
+     * volume, not even a healthy one. The missing quorum is then the reason why no volume is
+     * writable. Add that finding before the others, so that it leads the summary. */
     bool held = doubt == DOUBT_NO_QUORUM && summary.writable + summary.partly_writable == 0;
     if (held)
         check_doubt(doubt, HEALTH_WRITES, health);

@@ -42,7 +42,8 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    PAUSE_MS = 1000, /* A PUT yields its key after this long without data. */
+    /* A PUT unlocks its key after this long without data; see "Yielding the key" below. */
+    PAUSE_MS = 1000,
     /* If a shard move is waiting for the key, the PUT yields only after this many consecutive
      * periods of PAUSE_MS without data. */
     MOVE_PAUSES = 5,
@@ -59,8 +60,8 @@ struct put {
     uint64_t generation; /* the generation of the new version */
     enum naming naming;  /* the naming scheme of the new version's files */
     struct ranked *ranked;
-    /* The candidate locations, which point into `ranked`. The array is large enough because
-     * --replicas is at most 16. */
+    /* The candidate locations, which point into `ranked`. There are at most --replicas + SPARES of
+     * them. They fit in the array, because --replicas is at most 16. */
     const char *candidates[RECORD_REPLICAS_MAX];
     size_t candidate_count;
     struct replicate *rep;
@@ -78,7 +79,9 @@ struct put {
     bool wants_lock, ended;
     enum status failure; /* an error that is held back until YIELDING or RELOCKING is over */
     bool overtaken;      /* Another write has used a later generation meanwhile. */
-    struct buf part; /* the files already written, as a one-part list to copy from if `overtaken` */
+    /* a list of parts (replicate.h) whose only part is the object as already written; the volumes
+     * copy from it if the PUT was `overtaken` */
+    struct buf part;
     struct record part_at; /* the locations of the files in `part` */
     /* The following members are used only for replacing a hidden object. */
     struct stored *staged; /* the new object, as first stored under a later generation */
@@ -240,8 +243,9 @@ static void put_resume(void *arg)
 static enum status start_replicas(struct put *put)
 {
     const struct config *config = put->edit.worker->master->config;
-    /* Unless this is set, the last byte is held back until the source has ended. The source could
-     * still reject the data, or the PUT could yield its key. */
+    /* Unless this is set, the last byte is held back until the source has ended, so that no volume
+     * completes its file too early. That is needed if the source may still reject the data because
+     * of a digest, or if the PUT may yield its key. */
     bool may_complete_early = put->op.unverified && put->edit.op.exclusive;
     struct buf *path = &put->edit.worker->scratch[0]; /* This scratch buffer saves an allocation. */
     buf_clear(path);
@@ -298,7 +302,8 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
     size_t taken = replicate_data(put->rep, data, len);
     put->received += taken;
     put->backpressure = taken < len;
-    /* The length of a chunked body is not known in advance. */
+    /* Check the size limit here too. put_check() cannot check a chunked body, whose length is not
+     * known in advance. */
     if (limit && put->received > limit) {
         put_end(put, ST_TOO_LARGE);
         return len;
@@ -330,9 +335,10 @@ static void put_body_ended(void *arg, enum status st)
 /*
  * --- Yielding the key ---
  *
- * An S3 client abandons a connection that hangs and sends the object again on a new one, and the
- * write that finishes last must win. A PUT that is not exclusive therefore unlocks its key while
- * its source pauses:
+ * If a connection hangs, an S3 client abandons it and sends the object again on a new one. The
+ * hanging PUT must not block that retry by keeping the key locked. A PUT that is not exclusive
+ * therefore yields its key: it unlocks the key while its source pauses. If both PUTs complete, the
+ * one that finishes last must win. The steps are:
  *
  * 1. put_paused() gives the intent a due time, which keeps the janitor away in place of the lock.
  * 2. put_yielded() unlocks the key. No volume can complete the object meanwhile, because its last
@@ -511,8 +517,9 @@ static void put_copy_staged(void *arg, enum status st)
         put->reader->read(put->reader, &sink, put);
 }
 
-/* Generation 0 cannot be used if any files of the hidden object are left. They may occupy its file
- * names, and if their generation is higher, a rebuild would treat them as the newer object. */
+/* Generation 0 cannot be used if any files of the hidden object are left. Leftover files of
+ * generation 0 may have the names that the new files need. Leftover files of a higher generation
+ * would look like the newer object to a rebuild of the index. */
 static void put_hidden_purged(void *arg)
 {
     struct put *put = arg;
@@ -564,9 +571,15 @@ static enum status describe_staged(struct put *put)
     return st;
 }
 
-/* Returns whether the PUT replaces a hidden object and can use generation 0. That is pointless if a
- * tombstone would cover generation 0. It is not possible while another PUT has yielded the key,
- * because that PUT's files would be removed together with the hidden object. */
+/*
+ * Returns whether the PUT replaces a hidden object and can use generation 0. There are two cases in
+ * which it cannot:
+ *
+ * - The key has a tombstone. A tombstone marks all generations up to its own as deleted, which
+ *   includes generation 0.
+ * - Another PUT has yielded the key. That PUT's files would be removed together with the hidden
+ *   object.
+ */
 static bool should_stage(const struct put *put)
 {
     const struct record *rec = &put->edit.rec;
@@ -653,7 +666,8 @@ static enum status update_record(struct put *put)
             stored[count++] = place;
             kept += volumes_keeps(master->volumes, place);
         }
-        /* A candidate that failed may have a file, or may still create one. */
+        /* A candidate that failed stays listed as garbage, because it may have a file or may still
+         * create one. */
         if (end != REPLICA_FAILED)
             record_drop_garbage(rec, put->generation, place);
     }

@@ -5,10 +5,11 @@
  * sink. It runs when a request ends, and from a timer when the sink has space again. The timer also
  * runs it every WATCH_MS, so that it can abandon a volume that has gone down.
  *
- * If a replica fails in the middle of an object, the rest is read from another replica, provided
- * that both volume servers verify every block before they send it (Larder-Verified). Older volume
- * servers report a corrupt object only by closing the connection after they have sent the corrupt
- * bytes.
+ * If a replica fails in the middle of an object, the rest is read from another replica. This
+ * requires that the record has an MD5, and that both volume servers verify every block before they
+ * send it (Larder-Verified). Older volume servers report a corrupt object only by closing the
+ * connection after they have sent the corrupt bytes. Continuing from another replica would hide
+ * that corruption from the sink.
  */
 #include "master/objects/reader.h"
 
@@ -34,7 +35,9 @@ enum {
     /* If an object has no block checksums, a volume server reads all of it before responding. This
      * is the speed that is assumed for that. */
     VERIFIED_BYTES_PER_MS = 50 * 1000,
-    VERIFY_IN_BATCH_MS = 1000, /* A longer wait would delay the other requests of a batch. */
+    /* A read is not sent in a batch if the volume may need longer than this to verify the object,
+     * because it would delay the batch's other requests. */
+    VERIFY_IN_BATCH_MS = 1000,
     VERIFY_MAX_MS = 5 * 60 * 1000
 };
 
@@ -57,7 +60,9 @@ struct reader {
     /* set if the MD5 could not be computed, which is not the replica's fault */
     enum status md5_error;
     bool responded; /* The current call has delivered bytes. */
-    bool declined; /* The current replica may be intact, but cannot continue an interrupted read. */
+    /* The current replica may be intact, but it cannot continue an interrupted read, because its
+     * volume did not send Larder-Verified. */
+    bool declined;
     bool resumable; /* All bytes received so far are known to be intact. */
     /* If reader_free() is called from within the sink, it only sets `freed`. The reader is then
      * freed after the sink has returned. */
@@ -102,8 +107,8 @@ static bool is_expected_response(const struct reader *reader, const struct http_
 }
 
 /*
- * Adds bytes to the MD5 of the current object. Returns false if they complete a corrupt object, or
- * if the MD5 cannot be computed.
+ * Adds bytes to the MD5 of the current object. Returns false if they are the object's last bytes
+ * and the MD5 differs from the one in the record. Also returns false if the MD5 cannot be computed.
  *
  * An object that is assembled from several others gets a new MD5, which would hide a corrupt part
  * from every later check. nginx volumes do not verify what they send, so the check is made here.

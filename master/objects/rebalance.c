@@ -44,9 +44,9 @@ static void rebalance_placed(void *arg, enum status st, uint64_t moved)
 {
     struct edit *edit = arg;
     edit->op.rebalance->moved = moved;
-    /* The key exists, so a lack of usable replicas is not a 404. A corrupt replica causes
-     * ST_NOT_FOUND if its own volume detects the corruption, and ST_CORRUPT if the destination
-     * does. Both get the same response. */
+    /* If no replica could be copied from, report ST_UNAVAILABLE rather than a 404, because the key
+     * exists. A corrupt replica causes ST_NOT_FOUND if its own volume detects the corruption, and
+     * ST_CORRUPT if the destination does. Both are reported as ST_UNAVAILABLE. */
     if (st == ST_NOT_FOUND || (st == ST_CORRUPT && edit->rec.bad.corrupt))
         edit_end(edit, ST_UNAVAILABLE, STORED_UNAVAILABLE);
     else if (st)

@@ -1,12 +1,12 @@
 /*
  * Looks up objects for the code that reads them through the master.
  *
- * Most lookups need only the local index. A key of another shard is looked up there. If the index
- * was restored, the volumes must confirm the object first (confirm.h).
+ * Most lookups need only the local index. If the key belongs to another shard, the lookup is sent
+ * to that shard. If the index was restored, the volumes must confirm the object first (confirm.h).
  *
  * The index has no metadata for objects that minikeyvalue or an older master stored, or for any
  * object after a rebuild. The metadata is then fetched with a HEAD from a volume server, which
- * derives it from the file and its attributes, and is saved in the index.
+ * derives it from the file and its attributes. The master saves the result in the index.
  */
 #include "master/objects/stored.h"
 
@@ -235,7 +235,8 @@ static bool read_response(struct stored *object, const struct http_call *call)
         .size = strtoull(length, NULL, 10),
         .time_ms = modified && date_parse(modified, &when) && when > 0 ? (uint64_t)when * 1000 : 0,
         .headers = buf_text(&object->text)};
-    /* A crash can leave an empty file on a server that does not sync. */
+    /* Accept an empty file only if the record's MD5 shows that the object is empty. A crash can
+     * leave an empty file on a server that does not sync. */
     return buf_ok(&object->text) && (object->meta.size || !strcmp(object->rec.md5, MD5_OF_EMPTY));
 }
 

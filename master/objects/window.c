@@ -5,9 +5,9 @@
 
 #include "master/context.h"
 
-/* Starts as many operations as the window allows. An operation that ends immediately, as most
- * lookups do, keeps its slot until the next call. That keeps each iteration of the event loop
- * short. */
+/* Starts as many operations as `width` allows. Most lookups end immediately, but they still count
+ * against `width` until start_more() runs again. One run therefore starts at most `width`
+ * operations, which keeps each iteration of the event loop short. */
 static void start_more(void *arg)
 {
     struct window *window = arg;

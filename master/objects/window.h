@@ -8,7 +8,8 @@
 #include "common/base/loop.h"
 #include "master/objects/stored.h"
 
-/* The caller owns this struct, and sets the members up to `st`. The others must start as zero. */
+/* The caller owns this struct, and sets the members from `worker` to `arg`. It may also set `st`.
+ * The other members must start as zero. */
 struct window {
     struct worker *worker;
     size_t count; /* The number of objects. */

@@ -41,7 +41,8 @@ enum {
     INTERVAL_MIN_MS = 2000
 };
 
-/* The parts of the shard map that affect the census. Both are 0 if the store has no shards. */
+/* The parts of the shard map that affect the census. `given` is the number of keys that this shard
+ * has sent in the current move. Both members are 0 if the store has no shards. */
 struct sharding {
     /* The version of the shard list, or the previous version while keys are moving. */
     uint64_t list;

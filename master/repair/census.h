@@ -30,9 +30,13 @@ struct census_count {
 struct census_report {
     struct census_count count;    /* The counts for clients' keys. */
     struct census_count internal; /* The counts for internal keys; see key_is_internal(). */
-    /* The counts cover all keys and are current. After a start, or a change of volumes or shards,
-     * this is false and the counts cover only the keys seen since then. See also
-     * census_invalidate(). */
+    /*
+     * True if the counts cover all keys and are current. It is false in two cases:
+     *
+     * - The master has started, or the volumes or shards have changed, and no count has finished
+     *   since. The counts then cover only the keys counted so far.
+     * - census_invalidate() was called, and the keys have not been counted again yet.
+     */
     bool complete;
     /* Totals from the last complete count, or from the count in progress if that has seen more
      * keys. */
@@ -66,7 +70,8 @@ void census_invalidate(struct census *census);
 
 /* Copies the latest counts to `report`. May be called from any thread. */
 void census_get_report(struct census *census, struct census_report *report);
-/* Returns the number of keys that have fewer than `wanted` available replicas. */
+/* Returns the number of keys that have fewer than `wanted` available replicas. Keys with
+ * CENSUS_REPLICAS or more are never included, even if `wanted` is higher. */
 uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
 
 /* Appends the JSON member "census", followed by a comma. */

@@ -199,8 +199,9 @@ static void probed(void *arg, enum status st UNUSED)
     janitor->probing = false;
 }
 
-/* Commits an empty change if the last commit failed. Otherwise the master could report that it is
- * not ready for a long time, simply because nothing else tries to write. */
+/* Commits an empty change if the last commit failed. The master reports that it is not ready until
+ * a commit succeeds. Without this probe, that could last a long time, simply because nothing else
+ * tries to write. */
 static void probe_index(struct janitor *janitor)
 {
     struct index *index = janitor->worker->master->index;
@@ -216,8 +217,9 @@ static void probe_index(struct janitor *janitor)
  * resets its statistics.
  *
  * A new leader first waits for NEW_LEADER_MS, because uploads from the previous leader may still be
- * arriving at the volumes. If their garbage were removed before they arrived, the files would be
- * left as orphans until the audit found them.
+ * arriving at the volumes. If the janitor cleared the intent of one of those uploads too early, the
+ * file would arrive afterwards with no record that lists it. It would remain an orphan until the
+ * audit found it.
  */
 static bool is_settled_leader(struct janitor *janitor)
 {
@@ -244,7 +246,8 @@ static void begin_round(void *arg)
     bool is_leader = is_settled_leader(janitor);
     if (is_leader)
         probe_index(janitor);
-    if (!is_leader || index_restored(master->index)) { /* A restored index grants no key locks. */
+    /* Skip the round. No key can be locked while the index is marked as restored. */
+    if (!is_leader || index_restored(master->index)) {
         loop_timer_set(janitor->timer, PAUSE_MS);
         return;
     }
@@ -271,12 +274,21 @@ static void plan_repairs(struct janitor *janitor, uint64_t now, uint64_t wasted_
 }
 
 /*
- * Schedules the next round. The pause is about as long as this round spent on failed keys and on
- * reading the queue, so that those take at most about half of the janitor's time.
+ * Schedules the next round. The pause depends on how this round went:
  *
- * After a round that found nothing to do, the pause is longer, so that reading takes at most a
- * twentieth of the time. While clients write, such rounds can be slow: the queue is full of their
- * intents, and of LevelDB's deletion markers for the intents that have been removed.
+ * - Normally it is PAUSE_MS.
+ * - If the work on every key failed, it doubles.
+ * - If the round made progress and work remains, it is only as long as the time spent on failed
+ *   keys.
+ *
+ * The pause is also at least as long as the round spent reading the queue, but never longer than
+ * PAUSE_MAX_MS. A requested round waits for the reading time plus the time spent on failed keys, so
+ * that reading and failures take at most about half of the janitor's time.
+ *
+ * After a round that found nothing to do, the minimum pause is longer, so that reading takes about
+ * a twentieth of the time at most. While clients write, even a round with nothing to do can be
+ * slow: the queue is full of their intents, and of LevelDB's deletion markers for the intents that
+ * have been removed.
  */
 static void plan_pause(struct janitor *janitor, uint64_t now)
 {
@@ -323,7 +335,8 @@ static void end_pass(void *arg, enum status st UNUSED)
     atomic_store(&janitor->repairs, round->to_repair);
     if (round->repairs)
         atomic_store(&janitor->unrepairable, round->unrepairable);
-    if (round->reported) /* Some of those keys may have been locked, so try again. */
+    /* Some keys with reported replicas may have been locked, so the next round tries them again. */
+    if (round->reported)
         atomic_store(&janitor->repairs_reported, true);
     atomic_store(&janitor->oldest_ms, round->oldest_ms);
     atomic_fetch_add(&janitor->rounds, 1);
@@ -482,8 +495,9 @@ static uint64_t oldest_seconds(const struct janitor *janitor)
     return since && now > since ? (now - since) / 1000 : 0;
 }
 
-/* "queue" comes from the last completed round. A client that has added work must therefore wait for
- * "rounds" to increase by two before relying on it. */
+/* "queue" comes from the last completed round. A client that has added work must wait for "rounds"
+ * to increase by two before relying on "queue", because the round in progress may have missed that
+ * work. */
 void janitor_json(struct janitor *janitor, struct buf *out)
 {
     buf_addf(out,

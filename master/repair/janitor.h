@@ -23,8 +23,8 @@ struct janitor *janitor_new(struct worker *worker) MUST_CHECK;
  * both on the janitor's event loop. */
 void janitor_stop(void *job);
 bool janitor_idle(const void *job);
-/* Frees the janitor. No thread may still call janitor_wake(), and the janitor's loop must have
- * delivered all its messages. Accepts NULL. */
+/* Frees the janitor. No other thread may still call janitor_wake(), and a wakeup that was already
+ * posted must have been delivered. Accepts NULL. */
 void janitor_free(void *job);
 
 /* Ends the pause between rounds. Call it after adding work, from any thread. Does nothing if

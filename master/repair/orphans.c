@@ -93,12 +93,13 @@ static bool find_key(struct orphans *orphans, const char *file)
  *
  * These files are always kept:
  *
- * - Files without a creation time, which no master wrote.
- * - "Loose" files, which were written without an epoch.
+ * - Files without a creation time, because no master wrote them.
+ * - Files that were written without an epoch. The listing marks them as "loose".
  * - Files on a WebDAV volume, which cannot report who wrote them.
  * - Files from before this store claimed its volumes, because two stores may have shared a volume
  *   then.
- * - In a store with shards, files from before shards_since_ms().
+ * - In a store with shards, files older than shards_since_ms(), which is the shards' common limit
+ *   of the same kind. While keys are moving between shards, all files are kept.
  */
 static bool may_be_orphan(const struct orphans *orphans, const struct json *entry)
 {

@@ -9,11 +9,13 @@
  *
  * Two races must be avoided:
  *
- * - A volume may be lost during a sweep, after some of its keys have been passed. The sweep
- *   therefore reads the volumes' loss count before it starts, and records only that count as done.
+ * - A volume may be lost during a sweep, after some of its keys have been passed. Every loss raises
+ *   the loss count, volumes_loss_count(). The sweep reads that count before it starts, and records
+ *   only that value as done, so a later loss causes another sweep.
  * - A write may choose its replicas before a volume is lost, and commit after the sweep has passed
- *   its key. The key would then never be flagged. The sweep therefore waits for such commits before
- *   it starts the walk (flush_loops.h).
+ *   its key. The key would then never be flagged. Before it starts the walk, the sweep therefore
+ *   waits for the commits that are already in progress (flush_loops.h). A PUT that commits later
+ *   flags its own key (put.c).
  */
 #include "master/repair/sweep.h"
 
@@ -197,8 +199,8 @@ static void swept(void *arg, enum status st)
               atomic_load(&sweep->scanned), atomic_load(&sweep->flagged), status_text(st));
 }
 
-/* Starts the walk, unless the flush failed. If the index cannot be written, flags would fail
- * too. */
+/* Starts the walk, unless the flush failed. A failed flush means that the index cannot be written,
+ * so no key could be flagged either. */
 static void flushed(void *arg, enum status st)
 {
     struct sweep *sweep = arg;
