@@ -223,8 +223,9 @@ static bool read_etcd_address(char *text)
 }
 
 /* Builds `fallback_url` from --fallback. The URL is stored separately because shards compare the
- * option as it was typed. A redirect appends the key to the URL, so trailing slashes are kept if
- * the URL has a query. */
+ * option as it was typed. A redirect appends the key to the URL, and keys start with a slash, so
+ * trailing slashes are removed. If the URL has a query, they are part of that query and are
+ * kept. */
 static bool read_fallback(struct config *config)
 {
     struct address address;
@@ -333,9 +334,12 @@ enum options_result config_read(struct config *config, int argc, char **argv, in
     return result;
 }
 
-/* Options that have their default value are omitted, except for --replicas and --subvolumes. Each
- * master has its own credentials file, so only the presence of --credentials is included. A shard
- * without credentials would give everyone access to the store. */
+/*
+ * Options that have their default value are omitted, except for --replicas and --subvolumes.
+ *
+ * If one shard has --credentials, all must have it, because a shard without it would give everyone
+ * access to the store. The path is not included, because each master has its own credentials file.
+ */
 void config_settings(const struct config *config, char *text, size_t size)
 {
     char minimum[32] = "", max_value[40] = "", abandon[40] = "";

@@ -133,10 +133,15 @@ static const struct route routes[] = {
     {POST, "/admin/reconcile", PERMIT_ADMIN, reconcile_start,
      ON_ADMIN("begin? end? renew? leave? ")},
     {POST, "/admin/take", PERMIT_ADMIN, .start = admin_take},
-    /* These two routes are open to anyone if there is no cluster secret, because volume servers
-     * then cannot sign their requests. That is harmless. /admin/damaged only triggers a check.
-     * /admin/replica-info requires the identity of the replica's volume server, and any client that
-     * can get that identity can also read the replica from that server. */
+    /*
+     * These two routes are open to anyone if there is no cluster secret, because volume servers
+     * then cannot sign their requests. That is harmless:
+     *
+     * - /admin/damaged only triggers a check.
+     * - /admin/replica-info describes a replica only to a caller that knows the identity (the
+     *   unique ID) of the volume server that stores it. Any client that can get that ID can also
+     *   read the replica from that server.
+     */
     {POST, "/admin/damaged", PERMIT_VOLUME, .start = admin_damaged},
     {POST, "/admin/replica-info", PERMIT_VOLUME, .start = replica_info_start},
     {ANY, SHARD_RPC_PATH "/", PERMIT_ADMIN, .start = shard_rpc_handle},
@@ -150,8 +155,9 @@ static bool has_method(const struct http_head *head, unsigned methods)
 /*
  * Returns whether the request is for an /admin/ route rather than for a key or a prefix.
  *
- * Internal keys also start with /admin/. For them, GET ?record and REBALANCE count as requests for
- * a key, because the commands that check or move all keys need those two.
+ * Internal keys, under which the S3 endpoint stores buckets and uploads (s3/names.h), also start
+ * with /admin/. A GET ?record or a REBALANCE of an internal key counts as a request for a key,
+ * because the commands that check or move all keys need these two requests.
  */
 static bool is_admin(const struct http_request *req)
 {
@@ -206,7 +212,9 @@ static void dispatch_key(struct worker *worker, struct http_request *req, const 
     else if (!supported_on_key(req, route->parameters))
         return;
     else if (route->on_key == get_start && relay_is_wanted(worker->master->config, req))
-        get_relayed(worker, req, &key); /* These clients cannot follow a redirect to a shard. */
+        /* A client that needs a relayed read cannot follow redirects, so it is not redirected to
+         * the key's shard either. */
+        get_relayed(worker, req, &key);
     else
         route_by_key(worker, req, &key, route->on_key);
 }
@@ -226,8 +234,9 @@ static void dispatch(struct worker *worker, struct http_request *req, const stru
     }
 }
 
-/* Returns whether a read is served without waiting for an up-to-date index. The parameter "rows"
- * asks for index entries (see merge.h), so a request that has it always waits. */
+/* Returns whether a read is served without waiting for an up-to-date index. That applies to paths
+ * under /admin/, with two exceptions: routes that set `reads_index`, and requests with the
+ * parameter "rows". Another shard uses "rows" to ask for index entries (see merge.h). */
 static bool is_local(const struct http_request *req, const struct route *route)
 {
     const struct http_head *head = http_request_head(req);

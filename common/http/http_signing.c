@@ -19,7 +19,8 @@ void http_signing_add(struct http_signer *signer)
     *link = signer;
 }
 
-/* A head that a larder server would refuse is left unsigned. */
+/* `head` holds the request line and the headers. If a larder server would refuse them, the request
+ * is left unsigned. */
 void http_signing_apply(struct buf *head)
 {
     if (!signers || !buf_ok(head) || head->len > HTTP_HEAD_MAX)

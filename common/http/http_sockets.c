@@ -13,7 +13,9 @@
 struct http_socket {
     struct http_sockets *sockets;
     int fd;
-    bool ours; /* The socket is from http_sockets_open(), so http_sockets_forget() will follow. */
+    /* The socket is from http_sockets_open(), so its watch may stay after it is released.
+     * http_sockets_forget() removes the watch when the socket is closed. */
+    bool ours;
     bool released; /* libcurl does not need the socket's events at the moment. */
     const void *user;
     struct loop_watch *watch;
@@ -56,7 +58,8 @@ int http_sockets_open(struct http_sockets *sockets, int family, int type, int pr
         errno = ENOMEM;
         return -1;
     }
-    http_sockets_forget(sockets, fd); /* libcurl may have closed the previous socket directly. */
+    /* libcurl may have closed an earlier socket with this descriptor without its close callback. */
+    http_sockets_forget(sockets, fd);
     entry->ours = true;
     sockets->open_count++;
     return fd;

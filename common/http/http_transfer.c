@@ -1,6 +1,7 @@
 /*
  * Sends HTTP requests with libcurl's multi interface on an event loop. A transfer is one libcurl
- * easy handle with its state. It serves one call at a time, and goes through these steps:
+ * easy handle with its state. It serves one call (http_call.h) at a time, and goes through these
+ * steps:
  *
  *   http_transfer_start  the request is handed to libcurl as options
  *   resolve              the addresses of the host are looked up, without blocking
@@ -8,8 +9,10 @@
  *   on_*                 libcurl reports progress, reads the request body, returns the response
  *   collect              after libcurl has returned, the caller gets data and results
  *
- * Transfers must not be added or removed inside libcurl's callbacks. Therefore `read` is the only
- * callback of a caller that runs inside libcurl. Received data waits until libcurl has returned.
+ * Transfers must not be added or removed inside libcurl's callbacks, but the caller's callbacks may
+ * start and cancel calls. So received data and results are delivered only after libcurl has
+ * returned. The one callback of the caller that runs inside libcurl is `read`, which supplies the
+ * request body.
  *
  * Name lookups and timeouts are handled outside libcurl. Names are resolved by http_names.h,
  * because libcurl discards a DNS reply that arrives late, and blocks on its resolver thread when a
@@ -37,9 +40,10 @@
 #include "common/http/http_tls.h"
 
 enum {
-    /* libcurl allocates its buffers for each request, so they are kept below the size at which the
-     * master's malloc() maps new pages. A large download buffer saves CPU time. It is used only
-     * while few transfers are running, so that many slow readers do not need much memory. */
+    /* libcurl allocates its buffers for each request. They are smaller than the master's
+     * M_MMAP_THRESHOLD (master/main.c), because calling mmap() for each request would be slow. A
+     * large download buffer saves CPU time. It is used only while few transfers are running, so
+     * that many slow readers do not need much memory. */
     LARGE_DOWNLOAD_BUFFER = 191 * 1024,
     FEW_TRANSFERS = 32,
     DOWNLOAD_BUFFER = 63 * 1024,
@@ -141,8 +145,9 @@ static bool is_forwarded(const struct http_transfer *transfer)
 
 /* --- Ending a transfer --- */
 
-/* Sets the number of running transfers, and adjusts CURLMOPT_MAXCONNECTS to match. When a transfer
- * ends, libcurl compares that option with the number of all connections, including those in use. */
+/* Sets the number of running transfers, and adjusts CURLMOPT_MAXCONNECTS so that `max_idle` idle
+ * connections are kept. When a transfer ends, libcurl compares that option with the number of all
+ * connections, so the option must also allow for those that the other transfers are using. */
 static void set_running(struct http_transfers *all, unsigned running)
 {
     all->running = running;
@@ -534,8 +539,9 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
     }
     if (received->len == len)
         LIST_INSERT_HEAD(&all->receiving, transfer, entry);
-    /* A short piece usually ends one read from the socket. Pausing here keeps libcurl from reading
-     * more, which it would have to copy aside when the limit above is reached. */
+    /* A piece shorter than CURL_MAX_WRITE_SIZE is usually the last of one read from the socket. If
+     * `received` is more than half full by then, pause before libcurl reads again. The next read
+     * could exceed `limit`, and libcurl would have to copy the excess into a buffer of its own. */
     if (len < CURL_MAX_WRITE_SIZE && received->len > limit / 2)
         pause_transfer(transfer);
     return len;
@@ -627,7 +633,8 @@ static int on_watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, vo
         if (!watched)
             fail_later(transfer, ST_NO_MEMORY);
     } else if (transfer && transfer->now.fd == fd && transfer->now.starved && !transfer->now.held) {
-        /* libcurl 7 has stopped receiving, but does not end the transfer until it is unpaused. */
+        /* libcurl has released the socket while the upload is paused, so it will receive nothing
+         * more. libcurl 7 does not end a paused transfer, so unpause it. */
         transfer->now.receive_ended = true;
         loop_later(all->loop, &transfer->later);
     }

@@ -7,17 +7,18 @@
  *
  * - If the identity belongs to a volume that has left its old address, the master uses the new
  *   address from now on. The volume keeps its name, so the keys' index records stay unchanged.
- * - If the identity responds at both the old and the new address, there are two cases. If both lead
- *   to one process, the master uses the new address as above. A second process, started on a copy
- *   of the directory, is refused with 409.
+ * - If the old and the new address both report that identity, there are two cases. If both lead to
+ *   one process, the master uses the new address as above. A second process, started on a copy of
+ *   the directory, is refused with 409.
  * - If no server responds, or the identity is new or absent, the address becomes the name of a new
- *   volume.
+ *   volume, unless a volume already has that name or address.
  *
  * A volume that registers itself sends its identity in the Larder-Identity header. The request
  * fails with 503 or 409 unless the probe finds that identity.
  *
  * With ?replace, the server at the address takes the place of the volume that has this name or
- * address, even if their identities differ.
+ * address, even if their identities differ. ?replace is ignored if the server's identity belongs to
+ * a volume at another address.
  *
  * The steps are:
  *
@@ -26,7 +27,8 @@
  * 3. join_probed_old() checks whether a moved volume still responds at its old address.
  * 4. If it does, join_probed_again() checks whether both addresses lead to one process.
  * 5. join_recorded() runs when the change is in the index and in the volume table.
- * 6. join_settle() waits briefly until the master has claimed the volume's disks.
+ * 6. join_settle() waits briefly until the master has claimed the volume's disks, which makes it
+ *    their owner.
  * 7. join_finish() sends the response.
  */
 #include <stdarg.h>
@@ -49,8 +51,9 @@
 enum {
     SETTLE_MS = 3000,
     SETTLE_POLL_MS = 50,
-    /* A volume reports its owner as active for one second after it starts or gets a health check
-     * (ACTIVE_MS in the volume's owner.c). This delay must be longer; see join_probed_again(). */
+    /* For one second after a volume starts or gets a health check, it reports the master that owns
+     * its disks as active (ACTIVE_MS in the volume's owner.c). This delay must be longer than that
+     * second; see join_probed_again(). */
     CONTACT_DELAY_MS = 1500,
     CONTACT_RETRY_MS = 300,
     CONTACT_PROBES = 5 /* Several probes are needed because a health check may be late. */
@@ -202,10 +205,14 @@ static enum status decide_unlisted(void *arg UNUSED, bool known, struct volume_f
 
 /* --- Handling the server at the new address --- */
 
-/* Handles ?replace. It fails if the name belongs to a volume that is up at another address. It also
- * fails if this store must not use the server (volumes_refused()), so that an operator cannot take
- * over another store's data. That check is skipped if the server now reports that it has no
- * owner. */
+/*
+ * Handles ?replace, which fails in two cases:
+ *
+ * - The name belongs to a volume that is up at another address.
+ * - The last health check found that this store must not use the server (volumes_refused()). This
+ *   keeps an operator from taking over another store's data. That finding is ignored if the probe
+ *   has just shown that no store owns the server.
+ */
 static void replace(struct join *join)
 {
     struct volumes *volumes = join->worker->master->volumes;

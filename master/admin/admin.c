@@ -48,8 +48,8 @@ void admin_ready(struct worker *worker, struct http_request *req)
     http_reply_status(req, health_is_ready(&health) ? ST_OK : ST_UNAVAILABLE, text);
 }
 
-/* Lists the volumes. A shard that has been removed would report all of them as read-only, so it
- * redirects the request to the first shard. */
+/* Lists the volumes. If this master's shard has been removed from the store, its own list would
+ * show every volume as read-only. It therefore redirects the request to the first shard. */
 void admin_volumes(struct worker *worker, struct http_request *req)
 {
     struct buf text = BUF_INIT;
@@ -73,8 +73,8 @@ static void broadcast_done(void *req, const struct shard_responses *responses)
 }
 
 /* Starts a job of this master's janitor. If the request is meant for all shards, this sends
- * `local_path` to each shard instead. The method is PUT because the HTTP client retries a PUT if a
- * reused connection turns out to be closed. */
+ * `local_path` to each shard instead. Those requests use PUT, which the routes also accept, because
+ * the HTTP client retries a PUT but not a POST if a reused connection turns out to be closed. */
 static void start_janitor_job(struct worker *worker, struct http_request *req,
                               const char *local_path, void (*begin)(struct janitor *janitor))
 {
@@ -91,7 +91,8 @@ static void start_janitor_job(struct worker *worker, struct http_request *req,
  * a replica on a lost, drained or removed volume. */
 void admin_repair(struct worker *worker, struct http_request *req)
 {
-    /* `larder repair --wait` watches the number of under-replicated keys, so count them sooner. */
+    /* `larder repair --wait` watches the number of under-replicated keys, so make the background
+     * count of the keys (census.h) run faster. */
     census_hurry(worker->master->census);
     start_janitor_job(worker, req, "/admin/repair?own", janitor_request_sweep);
 }

@@ -55,9 +55,10 @@ struct checkpoint {
     struct buf entries; /* The encoded entries of the current block. */
     uint64_t count;     /* The number of entries in the current block. */
     struct buf block;
-    bool with_disks; /* The INDEX_DISKS entries are included. */
-    bool started;    /* The response headers have been sent. */
-    bool last;       /* The current block is the last one. */
+    /* The checkpoint includes the INDEX_DISKS entries: what this master last saw of the disks. */
+    bool with_disks;
+    bool started; /* The response headers have been sent. */
+    bool last;    /* The current block is the last one. */
     enum status st;
 };
 

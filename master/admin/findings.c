@@ -1,9 +1,11 @@
 /*
  * This file handles POST /admin/findings, with which `larder verify` reports the bad replicas of a
- * key. The query is key=K&generation=N&fingerprint=HEX&missing=BITS&corrupt=BITS.
+ * key. The query is key=K&generation=N&fingerprint=HEX&missing=BITS&corrupt=BITS. BITS is a number
+ * with one bit for each replica location in the key's record. The report is ignored if the record
+ * no longer has that generation and that record_fingerprint().
  *
- * The report replaces any earlier one in the key's record. It does not start a repair; the janitor
- * acts on it when an operator asks for one.
+ * The report replaces any earlier one in the key's record. It does not start a repair. The janitor
+ * acts on the report only when an operator requests a repair.
  */
 #include "common/base/buf.h"
 #include "common/http/http_server.h"

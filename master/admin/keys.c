@@ -31,7 +31,8 @@ enum { LIMIT = 1000, LIMIT_MAX = 10000 };
 struct keys {
     struct http_request *req;
     struct pager pager;
-    bool rows; /* True if another master requested the page as rows, in order to merge it. */
+    /* Another master requested the page in order to merge it, so it is sent as rows (merge.h). */
+    bool rows;
     bool only_work;
     uint64_t limit;
     uint64_t count;   /* The number of keys in the page so far. */
@@ -106,8 +107,8 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
         add_strings(out, name, places, count);
 }
 
-/* Appends the number of readable replicas, if `larder status` counts the key as
- * under-replicated. */
+/* Appends the number of replicas that are reachable and intact (replica_counts.h), if `larder
+ * status` counts the key as under-replicated. */
 static void add_available(const struct master *master, struct buf *out, const struct record *rec)
 {
     size_t available =
@@ -221,8 +222,9 @@ static enum status add_records(struct keys *keys, const struct master *master)
 }
 
 /* Reads a page from the local index, on the thread pool. It first scans for the keys and then reads
- * each record, because the scan holds the index lock, which must not be taken twice. A record may
- * change between the two steps, but each record is read consistently. */
+ * each record. The records cannot be read during the scan, because the scan holds the index lock
+ * and a read would take that lock again. A record may change between the two steps, but each record
+ * is read consistently. */
 static enum status keys_read(void *arg)
 {
     struct keys *keys = arg;

@@ -6,7 +6,8 @@
  * The steps are:
  *
  * 1. member_named() parses the volume's name from the body. Additions continue in add_volume.c.
- * 2. member_start() looks up the volume. Changes other than a normal removal skip to step 5.
+ * 2. member_start() looks up the volume. A removal without ?lost must first check that the volume
+ *    is drained and empty. All other changes skip to step 5.
  * 3. member_flushed() runs when every write that chose the volume before the drain has committed
  *    its intent. It starts a scan of the index on the thread pool.
  * 4. member_counted() refuses the removal if any key or pending work still uses the volume.
@@ -67,7 +68,7 @@ struct member {
     struct http_request *req;
     enum action action;
     char name[VOLUME_NAME_MAX + 1];
-    size_t disk;            /* The number of the disk to give up, or 0. */
+    size_t disk;            /* The disk to give up, as numbered by disks_number(), or 0 for none. */
     bool with_work;         /* Count pending work too, after waiting for queued commits. */
     bool draining;          /* The volume was draining when the request arrived. */
     unsigned drain_changes; /* How often a drain had been started or stopped by then. */
@@ -88,9 +89,9 @@ static void member_finish(struct member *member, enum status st, const char *for
 
 /* --- Changing the volume's registry entry --- */
 
-/* Applies the action to the volume's current entry, on behalf of the registry. A removal fails if
- * the drain was interrupted since the request arrived, because new keys may have been written after
- * the count. */
+/* The registry calls this to apply the action to the volume's current entry. A removal without
+ * ?lost fails if the drain was interrupted since the request arrived, because new keys may have
+ * been written to the volume after the count. */
 static enum status decide(void *arg, bool known, struct volume_facts *facts)
 {
     struct member *member = arg;
@@ -143,8 +144,8 @@ static bool count_key(void *arg, const char *key UNUSED, size_t len UNUSED,
     return true;
 }
 
-/* Counts a key if the volume has one of its tombstones, or a replica that is being written or
- * removed. */
+/* Counts a key if the volume has or may have a tombstone file for it, or has a replica of it that
+ * is being written or removed. */
 static bool count_work(void *arg, const char *key UNUSED, size_t len UNUSED,
                        const struct record *rec)
 {
@@ -157,8 +158,9 @@ static bool count_work(void *arg, const char *key UNUSED, size_t len UNUSED,
     return true;
 }
 
-/* Runs on the thread pool. Pending work is counted first: a write that completes during the scans
- * then still appears among the keys, whereas the opposite order could miss it. */
+/* Runs on the thread pool. A write that completes changes from pending work into a key, so pending
+ * work is counted first. In the opposite order, a write that completed between the two scans would
+ * be missed by both. */
 static void count_keys(void *arg)
 {
     struct member *member = arg;
@@ -282,8 +284,14 @@ static void count_on_shards(struct member *member)
     buf_free(&path);
 }
 
-/* Starts the count. A removal always counts on all shards, and a shard with an outdated index
- * refuses to count. */
+/*
+ * Starts the count. In a store with shards, a removal counts on all of them. A shard whose index is
+ * marked as restored refuses to count.
+ *
+ * Before it counts pending work, the master waits for the commits that the event loops have already
+ * submitted (flush_loops.h). A write chooses its volumes and submits its intent in a single loop
+ * iteration. So after the wait, every write that has chosen the volume is in the index.
+ */
 static void member_count(struct member *member)
 {
     struct worker *worker = member->worker;
@@ -328,14 +336,8 @@ static void give_up_disk(struct member *member)
     }
 }
 
-/*
- * Starts an action on the volume or disk `name`. Only a count accepts a volume that is not in the
- * store, since records may still refer to a removed volume.
- *
- * Before it counts pending work, the master waits for the commits that the event loops have already
- * submitted (flush_loops.h). That finds every write that has chosen the volume, because a write
- * chooses its volumes and submits its intent in a single loop iteration.
- */
+/* Starts an action on the volume or disk `name`. Only a count accepts a volume that is not in the
+ * store, since records may still refer to a removed volume. */
 static void member_start(struct worker *worker, struct http_request *req, enum action action,
                          const char *name)
 {

@@ -1,15 +1,15 @@
 /*
  * This file handles POST /admin/reconcile, through which `larder verify --repair` brings a restored
  * index up to date with the volumes. While an index is marked as restored, no key locks are
- * granted, so these requests are its only source of changes to records.
+ * granted, so only these requests can change its records.
  *
  * A repair sends these requests:
  *
- * - ?begin checks that no other master is using the volumes, and marks the index as restored. A
- *   shard then starts to find out which keys belong to it.
+ * - ?begin checks that no other master is using the volumes, and marks the index as restored. If
+ *   this master is a shard, it then starts to find out which keys belong to it.
  * - A request with a JSON body stores corrected records. If one is invalid, none is stored.
- * - ?end clears the mark. A shard first drops the entries of other shards' keys, in batches, and
- *   responds with 202 if the request must be repeated.
+ * - ?end clears the mark. If this master is a shard, it first drops the entries of other shards'
+ *   keys, in batches, and responds with 202 if the request must be repeated.
  * - ?renew and ?leave extend and release the lease that is described below.
  */
 #include <pthread.h>
@@ -65,11 +65,13 @@ static void reconcile_finish(struct reconcile *reconcile, enum status st, const 
 /*
  * --- The lease ---
  *
- * Only one repair may run at a time. A second repair would mistake the first one's records for
- * errors. It would do the same with the clients' writes, which resume after the first repair's
- * ?end. A repair identifies itself in the Larder-Repair header, and holds the lease until ?end,
- * ?leave or a timeout. The lease is kept in memory only, so after a restart it goes to the first
- * repair that sends a request.
+ * Only one repair may run at a time. A second repair would mistake the records that the first one
+ * has stored for errors. Clients can write again after the first repair's ?end, and the second
+ * repair would mistake their writes for errors too.
+ *
+ * A repair identifies itself in the Larder-Repair header, and holds the lease until ?end, ?leave or
+ * a timeout. The lease is kept in memory only, so after a restart it goes to the first repair that
+ * sends a request.
  */
 
 static struct {
@@ -148,8 +150,9 @@ static void note_busy(void *arg, const char *volume, const struct epoch *owner U
         (void)snprintf(reconcile->busy, sizeof reconcile->busy, "%s", volume);
 }
 
-/* Collects the epochs that last owned the disks. This happens before the repair reads the files, so
- * the repaired index includes everything that those epochs wrote. */
+/* Collects the epochs that last owned the disks. ?begin records that the index has all changes of
+ * those epochs, which allows this master to claim their disks later. That is true once the repair
+ * ends, because the repair reads the files only after the epochs were collected. */
 static void note_owner(void *arg, const char *volume UNUSED, const struct epoch *owner,
                        bool active UNUSED)
 {

@@ -90,8 +90,9 @@ static void add_capacity(struct capacity *capacity, const struct volume *volume,
 
 /* Fills in `capacity`. Objects with no size in the index are assumed to have the mean size of a
  * sample. The sample consists of the objects written since this master started and those read by
- * the current or last scrub of each volume. Scrubs read in hash order, so they are unbiased. If the
- * sample is too small, the used disk space serves as an upper bound. */
+ * the current or last scrub of each volume. A scrub reads objects in the order of their keys'
+ * hashes, so even an unfinished scrub is a random sample. If the sample is too small, the used disk
+ * space serves as an upper bound. */
 static void measure_capacity(struct master *master, const struct census_report *census,
                              struct capacity *capacity)
 {
@@ -149,7 +150,8 @@ static void reply_status(struct master *master, struct http_request *req,
     if (all) {
         waiting = status_fold(all, NULL, "work", STATUS_SUM);
         settled = status_fold(all, NULL, "settled", STATUS_SUM);
-        /* An upper bound from disk usage already covers all shards, so it is not summed. */
+        /* With `at_most`, a shard has derived its size from the used disk space. That space
+         * includes the objects of all shards, so take the largest size instead of the sum. */
         capacity.at_most = status_fold(all, "room", "at_most", STATUS_MAX);
         capacity.object_bytes =
             status_fold(all, "room", "values_estimate", capacity.at_most ? STATUS_MAX : STATUS_SUM);

@@ -61,8 +61,9 @@ static bool is_partial(const struct shard_responses *all)
            !status_fold(all, "part", "serves", STATUS_MIN);
 }
 
-/* For internal keys, shards report only how many are unreadable and how many are under-replicated.
- * The under-replicated keys that are readable are counted as having one replica. */
+/* Internal keys are those of buckets, uploads and parts. A shard does not report their replica
+ * counts, only how many of them are unreadable and how many are under-replicated. So each one that
+ * is under-replicated but readable is counted as having one replica. */
 void status_sum_census(const struct shard_responses *all, struct census_report *census)
 {
     bool steady = all->agree && !is_partial(all) && !shard_map_is_moving(all->map);

@@ -11,8 +11,9 @@ struct census_report;
 struct master;
 struct health;
 
-/* The path that requests one shard's status. The response has an additional "part" member, and its
- * "problems" omit those of other shards and of replica counts (see health_of_master()). */
+/* The path that requests one shard's status. The response has an additional "part" member. Its
+ * "problems" list leaves out problems with other shards and with replica counts (see
+ * health_of_master()). */
 #define STATUS_PART "/admin/status?own&part"
 
 /* The ways to combine a number from each shard. The JSON value true counts as 1. */

@@ -41,9 +41,13 @@ enum permission {
 bool permit_request(const struct master *master, struct http_request *req,
                     enum permission permission) MUST_CHECK;
 
-/* Calls `serve` once this member of a master cluster may handle the request, or else redirects or
- * refuses the request. `local` means that a read describes this master rather than the index, and
- * so does not wait. `route` is only passed on. Do not call this on a master without a cluster. */
+/*
+ * gate_start_eager() calls `serve` once this member of a master cluster may handle the request.
+ * Otherwise it redirects or refuses the request. Do not call it on a master without a cluster.
+ *
+ * Set `local` for a read that describes this master rather than the index. A local read does not
+ * wait for the index to be up to date. `route` is only passed on to `serve`.
+ */
 typedef void gate_route(struct worker *worker, struct http_request *req, const struct route *route);
 void gate_start_eager(struct worker *worker, struct http_request *req, bool local,
                       gate_route *serve, const struct route *route);

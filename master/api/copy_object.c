@@ -97,7 +97,9 @@ static void copy_object_found(void *arg, enum status st)
         memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
     copy->put.original = &copy->original;
     copy->put.overwrite = copy->worker->master->config->overwrite;
-    if (!st) { /* A composite checksum does not apply to the copy, which has no parts. */
+    /* A composite checksum is computed from the parts of a multipart upload. The copy has no parts,
+     * so it does not inherit one. */
+    if (!st) {
         const struct checksum_value checksum =
             stored_checksum_of(copy->original.meta.headers).value;
         st = copy_object_headers(&copy->put, &copy->original, checksum.parts ? NULL : &checksum,

@@ -2,8 +2,9 @@
  * Handles a native GET or HEAD by redirecting the client to a volume server that has a replica.
  *
  * This normally takes one index lookup and no request to a volume server, because the health checks
- * have already established which ones are up. The volume servers are queried first
- * (objects/confirm.h) only if the index was restored, or if all available replicas are in doubt.
+ * have already established which ones are up. In two cases, the master first asks the volume
+ * servers to confirm that they have the object (objects/confirm.h): if the index was restored, and
+ * if every available replica may be missing or wrong (see doubtful_replicas()).
  */
 #include <stdlib.h>
 #include <string.h>
@@ -152,7 +153,8 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
                 : "all volumes that have a replica of this object are down. Try again later");
         return;
     }
-    /* found->view points into this buffer, but those parts of the view are no longer needed. */
+    /* Reusing this buffer overwrites the strings of found->view.places, which are no longer
+     * needed. */
     struct buf *url = &worker->scratch[0];
     enum status st = write_location(url, found, replica, key);
     if (!st && worker->master->config->secret)
@@ -160,8 +162,9 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
     redirect(req, st, url);
 }
 
-/* Fills in the addresses and states of the replicas, and updates the record cache. A GET uses only
- * the worker's two scratch buffers, so it allocates no memory outside LevelDB. */
+/* Fills in the addresses and states of the replicas, and updates the record cache. The addresses go
+ * into one of the worker's two scratch buffers, so that an ordinary GET allocates no memory outside
+ * LevelDB. */
 static void locate_replicas(struct worker *worker, struct http_request *req, const struct key *key,
                             struct found *found)
 {
@@ -193,12 +196,18 @@ static bool has_same_replicas(const struct record *rec, const struct record_view
 }
 
 /*
- * Returns one bit for each replica that may hold something other than the object: its disk was
- * replaced and has not been swept yet, or the key's record marks it as bad or suspect.
+ * Returns one bit for each replica that may be missing or may hold something other than the object.
+ * When a disk is replaced, a scan of the index (the sweep, see disks.h) flags the disk's keys as
+ * suspect. A replica is doubtful in any of these cases:
  *
- * The order of the two reads matters. A sweep flags the keys before it marks the disk as swept, so
- * the caller reads the disks' states first, and the record is read here afterwards. In the other
- * order, a sweep that ended in between could hide a doubtful replica.
+ * - Its disk was replaced, and the sweep has not ended.
+ * - Its disk was replaced, and the key is still flagged from before the sweep ended.
+ * - The key's record marks it as bad, or the record cannot be read.
+ *
+ * The caller must read the disks' states before this function reads the record, because a sweep
+ * flags the keys before it marks the disk as swept. In the other order, a sweep could end between
+ * the two reads. The key would then appear unflagged and the disk swept, which would hide a
+ * doubtful replica.
  */
 static uint64_t doubtful_replicas(struct master *master, const struct key *key,
                                   const struct found *found)

@@ -38,7 +38,8 @@ enum {
 struct list {
     struct http_request *req;
     struct pager pager;
-    bool rows; /* True if another master requested the page as rows, in order to merge it. */
+    /* True if another master will merge the page, and wants rows (merge.h) instead of JSON. */
+    bool rows;
     enum key_state wanted;
     uint64_t limit; /* The maximum number of keys, or 0 to stream all keys. */
     uint64_t count; /* The number of keys listed so far. */
@@ -150,7 +151,8 @@ static void prepare_merge(void *arg, struct buf *path)
     list->count = list->sent;
 }
 
-/* Wraps the current piece in the JSON that precedes and follows it, if any. */
+/* Appends the current piece to `text`. The first piece is preceded by the start of the JSON object,
+ * and the last piece is followed by its end. */
 static void add_json(const struct list *list, struct buf *text)
 {
     if (!list->started) {

@@ -1,10 +1,10 @@
 /*
- * Serves the two native routes that return a page of the catalog (catalog.h):
+ * Serves the two native routes that return a page of the catalog, which is the list of objects with
+ * their sizes (catalog.h):
  *
- * - GET /PREFIX?list&sizes lists objects with their sizes, as JSON. It accepts start=, limit= and
- *   delimiter=.
- * - GET /admin/catalog returns the local shard's part of a page, as rows. Another master requests
- *   it in order to merge the parts from all shards.
+ * - GET /PREFIX?list&sizes returns the page as JSON. It accepts start=, limit= and delimiter=.
+ * - GET /admin/catalog returns the local shard's part of a page, encoded as rows (merge.h). Another
+ *   master requests it in order to merge the parts from all shards.
  */
 #include <inttypes.h>
 #include <stdlib.h>

@@ -52,10 +52,15 @@ static void rpc_end(void *arg, enum status st, const char *text, const char *md5
     free(rpc);
 }
 
-/* Responds to a GET. An open multipart upload is recorded under an internal key, its marker, and
- * the caller removes the upload's parts if that key is missing. Until a volume has accepted this
- * index, it may be an old copy that lacks the marker, so the response is "unavailable" instead of
- * "not found". */
+/*
+ * Responds to a GET.
+ *
+ * An open multipart upload is recorded under an internal key. If the response says that this key
+ * does not exist, the requesting shard removes the upload's parts. But this index may be an old
+ * copy that merely lacks the key. That is ruled out only when a volume has accepted the index
+ * (`index_accepted`). Until then, a missing upload is reported as "unavailable" instead of "not
+ * found".
+ */
 static void found(void *arg, enum status st)
 {
     struct rpc *rpc = arg;
@@ -77,8 +82,8 @@ static void find(void *arg, enum status st)
         stored_find_eager(rpc->worker, &rpc->object, found, rpc);
 }
 
-/* Looks up the key in an up-to-date index, even with --stale-reads. The caller removes an upload's
- * parts if the response says that the upload no longer exists. */
+/* Looks up the key in an up-to-date index, even with --stale-reads. A stale index could lack a new
+ * multipart upload, and the requesting shard would then remove that upload's parts. */
 static void read_fresh(struct rpc *rpc)
 {
     struct cluster *cluster = rpc->worker->master->cluster;

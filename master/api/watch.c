@@ -7,18 +7,18 @@
  *
  * 1. start() finds the starting position: Last-Event-ID, since=, or else the newest change. A
  *    position that is not in the ring gets a 410.
- * 2. watch_pump() sends the available events, one piece at a time. watch_piece_sent() calls it
- *    again after each piece.
+ * 2. watch_pump() sends the available events, in pieces of about WATCH_PIECE bytes.
+ *    watch_piece_sent() calls it again after each piece.
  * 3. If there are no events, the watch waits until watch_woken() is called. Meanwhile, watch_tick()
  *    sends heartbeats, which detect clients that have disconnected.
  * 4. watch_finish() ends the response.
  *
- * A slow client costs only one piece of memory, because its unread events stay in the ring. If the
- * ring drops them, the client receives a "behind" event, and the watch ends.
+ * Even for a slow client, the watch buffers only one piece, because the unread events stay in the
+ * ring. If the ring drops them, the client receives a "behind" event, and the watch ends.
  *
  * In a store with shards, a watch without ?own is handed to shards/merged_watch.c. That module
- * reads a feed from each shard: a stream of the shard's events, encoded as rows. This file also
- * serves those feeds, at GET /admin/events.
+ * reads a feed from each shard: a stream of the shard's events, encoded as rows (merged_watch.h).
+ * This file also serves those feeds, at GET /admin/events.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -41,8 +41,9 @@
 enum watch_kind {
     WATCH_STORE,
     WATCH_LOCAL,
-    /* A feed for a merged watch. Feeds have a separate limit, because the merged watch already
-     * counts against --max-watchers at its own master. */
+    /* A feed for a merged watch. It does not count against --max-watchers, because the merged watch
+     * is already counted by the master that serves it. admit() applies a separate limit to
+     * feeds. */
     WATCH_FEED
 };
 
@@ -117,7 +118,8 @@ static void add_row(struct watch *watch, const char *mark, size_t mark_len, cons
     entry_add_op(&watch->text, seen, mark, mark_len, event, event ? strlen(event) : 0);
 }
 
-/* Appends a comment with the current ID. A feed gets an empty row instead. */
+/* Appends a comment line, which clients of server-sent events ignore, and the current ID. A feed
+ * gets an empty row instead. */
 static void add_comment(struct watch *watch, const char *text)
 {
     if (watch->kind == WATCH_FEED)
@@ -253,13 +255,14 @@ static void watch_pump(struct watch *watch)
     buf_clear(&watch->text);
     uint64_t seen = watch->watcher.seen;
     bool feeds = watch->kind == WATCH_FEED;
-    /* Check this before reading: once the shard has left, no more events are added to the ring. */
+    /* Check this before reading. A shard that has left adds no more events to the ring, so the read
+     * below is then certain to see its last event. */
     bool left = feeds && has_left(watch->worker->master->shards);
     enum status st = changes_read(changes, &watch->watcher, add_item, watch, &more);
-    /* If a shard has just joined the store, this watch must become a merged watch. Check that after
-     * reading, because the read skips the markers that a move of keys adds to the ring
-     * (merged_watch.h). The merged watch needs them, so it starts from the position before the
-     * read. */
+    /* If a shard has just joined the store, this watch must become a merged watch. A merged watch
+     * needs the markers that are added to the ring when keys move between shards (merged_watch.h),
+     * but the read above skips them. A shard may have joined just before that read, so check only
+     * now, and start the merged watch from the position before the read. */
     if (needs_merge(watch)) {
         const struct watch_id since = {.last = 1, .count = 1, .positions = {{1, seen}}};
         merged_watch_start(watch->worker, watch->req, &watch->prefix, &since, true);

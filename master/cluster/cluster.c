@@ -69,7 +69,7 @@ static void apply_volume(void *arg, const char *name, const char *value)
     struct cluster *cluster = arg;
     struct volume_facts facts;
     volumes_read(&facts, value);
-    facts.forgets_id = true; /* the log entry replaces all persistent facts about the volume */
+    facts.forgets_id = true; /* even an empty ID in the log entry replaces the volume's ID */
     if (volumes_set(cluster->master->volumes, name, &facts))
         log_event(LOG_ERROR, "cluster", "volume=%s event=not-taken error=\"out of memory\"", name);
 }
@@ -128,8 +128,9 @@ static enum status start_threads(struct cluster *cluster)
 
 enum status cluster_start(struct cluster *cluster, uint16_t port)
 {
-    /* A master that listens on all addresses needs --advertise, because clients cannot be
-     * redirected to a wildcard address. Whether the address is reachable cannot be checked here. */
+    /* Without --advertise, the listening address is published. If that is a wildcard address,
+     * clients cannot be redirected to it, so the operator must give --advertise. This function
+     * checks neither for a wildcard nor that the address is reachable. */
     const struct config *config = cluster->config;
     size_t size = sizeof cluster->address;
     int len = config->advertise ? snprintf(cluster->address, size, "%s", config->advertise)
@@ -152,9 +153,13 @@ void cluster_stop(struct cluster *cluster)
         struct thread *thread = &cluster->threads[i];
         if (!cluster->etcds[i])
             continue;
-        /* Set `stopping` and interrupt the etcd client under one lock. A thread whose request is
-         * interrupted then always sees `stopping`, and a thread that has seen `stopping` cannot be
-         * interrupted during its final request. */
+        /*
+         * Set `stopping` and interrupt the etcd client under one lock. This guarantees two things:
+         *
+         * - A thread whose request is interrupted always sees `stopping`.
+         * - The interrupt cannot arrive after the thread has seen `stopping`. It would otherwise
+         *   abort the election thread's final request, which revokes the lease.
+         */
         (void)pthread_mutex_lock(&thread->lock);
         thread->stopping = true;
         etcd_interrupt(cluster->etcds[i]);
@@ -202,17 +207,23 @@ bool cluster_has_epoch(struct cluster *cluster)
     return cluster_may_write(cluster) && index_epoch(cluster->master->index, &epoch);
 }
 
-/* cluster_leader() relies on this check. After an old poll, the recorded leader may be gone, and it
- * is better for clients to wait and retry than to be redirected there. */
+/* cluster_leader() reports no leader if this returns false. If the last successful poll was long
+ * ago, the leader that it found may be gone. It is then better for clients to wait and retry than
+ * to be redirected to that address. */
 bool cluster_reaches_etcd(struct cluster *cluster)
 {
     return cluster->polled_ms && loop_now_ms() - cluster->polled_ms < POLL_STALE_MS;
 }
 
-/* Never returns this master's own address. The caller has found that this master is not the leader,
- * so that address would cause a redirect loop. The leader key has that address just before this
- * master's term begins, and also if the key is left over from before a restart or from a lease that
- * could not be revoked. */
+/*
+ * Never returns this master's own address. The caller has found that this master is not the leader,
+ * so that address would cause a redirect loop. The leader key can have this master's address in
+ * these cases:
+ *
+ * - This master has won the election, but its term has not begun yet.
+ * - The key is left over from before this master restarted.
+ * - This master gave up its lease, but could not revoke it.
+ */
 bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
 {
     (void)pthread_mutex_lock(&cluster->lock);

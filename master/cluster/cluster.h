@@ -63,8 +63,8 @@ bool cluster_is_attaching(struct cluster *cluster);
 /* Returns ST_OK if this master can serve requests. Returns ST_LAGGING if it has not caught up with
  * the log, or ST_NOT_LEADER if no leader is known. */
 enum status cluster_ready(struct cluster *cluster) MUST_CHECK;
-/* Returns true if etcd has responded in the last few seconds. If it has not, only stale reads are
- * served. */
+/* Returns true if this master has read the leader key and the head of the log from etcd in the last
+ * few seconds. While those reads fail, the master can serve only stale reads. */
 bool cluster_reaches_etcd(struct cluster *cluster);
 
 /* A read that waits for the index to catch up. The caller owns the struct, and must not touch it

@@ -155,13 +155,15 @@ static void poll_leader(struct election *election)
     uint64_t applied = index_sequence(index);
     bool following = cluster->state == FOLLOWER_ACTIVE;
     enum status st = oplog_read_view(&cluster->keys, election->etcd, election->ttl_ms / 2, &view);
-    /* ST_CORRUPT means that the log has no head, which is normal until the log is created. */
+    /* ST_CORRUPT means that the log has no head. That is normal until the log is created. But if
+     * this master was already following the log, etcd has lost it. */
     etcd_note_emptied(following && st == ST_CORRUPT);
     if (st)
         return;
     if (view.head < applied) {
         follower_note_rollback(cluster, view.head);
-        /* The lease cannot be trusted either: etcd may have restored it from the backup. */
+        /* End the term. If etcd was restored from a backup, the lease may have been restored too,
+         * so a valid lease no longer proves that this master is the leader. */
         if (election->begun)
             drop_lease(election, "etcd was rolled back");
         return;

@@ -110,7 +110,8 @@ bool etcd_problem(char text[ETCD_PROBLEM_MAX])
 
 /* The kinds of request. The first two are safe to send again if there was no response. */
 enum request {
-    READ_LOCAL, /* served by one etcd member, so it says nothing about the others */
+    /* served by one etcd member, so its result does not show whether etcd as a whole works */
+    READ_LOCAL,
     READ,
     CHANGE,
     GROWTH /* a change that etcd rejects when it has reached its quota */

@@ -126,8 +126,9 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
     char store[160];
     char head[24];
     bool blank = index_is_blank(index);
-    /* Mark the index as following the log first. In the other order, a crash between the two steps
-     * would leave an index that seems to have been used without the cluster. */
+    /* Before creating the log, record in the index that it follows a log. In the other order, a
+     * crash between the two steps would leave an index that seems to have been used without the
+     * cluster, and check_index() would refuse it. */
     enum status st = index_note_log(index);
     if (st)
         return st;
@@ -377,7 +378,8 @@ static void fetch(struct follower *follower)
         st = check_for_gap(follower, sequence, revision);
     if (!st)
         note_caught_up(cluster);
-    if (st == ST_CONFLICT) { /* the current index still serves stale reads */
+    /* entries are missing; the old index serves stale reads until a checkpoint replaces it */
+    if (st == ST_CONFLICT) {
         (void)change_state(cluster, FOLLOWER_ACTIVE,
                            index_is_blank(index) ? FOLLOWER_EMPTY : FOLLOWER_JOINING);
         log_event(LOG_WARN, "follow",

@@ -122,9 +122,9 @@ static bool may_collect(struct cluster *cluster)
 }
 
 /* Compacts etcd, which otherwise keeps every version of every key, including deleted entries.
- * Normally this waits until COMPACT_REVISIONS revisions have accumulated. They can occupy a
- * gibibyte, so a full etcd is compacted without waiting. The freed space counts against etcd's
- * quota until the operator defragments it. */
+ * Normally this waits until COMPACT_REVISIONS revisions have accumulated. But that many revisions
+ * can occupy 1 GiB, so if etcd is full, it is compacted without waiting. The freed space still
+ * counts against etcd's quota until the operator defragments etcd. */
 static void compact(struct log_gc *gc, int64_t revision)
 {
     if (revision - gc->compacted < (gc->full ? 1 : COMPACT_REVISIONS))
@@ -139,16 +139,17 @@ static void compact(struct log_gc *gc, int64_t revision)
 /*
  * Deletes the entries up to sequence number `last`, which must be the end of an entry.
  *
- * The deletion is not fenced by a transaction, because etcd rejects transactions when it is over
- * its quota, which is when deleting matters most. A former leader's deletion can therefore arrive
- * late. That is harmless for these reasons:
+ * The deletion is not a transaction that checks who the leader is. etcd rejects transactions when
+ * it is over its quota, and that is when deleting matters most. A former leader's deletion can
+ * therefore arrive late. That is harmless for these reasons:
  *
  * - Sequence numbers only increase, so no key in the range is ever written again.
  * - When `last` was chosen, every master with a position had either synced these entries or fallen
  *   more than --log-retain behind. Positions only increase, so a master that did not need the
  *   entries then does not need them later.
  * - A master that is new or was restored from a backup finds that entries are missing, and fetches
- *   a checkpoint. At least this master has all the deleted entries on its disk.
+ *   a checkpoint. A recent enough checkpoint is available, because the master that deletes the
+ *   entries has synced them all to its own index.
  * - Appends are not affected, because their transaction tests the head key and the leader key, not
  *   the entries. After a lost response, a master reads its own entry to find out whether the append
  *   succeeded. It has not applied that entry yet, so its position keeps the entry from being

@@ -47,9 +47,13 @@ void oplog_entry_key(const struct oplog_keys *keys, uint64_t first, char key[OPL
 
 /* --- the head --- */
 
-/* A head that is not a number means that another program writes under this prefix. A missing or
- * invalid head is logged only if `revision` is 0. The election polls the head at a given revision,
- * and does so even before the log exists. */
+/*
+ * A head that is not a number means that another program writes under this prefix.
+ *
+ * A missing or invalid head is logged only if `revision` is 0. This keeps the election thread from
+ * filling the master's log with errors: its polls always name a revision, and they begin before the
+ * head exists.
+ */
 enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t revision,
                        unsigned ms, uint64_t *head)
 {
@@ -174,8 +178,8 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
             in_doubt_ms = loop_now_ms();
         if (st != ST_UNAVAILABLE && !in_doubt_ms)
             break;
-        /* Without this limit, all writes could wait for as long as etcd keeps renewing the
-         * lease. */
+        /* Give up after DOUBT_MS. All other writes wait for this append, and the retries would
+         * otherwise continue for as long as the lease is renewed. */
         bool expired = in_doubt_ms && loop_now_ms() - in_doubt_ms >= DOUBT_MS;
         st = expired ? ST_OUTCOME_UNKNOWN : ST_OK;
     }

@@ -67,6 +67,7 @@ struct oplog_claim {
  *   ST_OK               The entry is in the log.
  *   ST_NOT_LEADER       It never will be: the claim has ended, or the head has moved.
  *   ST_NO_SPACE         It never will be: etcd is out of space.
+ *   ST_PEER             It never will be: etcd rejected it for another reason.
  *   ST_OUTCOME_UNKNOWN  The retries ended before the outcome was known.
  *   ST_TOO_LARGE, ST_NO_MEMORY, ST_INTERNAL  Nothing was sent. */
 enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,

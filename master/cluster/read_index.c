@@ -4,10 +4,11 @@
  *
  * read_index_pass() puts a read on the list `awaiting_head`. Once the head is known, the read moves
  * to `awaiting_index`. Both lists are unordered and are scanned completely. They stay short,
- * because a request has at most one entry and the number of connections is limited.
+ * because each request adds at most one read, and the number of connections is limited.
  *
- * Reads on the leader wait too, although no other master can write. A client may already have seen
- * a change on a follower while the leader is still waiting for etcd's response to that change.
+ * Reads on the leader wait too, although no other master can write. The reason is that a follower
+ * can apply a change while the leader is still waiting for etcd to confirm it. A client that has
+ * seen the change on the follower must see it on the leader too.
  */
 #include "common/base/loop.h"
 #include "master/cluster/member.h"

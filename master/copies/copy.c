@@ -27,8 +27,9 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    /* Objects up to this size are cheaper to send over the master's open connections than over
-     * new ones. */
+    /* Objects up to this size pass through the master. That is cheaper than a direct fetch, because
+     * the master's connections are already open, whereas each target would have to connect to the
+     * source. */
     SMALL_OBJECT = 64 * 1024,
     STALL_MS = 3000, /* A source that sends nothing for this long is abandoned. */
     /* The timeout of a direct fetch is FETCH_MS plus one millisecond per KiB. The volume server
@@ -157,7 +158,8 @@ static bool start_replicas(struct copy_job *job)
         .candidate_count = job->spec.target_count,
         .wanted = job->spec.target_count,
         .minimum = 1,
-        .drop_stalled = true, /* The key is locked meanwhile, and the copy can be retried later. */
+        /* Do not keep the key locked for a stalled volume. The copy can be retried later. */
+        .drop_stalled = true,
         .length = length ? strtoll(length, NULL, 10) : -1,
         .type = type ? buf_text(&job->type) : NULL,
         .headers = buf_text(&job->headers),

@@ -120,9 +120,13 @@ static enum status choose_locations(struct place_copies *job)
     return st;
 }
 
-/* Sends a HEAD for each readable replica that counts, or for all readable replicas if `check_all`
- * is set or none counts. Correctly placed replicas are checked too, because the record may be out
- * of date and a source must be known to respond. */
+/*
+ * Sends a HEAD for each readable replica that counts towards --replicas. If there is no such
+ * replica, or if `check_all` is set, sends one for every readable replica.
+ *
+ * Correctly placed replicas are checked too. The record may be out of date, and a copy needs a
+ * source that is known to respond.
+ */
 static enum status check_replicas(struct place_copies *job)
 {
     struct fanout_item items[RECORD_REPLICAS_MAX];
@@ -173,7 +177,8 @@ static bool apply_responses(struct place_copies *job, const struct fanout_respon
         loc->checked = !response->st && (response->http == 200 || response->http == 404);
         if (loc->seen && response->length > 0)
             job->length = (uint64_t)response->length;
-        /* A HEAD cannot detect corrupt content, so that flag stays as long as the file exists. */
+        /* A HEAD cannot detect corrupt content, so `corrupt` stays set unless the replica now
+         * counts as missing. */
         if (loc->checked) {
             loc->missing = !loc->seen;
             loc->corrupt = loc->corrupt && loc->seen;
@@ -194,8 +199,8 @@ static bool has_replica(const struct location *loc)
 }
 
 /* Chooses as targets the wanted locations that lack a replica and are writable, and returns their
- * number. A corrupt replica is overwritten only if an intact one was `found` and there is an MD5 to
- * confirm that. */
+ * number. A corrupt replica is overwritten only if a good replica was `found`, and the record has
+ * an MD5 with which the copy can be verified. */
 static size_t choose_targets(struct place_copies *job, bool found)
 {
     bool overwrites = found && job->rec->md5[0];
@@ -396,7 +401,8 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
         place_copies_finish(job, st ? st : update_record(job));
 }
 
-/* Finishes the job even if an UNLINK failed, because one marked replica is enough. */
+/* Finishes the job even if an UNLINK failed. `larder rebuild` treats a key as unlinked if any one
+ * of its replicas is marked. */
 static void place_copies_unlinked(void *arg, const struct fanout_response *responses UNUSED,
                                   size_t count UNUSED)
 {
@@ -463,7 +469,8 @@ bool place_copies_would_help(struct worker *worker, const struct key *key, const
     size_t count;
     if (volumes_rank(worker->master->volumes, key, &ranked, &count))
         return false;
-    /* --replicas may have been lowered since the key was flagged as under-replicated. */
+    /* If the record already lists enough locations, the job may only have to clear
+     * `under_replicated`. That happens if --replicas was lowered after the flag was set. */
     bool helps = rec->place_count >= worker->master->config->replicas;
     for (size_t i = 0; i < count && !helps; i++)
         helps = volume_writable(ranked[i].state) && !record_has_place(rec, ranked[i].place);

@@ -33,8 +33,8 @@ enum status place_copies_start(struct worker *worker, const char *request, const
                                void (*done)(void *arg, enum status st, uint64_t moved),
                                void *arg) MUST_CHECK;
 
-/* Returns false if the key lacks replicas and no location can accept another one now. Sends no
- * requests. */
+/* Returns true if some location can accept another replica of the key now, or if the record already
+ * lists --replicas locations. Sends no requests. */
 bool place_copies_would_help(struct worker *worker, const struct key *key,
                              const struct record *rec) MUST_CHECK;
 

@@ -7,10 +7,12 @@
  *    some volumes.
  * 3. If no garbage remains, unmark() removes the tombstone from all holders and maybes.
  *
- * Every step is idempotent, so it can be repeated after a crash. A location is committed as a maybe
- * before it receives the tombstone. Otherwise a crash could leave a tombstone that the index does
- * not know of and never removes. It could hide a later version of the key when the index is
- * rebuilt.
+ * Every step is idempotent, so it can be repeated after a crash.
+ *
+ * A location is committed as a maybe before it receives the tombstone. Otherwise a crash could
+ * leave a tombstone that the index does not know of and never removes. If the key were written
+ * again, its generations would start over, and a rebuild of the index could apply that old
+ * tombstone to the new object.
  */
 #include "master/copies/purge.h"
 

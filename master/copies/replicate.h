@@ -31,9 +31,10 @@ struct replicate_spec {
     int64_t length;      /* The object's length, or -1 if it is unknown. */
     const char *type;    /* The Content-Type to store, or NULL. */
     const char *headers; /* Other headers to store, as lines (stored_headers.h), or NULL. */
-    /* For headers that are known only once the body is complete, or NULL. If the requests have not
-     * started by then, replicate_end() uses `*last_headers` instead of `headers`. If this is set,
-     * `type` must stay valid until replicate_end(). */
+    /* NULL, unless some headers are known only once the body is complete. replicate_end() then
+     * reads the final headers from `*last_headers`, and sends them instead of `headers`. That works
+     * only for a small object, whose requests do not start before replicate_end(). If
+     * `last_headers` is set, `type` must stay valid until replicate_end(). */
     const char *const *last_headers;
     bool digest; /* Determine the MD5, and compare it with those that the volumes report. */
     /* The required MD5 as 32 hex digits, or NULL. The last byte is held back until the MD5 has

@@ -37,7 +37,8 @@ enum {
 /* Writes the marker of the request's bucket, or deletes it if `exists` is false. */
 static void change_marker(struct s3 *s3, bool exists, edit_done *done)
 {
-    /* Can be shared, because s3_edit() does not modify `put` for an internal key. */
+    /* All requests can share this struct, because s3_edit() does not modify its `put` argument for
+     * an internal key. */
     static struct put_operation empty;
     struct key marker;
     names_bucket_marker(&marker, &s3->key);
@@ -113,8 +114,9 @@ static bool has_witness(struct worker *worker, const struct key *key)
            !stored_exists(worker, witness);
 }
 
-/* Handles the result of a search in the local shard. A witness is cached only if the bucket has a
- * marker. Otherwise later requests would skip the search, and the marker would never be written. */
+/* Handles the result of a search in the local shard. The key that was found is cached as a witness
+ * only if the bucket is known to have a marker. A cached witness makes later requests skip the
+ * marker lookup, so they would never notice a missing marker and write it. */
 static void witness_searched(void *arg, enum status st)
 {
     struct search *search = arg;
@@ -128,8 +130,13 @@ static void witness_searched(void *arg, enum status st)
     search_end(search, found ? ST_OK : search->marker);
 }
 
-/* Continues after the marker was looked up. If it is missing, searches all shards for a key.
- * Otherwise, searches the local shard for a witness. */
+/*
+ * Continues after the marker was looked up. If the marker is missing, searches all shards for any
+ * key of the bucket.
+ *
+ * If the marker exists, or its lookup failed, searches only the local shard for a witness. A
+ * witness saves later lookups, and proves that the bucket exists even if this lookup failed.
+ */
 static void marker_checked(void *arg, enum status st)
 {
     struct search *search = arg;
@@ -145,7 +152,9 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
     struct key marker;
     names_bucket_marker(&marker, key);
     enum status st = stored_exists(s3->worker, &marker);
-    /* A witness is not enough for CreateBucket, which must make sure that the marker exists. */
+    /* A cached witness replaces the lookup of the marker on another shard. The exception is a
+     * change that is addressed to the bucket itself, such as CreateBucket, which must make sure
+     * that the marker exists. */
     if (st == ST_WRONG_SHARD && (!will_mark || key->len > s3->bucket_len) &&
         has_witness(s3->worker, key))
         st = ST_OK;
@@ -243,13 +252,15 @@ static void create_unless_in_host(struct s3 *s3, enum status st)
             "address");
 }
 
-/* Creates the bucket if it is missing. An existing bucket is a success even without write
- * permission for all of it, because rclone sends CreateBucket before it uploads. */
+/* Creates the bucket if it is missing. If the bucket exists, the request succeeds even if the
+ * account may not write to the whole bucket. rclone needs that, because it sends CreateBucket
+ * before it uploads. */
 static void create_missing(struct s3 *s3, enum status st)
 {
     struct key in_host;
-    /* ST_LAGGING means that a new store cannot yet confirm that the bucket is missing. Writing the
-     * marker is safe either way, and fails if the index accepts no writes. */
+    /* ST_LAGGING means that the master cannot confirm that the bucket is missing, for example in a
+     * new store. Writing the marker is safe whether or not the bucket exists. If the index accepts
+     * no writes, that write simply fails. */
     if (st != ST_NOT_FOUND && st != ST_LAGGING)
         created(s3, st, NULL, NULL);
     else if (!s3_may(s3, RIGHT_WRITE, &s3->key))
@@ -316,8 +327,9 @@ void s3_create_bucket(struct s3 *s3)
         configuration_read(creation);
 }
 
-/* The state of DeleteBucket. Open uploads are aborted before the bucket marker is deleted, so that
- * a failed request can be repeated. */
+/* The state of DeleteBucket. Open uploads are aborted first, and the bucket marker is deleted last.
+ * If the request fails halfway, the bucket therefore still exists, and the client can repeat the
+ * request. */
 struct deletion {
     struct s3 *s3;
     struct catalog uploads;

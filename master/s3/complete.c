@@ -188,9 +188,13 @@ static void respond_to_retry(struct complete *complete, const struct meta *meta)
         s3_edit(complete->s3, &complete->upload.key, NULL, marker_deleted, complete);
 }
 
-/* Checks whether this upload has already been completed with the same parts, and responds if so. If
- * the key belongs to another shard, forwards the request there. Returns true in both cases, and the
- * caller must then no longer use `complete`. */
+/*
+ * Returns true if it has taken over the request, after which the caller must no longer use
+ * `complete`. It does so in two cases:
+ *
+ * - This upload has already been completed with the same parts. The function then responds.
+ * - The key belongs to another shard. The function then forwards the request there.
+ */
 static bool was_completed(struct complete *complete)
 {
     struct s3 *s3 = complete->s3;
@@ -325,8 +329,8 @@ static void add_multipart_header(struct complete *complete)
             first = i;
         }
     }
-    /* If the stored headers cannot hold both, omit the part sizes to leave space for the
-     * checksum. */
+    /* If the stored headers cannot hold both the part sizes and the checksum, omit the part
+     * sizes. */
     size_t checksum_line =
         complete->checksum.algorithm ? sizeof STORED_CHECKSUM ": CRC64NVME " + CHECKSUM_TEXT : 0;
     if (lines->len + checksum_line >= STORED_HEADERS_MAX)
@@ -632,7 +636,8 @@ static bool parse_element(void *state, const char *name, const char *text)
         part->md5[0] = 0;
     if (!strcmp(name, "PartNumber") && input_is_number(word, &number) && number <= PARTS_MAX)
         part->number = (unsigned)number;
-    /* Clients that reuse the elements of ListParts may send a size of 0, which is ignored. */
+    /* Some clients send back the <Part> elements of a ListParts response, and may set <Size> to 0.
+     * A size of 0 therefore counts as no size. */
     if (!strcmp(name, "Size"))
         part->has_size = input_is_number(word, &part->size) && part->size;
     return strcmp(name, "Part") != 0 || add_part(complete);

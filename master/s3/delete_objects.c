@@ -16,7 +16,8 @@ enum {
     OBJECTS_MAX = 1000,
     /* The maximum size of the request body. It fits OBJECTS_MAX keys with every byte escaped. */
     BYTES_MAX = 8 * 1024 * 1024,
-    /* A longer key fails the whole request, instead of being echoed in an <Error> element. */
+    /* The longest key that is echoed in an <Error> element. A key that exceeds this limit fails the
+     * whole request. */
     NAME_MAX_ECHOED = 2 * KEY_MAX
 };
 

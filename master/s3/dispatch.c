@@ -20,7 +20,8 @@
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
-/* endpoint_open() refuses every versionId except "null". */
+/* Any versionId is accepted here, because endpoint_open() later refuses every version except
+ * "null". */
 #define VERSION "versionId "
 /* The extensions "metadata" (MinIO) and "allow-unordered" (Ceph) can be ignored, because an
  * ordinary listing is a valid response to both. */
@@ -138,9 +139,13 @@ static bool is_from_link(const struct s3 *s3)
            !s3_has_parameter(s3, "X-Amz-Signature") && !s3_has_parameter(s3, "Signature");
 }
 
-/* Returns whether the operation accepts a parameter. Links to objects carry all kinds of parameters
- * for caches, analytics and scripts. A download ignores them, unless they could select a different
- * operation. */
+/*
+ * Returns whether the operation accepts a parameter.
+ *
+ * Links to objects carry all kinds of parameters for caches, analytics and scripts, so GetObject,
+ * HeadObject and HeadBucket ignore unknown parameters. They refuse one only if it could select a
+ * different operation, and the request does not come from a browser that follows a link.
+ */
 static bool accepts_parameter(const struct s3 *s3, const char *selector,
                               const struct parameter *parameter)
 {
@@ -172,8 +177,9 @@ static bool is_copy_with_body(const struct s3 *s3)
            (decoded ? strcmp(decoded, "0") != 0 : http_request_body_length(s3->req) > 0);
 }
 
-/* Checks the digest headers of a PUT or POST whose body will not be read. Other requests are
- * checked while their body is read (payload.h). Returns false if the request was refused. */
+/* If a PUT or POST has no body that will be read, checks that its digest headers, such as
+ * Content-Digest, match an empty body. Other requests are checked while their body is read
+ * (payload.h). Returns false if the request was refused. */
 static bool check_digests_without_body(struct s3 *s3)
 {
     const char *why;

@@ -22,7 +22,9 @@ enum s3_needs {
     OBJECT_EXISTS = 8, /* The object exists. */
     AT_KEY = 16,       /* The operation runs on the shard that has its key. */
     AT_PART = 32,      /* The operation runs on the shard that has its part. */
-    COPIES = 64 /* The request has an x-amz-copy-source header. Otherwise the row is skipped. */
+    /* The request has an x-amz-copy-source header. Without that header, s3_dispatch() does not
+     * choose this operation. */
+    COPIES = 64
 };
 
 struct s3_operation {

@@ -129,7 +129,8 @@ static bool authenticate(struct s3 *s3)
     return s3_check(s3, st, why[0] ? why : NULL);
 }
 
-/* Adds the headers from the query to s3->head. Returns false if the request was refused. */
+/* Adds to s3->head the headers that the client sent as query parameters, as a presigned URL does
+ * (query_headers.h). Returns false if the request was refused. */
 static bool merge_query_headers(struct s3 *s3)
 {
     enum status st = query_headers_merge(s3->sent, &s3->merged);

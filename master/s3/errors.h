@@ -32,7 +32,8 @@
     X(KeyTooLongError, 400, "the key is longer than 1024 bytes")                                   \
     X(MalformedXML, 400, "the body is not valid XML for this operation")                           \
     X(MetadataTooLarge, 400,                                                                       \
-      "the headers to store are too large. The limits are 2 KiB in 64 x-amz-meta- headers, "       \
+      "the headers to store are too large. The limits are 64 x-amz-meta- headers with 2 KiB in "   \
+      "total, "                                                                                    \
       "255 bytes for Content-Type, and 2 KiB for Cache-Control and the other standard headers")    \
     X(MissingContentLength, 411, "send a Content-Length header, or use chunked encoding")          \
     X(NoSuchBucket, 404, "there is no such bucket")                                                \

@@ -90,8 +90,9 @@ static void process_page(struct expiry *expiry)
         bool open = known && !abandoned && expiry->open;
         if (known && !open)
             removal_add(&expiry->removal, entry->key, "");
-        /* Set the start of the next page. Since '0' sorts right after '/', this skips the remaining
-         * parts of an open upload. */
+        /* Start the next page at this entry's key with '0' appended. If the upload is open, first
+         * cut the "/NUMBER" off the end of a part's key. Since '0' sorts right after '/', the next
+         * page then skips the remaining parts of that upload. */
         if (expiry->next + 1 == page->count && page->next.len)
             buf_addf(&page->start, "%.*s0", (int)(open ? upload.len : entry->len), entry->key);
     }
@@ -170,12 +171,13 @@ static void tick(void *arg)
         !master_may_write(master) || index_restored(master->index))
         return;
     if (shards_active(master->shards) && !master->index_accepted)
-        /* An outdated index may lack the markers of open uploads that have parts on other
+        /* Do not scan until a volume server has accepted this index. An outdated index may lack the
+         * marker of an open upload, and the scan would then delete that upload's parts on other
          * shards. */
         return;
     buf_clear(&expiry->page.start);
-    /* Two periodic scans never run in a row, so that a short --abandon-after cannot starve the list
-     * of ended uploads. */
+    /* Two periodic scans never run in a row. With a short --abandon-after, a periodic scan could
+     * otherwise be due at every tick, and the list of ended uploads would never be processed. */
     expiry->page.local = !expiry->page.local && loop_now_ms() >= expiry->due_ms;
     if (expiry->page.local)
         expiry->due_ms = loop_now_ms() + (max_age_ms < ROUND_MS ? max_age_ms : ROUND_MS);

@@ -15,8 +15,9 @@ struct worker;
 
 /* Creates the job, which runs on `worker`'s event loop. Returns NULL if out of memory. */
 struct expiry *expiry_new(struct worker *worker) MUST_CHECK;
-/* Schedules the deletion of this upload's parts. They are deleted only if the upload marker is
- * gone. May be called from any thread. */
+/* Schedules the deletion of an upload's parts. `upload` is the key of the upload marker, which
+ * exists while the upload is open (names.h). The parts are deleted only if that marker is gone. May
+ * be called from any thread. */
 void expiry_upload_ended(struct expiry *expiry, const struct key *upload);
 /* expiry_stop() prevents further scans, and expiry_idle() returns true once the current one has
  * ended. Call both on the job's event loop. Call expiry_free() after that loop has stopped. */

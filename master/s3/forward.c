@@ -1,8 +1,8 @@
 /*
  * Forwards S3 requests to another master, because S3 clients do not follow redirects. A follower
  * forwards changes to its leader, and any master forwards changes to the shard that has the key. If
- * the key has moved again, the receiving master forwards the request in turn. It does not redirect
- * the sender, which would then have to send the body a second time.
+ * the key has meanwhile moved to another shard, the receiving master forwards the request in turn.
+ * It does not redirect the sending master, which would then have to send the body a second time.
  *
  * Masters have each other's address only for the native API, so the request is wrapped and sent to
  * that port. Its path is prefixed with S3_FORWARDED, and each header name with WRAP. The receiving
@@ -148,9 +148,13 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     s3_respond(s3, http_call_status(call));
 }
 
-/* Returns whether the destination is down or has been replaced by another master. A shard that has
- * been removed has no address any more. It does not count as lost, because it still forwards the
- * request. */
+/*
+ * Returns whether the destination is down or has been replaced by another master.
+ *
+ * If the destination shard has been removed from the store, shards_address() no longer has an
+ * address for it. That shard does not count as lost, because its master has already been sent the
+ * request and still forwards it.
+ */
 static bool is_lost(const struct forward *forward)
 {
     const struct master *master = forward->s3->worker->master;

@@ -112,8 +112,9 @@ static void relay_done(void *arg, enum status st)
 /* Returns false if it has refused the request because of a response- parameter. */
 static bool check_overrides(struct s3 *s3)
 {
-    /* Without a signature, anyone could make a link that serves a public image as HTML. Basic
-     * authentication does not count, because a browser adds it to any link. */
+    /* In a store with credentials, only a signed request may override response headers. Otherwise
+     * anyone could make a link that serves a public image as HTML. Basic authentication does not
+     * count as a signature, because a browser adds it to any link. */
     bool allowed = !s3->worker->master->credentials || s3->signer.has_key || s3->signer.version2;
     for (size_t i = 0; s3->head->query_len && i < OVERRIDES; i++) {
         if (!s3_has_parameter(s3, overrides[i].parameter))
@@ -127,7 +128,8 @@ static bool check_overrides(struct s3 *s3)
         bool valid =
             s3_parameter(s3, overrides[i].parameter, &text) && !strpbrk(buf_text(&text), "\r\n");
         buf_free(&text);
-        /* Ignoring an invalid override could display a page that was meant to be downloaded. */
+        /* An invalid override is refused rather than ignored. If response-content-disposition were
+         * ignored, for example, a browser could display a page that was meant to be downloaded. */
         if (!valid) {
             s3_refuse(s3, S3_InvalidArgument,
                       "A response- parameter is not valid as a header. Percent-encode it, keep it "

@@ -71,8 +71,13 @@ static bool is_default_type(const char *type)
            strcasestr(type, "/x-www-form-urlencoded");
 }
 
-/* Returns whether the request has a header that only an upload would have. CreateBucket recognizes
- * a misdirected upload by its body, but an empty upload can be recognized only by its headers. */
+/*
+ * Returns whether the request has a header that only an upload would have.
+ *
+ * If an upload's bucket is in a host name that --s3-domain does not cover, the upload looks like a
+ * CreateBucket. s3_create_bucket() refuses such an upload if it has a body, because that body is
+ * not a bucket configuration. An empty upload can be recognized only by its headers.
+ */
 static bool has_object_header(const struct http_head *head)
 {
     static const char always[] = "x-amz-meta-* x-amz-copy-source x-amz-sdk-checksum-algorithm "

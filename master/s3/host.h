@@ -28,8 +28,9 @@ bool s3_host_may_name_bucket(const struct s3 *s3) MUST_CHECK;
  * bucket. This happens if the real bucket is in a host name that --s3-domain does not cover. */
 bool s3_is_misaddressed(const struct s3 *s3) MUST_CHECK;
 
-/* Returns whether a CreateBucket could instead be the upload of an empty object to a bucket named
- * by the first label of the host name. If so, sets `bucket` to "/LABEL/". */
+/* Returns whether a request that looks like CreateBucket could instead be the upload of an empty
+ * object. For example, "PUT /a.txt" to the host "photos.example.com" could be meant for the bucket
+ * "photos". If so, sets `bucket` to "/LABEL/", where LABEL is the first label of the host name. */
 bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket) MUST_CHECK;
 
 #endif

@@ -26,7 +26,8 @@
 
 enum {
     PAGE = 1000,
-    /* Limits the search for folders, because a store may have all its keys at the top level. */
+    /* The FOLDERS phase reads at most this many pages, because a store may have all its keys at the
+     * top level. A bucket that lies beyond these pages may be left out if it has no marker. */
     FOLDER_PAGES_MAX = 110
 };
 
@@ -44,7 +45,8 @@ struct listing {
     struct catalog page;
     unsigned pages;        /* The number of catalog pages read in this phase. */
     uint64_t bucket_count; /* The number of buckets found in this phase. */
-    /* If not empty, names that sort after this one cannot be in the response. */
+    /* The last bucket name that can matter for this response, or "" if there is no such limit. The
+     * FOLDERS phase stops once it has passed this name. */
     char last[KEY_BUCKET_MAX + 1];
     /* The beginning of the first key or folder that the FOLDERS phase did not read. */
     char stop[KEY_BUCKET_MAX + 2];
@@ -146,9 +148,14 @@ static void read_first_page(struct listing *listing, const char *prefix, const c
     catalog_start(page, listing->s3->worker, page_read, listing);
 }
 
-/* Looks up the next bucket that the FOLDERS phase may have missed, or sends the response if none is
- * left. The candidates are the prefixes of `stop` whose folders that phase did not reach. For
- * example, if `stop` is "a-b/", the candidates are "a-b" and "a". */
+/*
+ * Looks up the next bucket that the FOLDERS phase may have missed, or sends the response if none is
+ * left.
+ *
+ * That phase can miss a bucket whose name is a prefix of `stop`, if the bucket's folder does not
+ * sort before `stop`. For example, if `stop` is "a-b/", the phase has read neither "a-b/" nor "a/".
+ * The buckets to look up are then "a-b" and "a".
+ */
 static void read_shorter_name(struct listing *listing)
 {
     char *stop = listing->stop, folder[sizeof listing->stop + 1];

@@ -188,7 +188,8 @@ static bool set_start(struct list *list)
         buf_adds(start, buf_text(&list->marker));
     }
     if (list->kind == UPLOADS && list->marker.len)
-        /* "g" sorts after every hexadecimal upload ID. */
+        /* Without an upload-id-marker, skip all uploads of the key that key-marker names. Appending
+         * "g" does that, because "g" sorts after every hexadecimal upload ID. */
         buf_addf(start, "\1%s", list->token.len ? list->token.data : "g");
     buf_addc(start, 0);
     return true;

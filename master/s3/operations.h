@@ -54,10 +54,11 @@ void s3_create_upload(struct s3 *s3);
 void s3_upload_part(struct s3 *s3);
 /*
  * Stores `put` under `key`, or deletes the key if `put` is NULL, and calls `done` once. The
- * request's conditions and --no-overwrite apply, unless the key is internal.
+ * request's conditions and --no-overwrite apply, unless the key is internal (names.h).
  *
- * If `put` has a source and the key belongs to another shard, `done` receives ST_WRONG_SHARD and
- * should call s3_follow_key(). Other edits are sent to the right shard automatically.
+ * If the key belongs to another shard, a deletion or the write of an empty marker is sent there
+ * automatically. A write that reads its bytes from `put->source` is not. In that case, `done`
+ * receives ST_WRONG_SHARD and should call s3_follow_key().
  */
 void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, edit_done *done,
              void *arg);
@@ -77,8 +78,9 @@ void s3_complete_upload(struct s3 *s3);
 /* Builds the key of the upload marker that the request names. Returns false if the upload ID is
  * missing or malformed. */
 bool s3_name_upload(const struct s3 *s3, struct key *upload) MUST_CHECK;
-/* Builds the key of the part that the request names. Returns false if the upload ID or the part
- * number is invalid. */
+/* Builds the key of the part that the request names. Returns false if the upload ID is invalid, or
+ * if the part number is malformed or greater than PARTS_MAX. A part number that is missing or 0 is
+ * not detected here. */
 bool s3_name_part(const struct s3 *s3, struct key *part) MUST_CHECK;
 /* Checks whether the request's upload marker exists, and calls `found` with the struct s3 and the
  * result. */

@@ -41,7 +41,8 @@ struct writing {
     struct put_operation put;
     struct buf headers;
     bool is_copy;
-    /* The object to copy, or the current object for the conditions of CreateMultipartUpload. */
+    /* For a copy, this is the object to copy. For CreateMultipartUpload, it is the existing object,
+     * against which conditions such as If-Match are checked. */
     struct stored original;
     enum reader_failure failure;
     struct reader_spec range;          /* The range of the original to copy. */
@@ -113,9 +114,9 @@ static void part_checked(void *arg, enum status st)
         respond(writing, writing->md5);
 }
 
-/* Handles the result of the edit. If it failed, the error response must be sent before this
- * function returns. The edit has been freed, and until the response is sent, the source may deliver
- * more bytes to it. */
+/* Handles the result of the edit. If the edit failed, the error response must be sent before this
+ * function returns. The reason is that the edit has already been freed, but `put.source` may keep
+ * delivering bytes to the edit until a response is sent. */
 static void stored(void *arg, enum status st, const char *why, const char *md5)
 {
     struct writing *writing = arg;
@@ -248,8 +249,8 @@ static enum status collect_part_headers(struct writing *writing)
     return buf_ok(&writing->headers) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* Adds the checksum to the headers that are stored in the index. The index keeps it even if it
- * exceeds the volume servers' size limit for stored headers. */
+/* Adds the checksum to the headers that are stored in the index. The volume servers limit the size
+ * of stored headers, so their copy may lack the checksum. The index has no such limit. */
 static void add_index_checksum(void *arg, struct buf *lines)
 {
     stored_checksum_add_to_index(lines, checksum_of(arg));
@@ -340,9 +341,13 @@ static void copy(void *arg, enum status st)
     store(writing, writing->put.source ? st : ST_NO_MEMORY);
 }
 
-/* Determines the checksum of a copy, and continues with copy(). Uses the algorithm that the request
- * names, or otherwise `inherited`. Unless the original already has that checksum, the bytes are
- * read an extra time to compute it. */
+/*
+ * Determines the checksum of a copy, and continues with copy(). Uses the algorithm that the request
+ * names. If the request names none, uses `inherited`, which is the upload's algorithm for a part
+ * and the original's for an object.
+ *
+ * Unless the original already has that checksum, the bytes are read an extra time to compute it.
+ */
 static void choose_checksum(struct writing *writing, enum checksum_algorithm inherited)
 {
     const struct stored *object = &writing->original;
@@ -456,8 +461,9 @@ static void begin(struct s3 *s3, unsigned kind, const struct key *key)
     if (!writing)
         return;
     writing->key = *key;
-    /* This is set here, not in writing_new(), so that upload markers do not get it. They are stored
-     * by shard_edit_submit(), which would pass the callback a different `arg`. */
+    /* This callback is set here, not in writing_new(), because upload markers must not have it.
+     * Markers are stored by shard_edit_submit(), which would call the callback with its own `arg`
+     * instead of `writing`. */
     writing->put.add_index_headers = add_index_checksum;
     if (!source)
         store_body(writing);

@@ -58,9 +58,13 @@ static void log_refusal(const struct s3 *s3, enum s3_error error, const char *me
               s3_errors[error].http, s3_errors[error].code, skipped, text);
 }
 
-/* Adds a <Condition> element that names the failed condition. If several could have failed, it
- * names all of them. A read can fail only If-Match or, if that header is absent,
- * If-Unmodified-Since. */
+/*
+ * Adds a <Condition> element that names the failed condition. For a change, any condition in the
+ * request could have failed, so the element names all of them.
+ *
+ * For a read, the element names only one. A read can fail only because of If-Match or, if that
+ * header is absent, because of If-Unmodified-Since.
+ */
 static void add_condition(struct s3 *s3)
 {
     static const char *const conditions[] = {"If-Match",

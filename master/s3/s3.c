@@ -182,7 +182,8 @@ void s3_xml_number(struct s3 *s3, const char *name, uint64_t number)
 }
 
 /* The time is truncated to seconds, because clients compare it with Last-Modified. The digits are
- * written by hand, because a listing has up to a thousand times and strftime() is slow. */
+ * written by hand, because strftime() is slow and a listing contains up to a thousand
+ * timestamps. */
 void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms)
 {
     time_t when = ms / 1000 < END_OF_YEAR_9999 ? (time_t)(ms / 1000) : END_OF_YEAR_9999;

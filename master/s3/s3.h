@@ -24,7 +24,8 @@ struct s3 {
     struct worker *worker;
     struct http_request *req;
     const struct http_head *sent; /* The request as the client sent and signed it. */
-    /* The request with the headers from its query added. Operations use this one. */
+    /* The same request, plus the headers that the client sent as query parameters
+     * (query_headers.h). Operations use this one. */
     const struct http_head *head;
     /* The allocation behind `sent` if the request was forwarded, or NULL. */
     struct http_head *unwrapped;
@@ -43,7 +44,9 @@ struct s3 {
     char match[META_ETAG], none_match[META_ETAG]; /* Buffers for s3_quoted(). */
     void *state;                                  /* The operation's state; see s3_state(). */
     void (*clear)(void *state);
-    /* The message and the callbacks for a step that waits for the next loop iteration. */
+    /* s3_find_upload() and s3_edit() must not call their callback before they return. They save the
+     * callback in these members, and post `message` to continue in the next iteration of the event
+     * loop. */
     struct loop_message message;
     void (*upload_found)(void *s3, enum status st);
     edit_done *edit_done;
@@ -54,8 +57,13 @@ struct s3 {
     struct buf xml;
     const char *root;         /* The root element of `xml`, which is still to be closed. */
     struct loop_timer *timer; /* The timer of s3_may_take_long(). */
-    /* `started` means that the 200 has been sent early, and `sending` that a keep-alive space is
-     * being written. `finished` means that the real response is ready, and follows that write. */
+    /*
+     * These flags are for s3_may_take_long():
+     *
+     * - `started`: the 200 has been sent early.
+     * - `sending`: a keep-alive space is being written.
+     * - `finished`: the real response is ready. It is sent as soon as that space has been written.
+     */
     bool started, sending, finished;
 };
 

@@ -89,8 +89,13 @@ static bool is_public(const struct s3 *s3)
     return sees;
 }
 
-/* Reports success for deleting a setting that is not configured. Refuses if the client would
- * conclude that it has revoked access which the master's configuration still grants. */
+/*
+ * Handles the deletion of a setting. No setting is configured, so this normally just reports
+ * success.
+ *
+ * Deleting the CORS rules or the bucket policy is refused if --cors or the credentials file still
+ * grants that access. A success would make the client believe that it had revoked the access.
+ */
 void s3_delete_setting(struct s3 *s3)
 {
     enum s3_error unset = find(s3)->error;
