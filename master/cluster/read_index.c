@@ -137,10 +137,11 @@ void *read_index_run(void *arg)
         uint64_t head = 0;
         if (list && oplog_head(&cluster->keys, cluster->etcds[READ_INDEX], 0, HEAD_MS, &head)) {
             fail_all(list);
-            continue;
+            list = NULL;
+            head = 0;
         }
         follower_note_head(cluster, head);
-        await_index(cluster, list, head);
+        await_index(cluster, list, head); /* This also expires the reads that have timed out. */
     }
     return NULL;
 }
