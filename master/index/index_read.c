@@ -258,13 +258,16 @@ enum status index_scan_volumes(struct index *index,
 {
     static const size_t skip = sizeof INDEX_VOLUME - 1;
     struct index_cursor cursor;
+    enum status st = ST_OK;
     index_cursor_begin(&cursor, index, INDEX_VOLUME, skip, NULL);
     for (bool more = true; more && index_cursor_next(&cursor);) {
         char *name = strndup(cursor.key + skip, cursor.key_len - skip);
+        st = name ? ST_OK : ST_NO_MEMORY;
         more = name && fn(arg, name, cursor.value);
         free(name);
     }
-    return index_cursor_end(&cursor);
+    enum status end = index_cursor_end(&cursor);
+    return end ? end : st;
 }
 
 /* --- The digest that the masters of a cluster compare --- */
