@@ -59,5 +59,5 @@ void get_relayed(struct worker *worker, struct http_request *req, const struct k
         return;
     }
     *get = (struct relayed_get){worker, req, *key};
-    relay_start(worker, req, key, &endpoint, get);
+    relay_start_eager(worker, req, key, &endpoint, get);
 }

@@ -1,7 +1,7 @@
 /*
  * Relays an object from a volume server to the client.
  *
- * 1. relay_start() looks up the object.
+ * 1. relay_start_eager() looks up the object.
  * 2. relay_found() evaluates the conditions and the range against the metadata in the index, so a
  *    HEAD normally needs no request to a volume server.
  * 3. relay_data() starts the response when the first bytes arrive, and passes them on.
@@ -155,8 +155,8 @@ static void relay_found(void *arg, enum status st)
         relay_end(relay, ST_NO_MEMORY);
 }
 
-void relay_start(struct worker *worker, struct http_request *req, const struct key *key,
-                 const struct relay_endpoint *endpoint, void *arg)
+void relay_start_eager(struct worker *worker, struct http_request *req, const struct key *key,
+                       const struct relay_endpoint *endpoint, void *arg)
 {
     struct relay *relay = malloc(sizeof *relay);
     if (!relay) {

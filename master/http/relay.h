@@ -29,7 +29,8 @@ struct relay_endpoint {
     bool asks_for_password; /* This is passed to sandbox_response(). */
 };
 
-void relay_start(struct worker *worker, struct http_request *req, const struct key *key,
-                 const struct relay_endpoint *endpoint, void *arg);
+/* Responds to `req` with the object at `key`. May call `endpoint->done` before it returns. */
+void relay_start_eager(struct worker *worker, struct http_request *req, const struct key *key,
+                       const struct relay_endpoint *endpoint, void *arg);
 
 #endif

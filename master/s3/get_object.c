@@ -157,5 +157,5 @@ void s3_get_object(struct s3 *s3)
             return;
         }
     }
-    relay_start(s3->worker, s3->req, &s3->key, &endpoint, s3);
+    relay_start_eager(s3->worker, s3->req, &s3->key, &endpoint, s3);
 }
