@@ -25,9 +25,10 @@ struct fence {
     _Atomic uint64_t seen_ms; /* loop_now_ms() when that term was last seen */
 };
 
-/* Lower terms are accepted again if the highest one has not been seen for this long. Health checks
- * come twice a second, so that term must have ended, and the masters may now be using a new etcd
- * cluster whose terms start low. */
+/* If the highest term has not been seen for this long, lower terms are accepted again. A leader
+ * sends a health check twice a second, so a term that has been absent for this long must have
+ * ended. The masters may since have moved to a new etcd cluster, in which terms start from a low
+ * number. */
 enum { FENCE_EXPIRY_MS = 60000 };
 
 /* Parses the value of `Larder-Term`. Returns 0 if it is NULL or not a valid term. A master that is

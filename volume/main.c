@@ -24,8 +24,9 @@
 enum { DRAIN_MS = 10000, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 /* Raises the limit on open files to the hard limit. A connection can need three descriptors: its
- * socket, and a file and a directory for a batched write. A job that is not batched needs up to
- * four. A limit below the worst case only causes a warning, because that case is rare. */
+ * socket, and also a file and a directory while its write is finished together with others. A pool
+ * thread needs up to four for any other job. A limit below this worst case only causes a warning,
+ * because the worst case is rare. */
 static void raise_limits(const struct config *config)
 {
     struct rlimit files;

@@ -47,9 +47,12 @@
 
 enum {
     DRAIN_POLL_MS = 10,
-    SCRUB_STOP_MS = 3000,   /* wait for the scrub to stop; exceeds the timeout of an MD5 lookup */
-    STAMP_STOP_MS = 3000,   /* extra wait for a check that is syncing a stamp (write_stamp.h) */
-    CHECKS = 64,            /* limit on concurrent checks; each hung disk occupies one */
+    /* How long shutdown waits for the scrub. This exceeds the timeout of an MD5 lookup, because the
+     * scrub may be waiting for one. */
+    SCRUB_STOP_MS = 3000,
+    /* extra wait at shutdown if a disk check is syncing `.larder/stamp` (write_stamp.h) */
+    STAMP_STOP_MS = 3000,
+    CHECKS = 64, /* limit on concurrent disk checks (struct check); each hung disk occupies one */
     CHECK_EVERY_MS = 1000,  /* interval between checks */
     CHECK_SLOW_MS = 2000,   /* a check that runs this long no longer delays the next one */
     CHECK_FIRST_MS = 10000, /* how long startup waits for a hung disk */
@@ -402,8 +405,9 @@ void server_free(struct server *server)
 {
     if (!server)
         return;
-    /* Free the thread pools first. Their jobs post messages to the event loops, and loop_free()
-     * delivers those. */
+    /* Free the thread pools before the event loops. Freeing a pool waits for its jobs, and a
+     * finished job posts a message to its loop, so the loop must still exist. loop_free() then
+     * delivers those messages. */
     pool_free(server->check_pool);
     pulls_free(server->service.pulls);
     lookups_free(server->service.lookups);

@@ -1,7 +1,7 @@
 /*
  * The state that all requests of a volume server share. server.c creates it before the first event
- * loop runs, and it outlives every request. Only the counters and the fence change afterwards.
- * Request handlers use this struct instead of including server.h.
+ * loop runs, and it outlives every request. Of the struct's own members, only `counters` and
+ * `fence` change afterwards. Request handlers use this struct instead of including server.h.
  */
 #ifndef LARDER_VOLUME_SERVICE_H
 #define LARDER_VOLUME_SERVICE_H
@@ -23,7 +23,8 @@ struct service_counters {
     atomic_uint_least64_t reads_corrupt;  /* reads of a corrupt or unreadable replica */
 };
 
-/* An event loop and its HTTP server. Use them only on the loop's thread. */
+/* An event loop and its HTTP server. Use them only on the loop's thread. The exceptions are the
+ * HTTP server's statistics and `latency`, which /admin/metrics reads from any thread. */
 struct service_lane {
     struct loop *loop;
     struct http_server *http;

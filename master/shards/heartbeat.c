@@ -32,8 +32,9 @@ enum {
     PER_SHARD_MS = 20, /* added to the interval for each shard in the store */
     RESPONSE_MS = 3000,
     REDIRECTS = 4,
-    /* A move needs this much free space on the index disk, and another 1 MiB for each shard. A
-     * batch for which the destination has no space would stay in flight. */
+    /* A shard is ready to receive keys only if its index disk has this much free space, plus 1 MiB
+     * for each shard. If a destination had no space to store a batch, the batch would stay in
+     * flight, and clients could not use its keys. */
     SPARE_MIB = 32
 };
 
@@ -223,8 +224,9 @@ static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchang
         (void)!shards_address(shards, exchange->shard, exchange->first);
     else
         memcpy(exchange->first, shards->contact, SHARD_ADDRESS);
-    /* A master learns of volumes only after it has joined. If it has some already, they came from
-     * an existing log in etcd. */
+    /* A master that asks to join must not have any volumes, because it learns of them only after it
+     * has joined. If it has some already, they came from a log in etcd that belongs to an existing
+     * store. */
     if (!exchange->shard && shards->wants_to_join && volumes_count(shards->master->volumes) &&
         !shards_self(shards))
         give_up(
@@ -272,7 +274,8 @@ static void announce_changes(struct heartbeat *heartbeat)
     shards_release(shards);
     if (is_first)
         shards->volumes_digest = volume_list_digest(shards->master->volumes);
-    else if (!master_may_write(shards->master)) /* the leader may have changed the volumes */
+    /* a follower forgets the digest, because the leader may change the volume list */
+    else if (!master_may_write(shards->master))
         shards->volumes_digest = 0;
     now.roll = shards->volumes_digest;
     now.ready = report_is_ready(shards);

@@ -76,9 +76,14 @@ unsigned shards_awaited(struct shards *shards)
     return laggard;
 }
 
-/* Starts the next version of the shard list. Each shard's audit keeps the files that are older than
- * its index_owning_ms(). `since_ms` is raised to the latest of those times, so that such a file is
- * still kept after its key has moved to another shard. */
+/*
+ * Starts the next version of the shard list, and updates `since_ms`.
+ *
+ * A shard never removes a file as an orphan if the file is older than that shard's
+ * index_owning_ms(). The file must stay protected after its key has moved to another shard.
+ * `since_ms`, which all shards observe, is therefore raised to the latest index_owning_ms() of any
+ * shard.
+ */
 static void next_list(struct shards *shards, struct shard_map *map, unsigned joins, unsigned leaves)
 {
     uint64_t since_ms = index_owning_ms(shards->master->index);
@@ -145,14 +150,17 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       volume);
     if (map->count == SHARDS_MAX)
         return refuse(request, ST_CONFLICT, "a store can have at most %d shards", SHARDS_MAX);
-    /* Do not reuse a name from before a rebuild of the whole store. */
+    /* A shard name must never be reused. After a rebuild of the whole store, the map no longer
+     * knows the old names, so also consider the highest name that the volume servers have
+     * reported. */
     unsigned last = request->worker->master->last_shard;
     map->last = last > map->last ? last : map->last;
     enum status st = begin_move(request, map, map->last + 1, 0);
     if (st)
         return st;
-    /* The whole store may have been rebuilt. The current time is higher than any incarnation from
-     * before that. */
+    /* This is the first join in this map, but the store may have had shards before it was rebuilt
+     * as a whole. Shard 1 needs a higher incarnation than any that it had then, so it uses the
+     * current time. */
     if (map->number == 1)
         map->shards[0].incarnation = loop_wall_ms();
     struct shard *shard = &map->shards[map->count++];
@@ -193,9 +201,9 @@ static enum status probe_joiner(struct shards_request *request)
     return http_call_start(request->worker->client, &spec) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* Returns true if no shard has sent keys to the joining shard yet. None can start while the join is
- * being cancelled, because this is the first shard, and the other sources wait until it has started
- * sending. */
+/* Returns true if the join can still be cancelled, which requires that no shard has sent keys to
+ * the joining shard. Only the first shard may cancel a join. The other sources wait until the first
+ * shard has started sending, so none of them can start during the cancellation. */
 static bool may_cancel_join(struct shards *shards, const struct shard_map *map)
 {
     bool allowed = shard_map_first(map) == map->self && map->state == SHARD_NORMAL && !map->sent[0];

@@ -162,9 +162,14 @@ static int compare(const struct entry_op *a, const struct entry_op *b)
     return key_order(a->key, a->key_len, b->key, b->key_len);
 }
 
-/* Returns the row with the lowest key. If several rows have that key and one is the last row of its
- * response, which has no value, returns that one. Otherwise prefers a row from the shards that were
- * queried second, because it was read later. */
+/*
+ * Returns the row with the lowest key. If several rows have that key, it chooses as follows:
+ *
+ * 1. It prefers the last row of a response, which has no value. That row's shard has not sent its
+ *    entry for the key yet, so the key must wait for the next round.
+ * 2. Otherwise it prefers a row from the shards that were queried second, because that row was read
+ *    later.
+ */
 static struct entry_op least_row(const struct scan *scan)
 {
     struct entry_op least = scan->responses[0].row;

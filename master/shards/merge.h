@@ -17,8 +17,8 @@
 /* The content type of a response that consists of rows. */
 #define MERGE_ROWS "application/octet-stream"
 
-/* The caller owns this struct, and sets the members up to `arg`. It must not touch the struct
- * between merge_start() and `done`. */
+/* The caller owns this struct, and fills in the members from `worker` to `arg`. It must not touch
+ * the struct between merge_start() and `done`. */
 struct merge {
     struct worker *worker;
     struct buf path; /* The path and query to request from each shard. Freed before `done`. */

@@ -397,8 +397,9 @@ static bool must_wait(const struct merged_watch *watch, struct watch_position ma
                                 *dest_newest = watch_id_find(&watch->newest, mark.shard);
     if (source_newest && dest_newest && mark.seen <= dest_newest->seen &&
         needed.seen > source_newest->seen)
-        /* The source has not reached a number that it had reported earlier, so it must have lost
-         * its index. The events that the marker waits for will never arrive. */
+        /* The marker already existed when the ranges were requested, so the source had reached
+         * `needed` by then. But the source's range ended before `needed`, so the source must have
+         * lost its index. The events that the marker waits for will never arrive. */
         return false;
     return source ? source->seen < needed.seen : needed.shard > watch->id.last;
 }

@@ -13,7 +13,7 @@
 #include "common/base/pool.h"
 #include "master/shards/merge.h"
 
-/* The caller owns this struct, and sets the members up to `prepare_merge`. */
+/* The caller owns this struct, and fills in the members from `merge` to `prepare_merge`. */
 struct pager {
     /* Describes the merge. Its `worker`, `done` and `arg` are also used for a local read. */
     struct merge merge;

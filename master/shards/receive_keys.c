@@ -90,9 +90,9 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
 static void respond(void *arg, enum status st)
 {
     struct batch *batch = arg;
-    /* Sweep again, because both shards' sweeps may have missed a key that moved. That happens if
-     * the source's sweep had not reached the key yet, and this shard's sweep had already passed
-     * it. */
+    /* After the last batch, scan the index again for keys that need repair (sweep.h). Both shards'
+     * earlier scans may have missed a key that moved. That happens if the source's scan had not
+     * reached the key yet, and this shard's scan had already passed it. */
     if (!st && batch->was_last)
         janitor_request_sweep(batch->master->janitor);
     if (st)

@@ -38,10 +38,10 @@ bool report_is_ready(struct shards *shards)
            !volumes_settling(master->volumes, master->config->replicas);
 }
 
-/* Returns true if the first shard may send its volume list. If its index is an outdated copy, that
- * would roll back the volume list of every shard. After startup it therefore waits until the volume
- * servers have accepted the index, but for at most VOUCH_MS. A joining shard gets the list at
- * once. */
+/* Returns true if the first shard may send its volume list. If the first shard's index is an
+ * outdated copy, sending the list would roll back the volume list of every shard. After startup,
+ * the first shard therefore waits until a volume server has accepted its index, but for at most
+ * VOUCH_MS. A joining shard gets the list at once. */
 static bool may_send_volumes(const struct master *master, const struct shard_map *requester)
 {
     return master->index_accepted || requester->joins == requester->self ||
@@ -222,9 +222,15 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
     }
     struct shard *self = shard_map_find(map, map->self);
     const struct shard *us = shard_map_find(report->map, map->self);
-    /* If the sender knows a higher incarnation of this shard, adopt it, because other shards ignore
-     * the address of a lower one. A shard in SHARD_SEEKING has already taken a new incarnation from
-     * its clock, which must be slow. Its incarnation has to be the highest, so it adds one. */
+    /*
+     * The sender may know a higher incarnation of this shard than the map has. Other shards ignore
+     * the address in a report with a lower incarnation, so a stale shard raises its own:
+     *
+     * - In SHARD_STALE, it adopts the higher incarnation.
+     * - In SHARD_SEEKING, it adopts the higher incarnation plus one, because it must replace all
+     *   earlier indexes of this shard. It has already taken a new incarnation from its clock, but
+     *   that clock must be slow.
+     */
     if (stale && self && us && us->incarnation > self->incarnation)
         self->incarnation = us->incarnation + (map->state == SHARD_SEEKING);
     bool trusted = is_trusted(map, report);
@@ -241,9 +247,10 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
 {
     const struct shard_map *map = shards->map;
     const struct shard *us = shard_map_find(report->map, map->self);
-    /* A shard may be able to send requests and still be unreachable at its address. If its own
-     * heartbeat has marked it as up and it has not responded since, further heartbeats from the
-     * same address therefore do not mark it as up again. */
+    /* A shard that is down is marked as up again when it responds, or when it sends a heartbeat of
+     * its own. But a shard may be able to send heartbeats and still be unreachable at its address.
+     * Its own heartbeat therefore marks it as up only once. After that, the shard must respond or
+     * report a different address. */
     bool revives = peer->down &&
                    (is_response || !peer->revived || strcmp(peer->address, report->address) != 0);
     peer->revived = !is_response && (peer->revived || revives);

@@ -16,7 +16,8 @@ void route_to_master(struct worker *worker, struct http_request *req, const char
     struct buf url = BUF_INIT;
     buf_addf(&url, "%s%s%.*s%s%.*s", url_scheme(), address, (int)path_len, path,
              query_len ? "?" : "", (int)query_len, query);
-    /* clients drop their credentials on a redirect to another host */
+    /* Clients drop their credentials on a redirect to another host. Add a ticket, a short-lived
+     * signature in the URL, which authorizes the request instead. */
     if (worker->master->credentials)
         secret_add_ticket(&url, TICKET_FOR_MASTER, http_request_head(req));
     if (buf_ok(&url)) {

@@ -1,9 +1,9 @@
 /*
  * Sends keys to other shards during a move, one batch at a time. The keys between the map's
- * positions `given` and `sent` are in flight. A batch goes through these steps:
+ * positions `given` and `sent` (shard_map.h) are in flight. A batch goes through these steps:
  *
- * 1. begin_batch() checks that all shards have the current shard list. The list then survives even
- *    if the shard that created it loses its index.
+ * 1. begin_batch() checks that all shards have the current shard list. No key moves before that, so
+ *    that the list survives even if the shard that created it loses its index.
  * 2. choose_end() picks the end of the batch, on the thread pool.
  * 3. close_batch() stops new locks on the keys, and await_locks() waits for existing ones.
  * 4. collect() reads the entries on the thread pool, and builds a delivery for each destination.
@@ -13,8 +13,9 @@
  * 7. decide_given() deletes the entries and commits `given`.
  *
  * After any failure, the sender starts over from what the map says. A batch that is already in
- * flight resumes at step 3, because some of its keys may be locked. That happens if the commit in
- * step 5 fails, a client then locks a key, and the failed commit becomes visible after all.
+ * flight resumes at step 3, because even its keys may be locked. For example, the commit in step 5
+ * fails, so the sender allows locks again, and a client locks a key. The index is then reopened,
+ * and the failed commit takes effect after all.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -61,8 +62,9 @@ const char *moved_key(const char *entry, size_t *len)
 struct delivery {
     struct key_sender *sender;
     unsigned dest;
-    /* True if the destination has reported that it has this batch. The entries are then omitted,
-     * because they could overwrite newer records in a rebuilt index. */
+    /* True if the destination has reported that it has this batch. The delivery then omits the
+     * entries, because clients may have changed those keys at the destination since. If the
+     * destination's index has been rebuilt, the old entries could overwrite the newer records. */
     bool already_stored;
     struct buf ops, body;
     struct http_call *call;
@@ -335,8 +337,8 @@ static enum status decide_given(void *arg, struct shard_map *map, struct index_c
         for (const char *at = buf_text(&delivery->ops), *end = at + delivery->ops.len;
              entry_next_op(&at, end, &op);)
             entry_add_op(&change->ops, "", op.key, op.key_len, NULL, 0);
-    /* This marker shows the source's progress to watches that are waiting at a destination's
-     * marker. */
+    /* Add a marker to this shard's feed of events (merged_watch.h). A watch that is waiting at the
+     * destination's marker for this batch then sees how far this shard's feed has got. */
     index_change_event(change, CHANGES_MARK, NULL, 0, "");
     memcpy(map->given, sender->end, SHARD_POSITION);
     map->passed += sender->passed;
@@ -389,9 +391,9 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
     changes_range(sender->worker->master->changes, &oldest, &newest);
     buf_addf(&url, "&after=%" PRIu64, newest);
     buf_adds(&range, "Larder-Batch: begin=");
-    /* If the entries are omitted, the range is empty. The destination's index may have been rolled
-     * back since it reported the batch, and must not advance its position past keys that it
-     * lacks. */
+    /* If the entries are omitted, send an empty range, which cannot advance the destination's
+     * position. The destination's index may have been rolled back since it reported that it has the
+     * batch. With the full range, it would then take over keys whose entries it lacks. */
     const char *begin = delivery->already_stored ? sender->end : map->given;
     key_encode(&range, begin, strlen(begin));
     buf_adds(&range, "&end=");
@@ -428,16 +430,22 @@ static void deliver_all(void *arg, enum status st)
     count_response(sender, st);
 }
 
-/* Commits `sent`, unless a shard has got a new incarnation since the batch began. That shard's new
- * index recovers its position from the `sent` in this shard's report. This batch would go to its
- * old index, and the new one would never receive the keys. */
+/*
+ * Commits `sent`, unless the index of any shard has been replaced since the batch began, which
+ * gives that shard a new incarnation.
+ *
+ * A destination with a new index assumes that it has all keys up to the `sent` in this shard's
+ * report. But this batch is addressed to the old incarnation. If `sent` advanced, the new index
+ * would never receive the batch's keys.
+ */
 static enum status decide_sent(void *arg, struct shard_map *map, struct index_change *change)
 {
     const struct key_sender *sender = arg;
     if (!is_current(sender, map, change) || strcmp(map->sent, sender->map->sent) != 0)
         return ST_NOT_LEADER;
-    /* A client's failed write may have become visible since the entries were collected. Readers may
-     * have seen that write, so the destination must not get the older entry. */
+    /* If the index was reopened after the batch began, a client's failed write may have taken
+     * effect after all, and the collected entry may be outdated. Readers may have seen that write,
+     * so the destination must not get the older entry. Fail, so that the batch starts over. */
     if (index_reopenings(sender->worker->master->index) != sender->reopenings)
         return ST_IO;
     for (size_t i = 0; i < map->count; i++)
@@ -463,8 +471,8 @@ static void measure_load(struct key_sender *sender)
 }
 
 /* Returns true if this shard may send keys without the risk that the move is cancelled afterwards.
- * The first shard can cancel a join until it starts sending keys, so the other shards wait for
- * that. The lock must be held. */
+ * The first shard can cancel a join as long as it has not sent any keys. The other shards therefore
+ * wait until the first shard has started sending. The lock must be held. */
 static bool is_final(const struct shards *shards)
 {
     const struct shard_map *map = shards->map;

@@ -32,8 +32,9 @@
 
 enum {
     PARALLEL_CLAIMS = 64, /* The maximum number of concurrent claims on one volume. */
-    /* The minimum time between two shard lists. Shards may briefly disagree about addresses, and
-     * would keep overwriting each other's lists. */
+    /* The minimum time between two requests that send the shard list to one volume. Shards may
+     * briefly disagree about the addresses in the list. Without this limit, they would keep
+     * overwriting each other's lists. */
     LIST_INTERVAL_MS = 1000,
     /* The timeout of a claim. The volume server first finishes its changes in progress, and then
      * writes to the disk. */
@@ -307,9 +308,9 @@ static enum ownership check_shards(struct claims *claims, struct volume_report *
     return best;
 }
 
-/* Does the work of claims_check(), except for the vote. The first disk in the report is the
- * volume's own directory, called the root here. Other disks without an owner are judged by the
- * root. */
+/* Does everything that claims_check() does, except for computing the result of claims_vote(). The
+ * first disk in the report is the volume's own directory, called the root here. Whether another
+ * disk without an owner may be claimed depends on who owns the root. */
 static bool check_disks(struct claims *claims, const char *name, struct volume_report *report,
                         bool starting)
 {
@@ -339,9 +340,10 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                                        .master = self->master,
                                        .place = self->place,
                                        .volume = name,
-                                       /* A fresh volume without an owner must be empty. WebDAV
-                                        * volumes are exempt, because earlier releases did not
-                                        * record an owner on them. */
+                                       /* A volume is fresh if this store has never claimed it. If a
+                                        * fresh volume has no owner, it may be claimed only if it is
+                                        * empty. WebDAV volumes are exempt, because earlier releases
+                                        * did not record an owner on them. */
                                        .fresh = facts.fresh && !plain,
                                        .restored = index_restored(master->index)};
     disk_case.has_epoch = index_epoch(master->index, &disk_case.epoch);
@@ -377,7 +379,9 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
              * to. */
             owned = OWNERSHIP_WAIT;
         if (other_shard && owned == OWNERSHIP_FREE && root > OWNERSHIP_FREE)
-            /* The root also determines which copy of this shard's index is the current one. */
+            /* So far, only another shard has claimed this disk. Wait until this master owns the
+             * root or may claim it, because the root's owner shows which copy of this shard's index
+             * is the current one. */
             owned = OWNERSHIP_WAIT;
         if (plain && owned <= OWNERSHIP_FREE)
             plain_owner_write(claims->plain, self, owned == OWNERSHIP_FREE);
@@ -397,8 +401,9 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                               sizeof report->why - strlen(report->why) - 1);
         }
         claims->outdated = claims->outdated || owned == OWNERSHIP_OLDER;
-        /* If the volume reports shards that this index does not know, the disk's owner counts as
-         * active. That prevents `larder verify --repair` from starting. */
+        /* `larder verify --repair` does not start while the owner of a disk is active. It must not
+         * start either if the volume reports shards that this index does not know, so the owner
+         * counts as active in that case. */
         if (same_store && (!other_shard || report->unknown_shards)) {
             disk->owner = found->owner.epoch;
             disk->owner_active = found->active || report->unknown_shards;
@@ -431,8 +436,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     }
     claims->owns = root == OWNERSHIP_OURS;
     claims->all_claimed = root == OWNERSHIP_OURS && (claims->all_claimed || !report->claims);
-    /* An index that is outdated for one disk must claim no other, because that would lock out the
-     * newer index. */
+    /* At startup, if a newer copy of this index has written to one disk, claim none of the volume's
+     * disks. A claim would lock out the master that has the newer index. */
     if (idle && !(starting && claims->outdated)) {
         claims->next = 0;
         claim_next(claims);

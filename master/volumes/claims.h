@@ -29,8 +29,10 @@ void claims_free(struct claims *claims);
  * available. Records in the report which disks must not be used, and why. Returns true if this
  * master may use the volume, or if the volume does not track owners.
  *
- * `starting` means that no volume has accepted this index yet. In that case, a disk written by a
- * newer copy of the index shows that this index is outdated, and the disk stays readable.
+ * `starting` means that no volume has accepted this index since the master started. It matters if a
+ * newer copy of the index has written to a disk. With `starting`, this index is considered
+ * outdated: the disk stays readable, and none of the volume's disks is claimed. Without `starting`,
+ * the disk is marked as foreign and is not used.
  */
 bool claims_check(struct claims *claims, const char *name, struct volume_report *report,
                   bool starting);
@@ -52,7 +54,7 @@ bool claims_idle(const struct claims *claims) MUST_CHECK;
  * returns true when that has finished. */
 void claims_release(struct claims *claims);
 /* Releases the disks of a volume that was removed from the store. Its empty disks are left without
- * any owner. */
+ * any owner. Does nothing while a claim is in progress, so call it regularly. */
 void claims_end(struct claims *claims);
 
 #endif

@@ -3,22 +3,27 @@
  * given up as lost.
  *
  * Each master remembers two numbers for each disk, which together are called its "memory" of the
- * disk. The "mark" is derived from the disk's identity. The "stamp" is the disk's last write stamp
- * (volume/disk/write_stamp.h). The memory is saved in the index (disk_memory.h), but not with a
- * normal commit, because the sequence number of an idle index must not change.
+ * disk. The "mark" is derived from the disk's identity. The "stamp" is the disk's last write stamp,
+ * a number that rises as objects are written (volume/disk/write_stamp.h).
+ *
+ * The memory is saved in the index (disk_memory.h), but not with a normal commit. A commit raises
+ * the index's sequence number, which the disks record. A copy of an idle index would then look
+ * outdated, although no key has changed.
  *
  * If a health check reports a different mark, or stamps that reveal an older copy of the disk, the
  * replicas on the disk cannot be trusted. The following happens then:
  *
  * 1. The leader commits the replacement, which makes every master's memory of the disk obsolete.
  *    The disk is now "unswept", and all its replicas count as missing.
- * 2. A sweep of the index flags every key that has a replica on the disk as suspect.
+ * 2. A scan of the index, called a "sweep", flags every key that has a replica on the disk as
+ *    suspect.
  * 3. The time at which the sweep ended is stored. From then on, a replica on the disk counts as
  *    missing only while its key is suspect, and the janitor copies it again.
  *
  * Each step is durable, so the work resumes after a restart or a change of leader. Each shard goes
- * through the steps for its own keys. A replacement of the volume's own directory applies to all of
- * the volume's disks. The queries for other modules are declared in volumes.h.
+ * through the steps for its own keys. The volume's own directory (its --dir, which contains sv00,
+ * sv01 and so on) is tracked like a disk. If that directory is replaced, all of the volume's disks
+ * count as replaced. The queries for other modules are declared in volumes.h.
  */
 #ifndef LARDER_MASTER_DISKS_H
 #define LARDER_MASTER_DISKS_H
@@ -32,8 +37,9 @@
 struct json;
 struct volume;
 
-/* Returns N + 1 for "svN" (hexadecimal), and 0 for any other name, such as that of the volume's
- * own directory. Numbers below VOLUME_DISKS are positions in struct volume_facts. */
+/* Returns a disk's number: N + 1 for "svN" (hexadecimal), and 0 for any other name, such as that of
+ * the volume's own directory. A number below VOLUME_DISKS can be used as an index into the per-disk
+ * arrays of struct volume_facts. */
 size_t disks_number(const char *name);
 
 /* If `text` is "VOLUME/svXX" for a volume of the store, returns the disk's number and copies the
@@ -65,7 +71,8 @@ void disks_seen(struct volume *volume, const struct volume_report *report);
 /* Returns true if the change from `before` to the volume's current facts calls for a sweep, and
  * logs the disks that were replaced. */
 bool disks_need_sweep(const struct volume *volume, const struct volume_facts *before);
-/* Returns a number that changes whenever the result of volumes_in_doubt() may change. */
+/* Returns a hash that changes whenever the result of volumes_in_doubt() may change. Despite the
+ * function's name, it is unrelated to write stamps. */
 uint64_t disks_stamp(const struct volume *volume);
 bool disks_is_unswept(const struct volume *volume, size_t number);
 /* Returns true if the named disk, or its whole volume, is unswept. */

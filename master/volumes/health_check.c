@@ -89,7 +89,8 @@ static void send_check(struct check *check);
 
 /* --- saving IDs and disks in the index --- */
 
-/* ST_CONFLICT is not an error, because the next check sees the volume's current state. */
+/* Logs a change that could not be saved. ST_CONFLICT is not logged: it only means that the change
+ * no longer applies, and the next check starts from the volume's current state. */
 static void change_saved(void *arg, enum status st)
 {
     struct check *check = arg;
@@ -106,7 +107,7 @@ static enum status decide_identity(void *arg, bool known UNUSED, struct volume_f
     const struct check *check = arg;
     if (strcmp(facts->id, check->id) != 0 || facts->removed)
         return ST_CONFLICT;
-    facts->fresh = false; /* The volume belongs to this store now, or its ID would not be saved. */
+    facts->fresh = false; /* The ID is saved only after this store has claimed the volume. */
     return ST_OK;
 }
 
@@ -282,8 +283,9 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     save_disks(check, name, &facts);
     free(report.owners);
     free(report.subvolumes);
-    /* If the state is VOLUME_UNKNOWN, the volume's address changed during the check, and the
-     * response came from a different server. */
+    /* Send the volume its name if it reported a different one. Skip that if the state is
+     * VOLUME_UNKNOWN: the volume's address then changed during the check, so the response came from
+     * a different server. */
     enum volume_state state = volumes_state(volumes, name);
     if (report.kind == VOLUME_LARDER && strcmp(report.name, name) != 0 && state != VOLUME_UNKNOWN &&
         state < VOLUME_DOWN)
@@ -388,7 +390,8 @@ static void health_tick(void *arg)
         bool removed = volumes_is_removed(volumes, volumes_name(volumes, i));
         if (!removed && claims_owns(check->claims))
             member_list_send(health->members, i);
-        /* Even a removed volume must wait: the request may be writing its owner file. */
+        /* Wait for the request in progress. Even a removed volume is not released until then,
+         * because the request may be writing the volume's owner file. */
         if (check->call)
             continue;
         if (removed) /* claims_end() does nothing if this store owns none of the disks. */
@@ -416,8 +419,8 @@ struct health_check *health_check_new(struct worker *worker)
     return health;
 }
 
-/* A registry change that is still in progress may be freed only after all loops have stopped
- * (registry.h). */
+/* Call this only after all event loops have stopped. It frees registry changes that may still be in
+ * progress, which is not allowed any earlier (registry.h). */
 void health_check_free(void *job)
 {
     struct health_check *health = job;

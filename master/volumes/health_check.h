@@ -16,10 +16,14 @@ struct worker;
 struct health_check *health_check_new(struct worker *worker) MUST_CHECK;
 void health_check_free(void *job);
 
-/* Stops the checks and releases all disks. The next master can then claim the disks without
- * waiting, and clients that send no epoch can use them. Call it on the job's event loop when the
- * master stops, after requests have ended. health_check_idle() returns true once every release has
- * completed or failed. */
+/*
+ * Stops the checks and releases all disks. The next master can then claim the disks without
+ * waiting. Clients that send no epoch, such as minikeyvalue or curl, may then replace and remove
+ * this master's files too.
+ *
+ * Call this function on the job's event loop when the master stops, after requests have ended.
+ * health_check_idle() returns true once every release has completed or failed.
+ */
 void health_check_release_disks(struct health_check *health);
 bool health_check_idle(const void *job) MUST_CHECK;
 

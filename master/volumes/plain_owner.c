@@ -34,12 +34,13 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    /* The pause between requests. It ends just before the second tick of health_check.c. */
+    /* The pause between requests. health_check.c sends requests only on its ticks, every 250 ms.
+     * This pause is just under two ticks, so a request is sent every half second. */
     PERIOD_MS = 400,
     READ_BACK_MS = 1000, /* The time from writing a claim to reading it back. */
     FRESH_MS = 1000,     /* The longest time allowed between a READ and its WRITE. */
-    /* The time after a claim during which no garbage is removed, so that other masters can notice
-     * the claim. */
+    /* No garbage is removed for this long after a claim. Another master may still be using the
+     * volume, and needs time to notice the claim and stop. */
     CLEAN_MS = 10000,
     COUNTS = 64
 };

@@ -16,8 +16,9 @@
 #include "common/base/loop.h"
 #include "common/base/table.h"
 
-/* Shard names are numbers, assigned in increasing order. When a store stops having shards, the
- * owner files of only the highest NAMES_MAX names are deleted. */
+/* When a store stops having shards, the owner file of every former shard is deleted, but at most
+ * NAMES_MAX files. Shard names are numbers that are assigned in increasing order, so the files with
+ * the highest names are chosen. */
 enum { NAMES_MAX = 4096 };
 
 void plain_shards_free(struct plain_shards *shards)
@@ -38,9 +39,15 @@ static unsigned next_listed(const struct buf *text, unsigned after)
     return next;
 }
 
-/* Advances to the next owner file to delete, or to PLAIN_WRITE_LIST if there is none. A shard may
- * write its file once more after it has left, and that file would mislead a new shard with the same
- * name. */
+/*
+ * Advances to the next owner file to delete, or to PLAIN_WRITE_LIST if there is none.
+ *
+ * - If the store still has shards, the files to delete are those of the shards that are in the old
+ *   list but have left.
+ * - If the store no longer has shards, they are the files of all former shards other than shard 1,
+ *   even those that the old list omits. A shard may have written its file once more after it left,
+ *   and that file would mislead any later shard that got the same name.
+ */
 static void remove_next(struct plain_shards *shards)
 {
     struct owner_list list;

@@ -14,11 +14,14 @@
  * only once its index contains all the changes that the volumes have recorded. It therefore needs
  * no new quorum when it becomes the leader.
  *
- * An empty index may belong to a new store, or to a store whose index was lost. It accepts writes
- * as soon as one volume accepts the index, but it does not report a key as missing until most
- * volumes have responded. After the first write the store counts as new, unless a volume later
- * turns out to belong to another store. A master that still has no volumes after REGISTER_MS also
- * counts as a new, empty store.
+ * An empty index may belong to a new store, or to a store whose index was lost. In the second case,
+ * the volumes have objects that the index does not know. These rules therefore apply:
+ *
+ * - The master accepts writes as soon as one volume accepts the index.
+ * - It does not report a key as missing until most volumes have responded.
+ * - After the first write, it assumes that the store is new. It doubts the index again if volumes
+ *   turn out to belong to another store (see find_doubt()).
+ * - If it still has no volumes after REGISTER_MS, it assumes that the store is new and empty.
  */
 #include "master/volumes/trust.h"
 
@@ -72,10 +75,13 @@ static bool has_keys(struct trust *trust)
     return index_cursor_end(&cursor) || trust->has_keys;
 }
 
-/* Counts the votes. While the index is empty, `fresh` volumes (those that the store has never
- * claimed) take no part in the quorum, so a new store does not wait for them. Once the index has
- * keys, they do take part. A WebDAV server without an identity stays `fresh` even after it has been
- * claimed, so it may hold objects. */
+/*
+ * Counts the votes. While the index is empty, `fresh` volumes (those that the store has never
+ * claimed) take no part in the quorum, so a new store does not wait for them.
+ *
+ * Once the index has keys, `fresh` volumes do take part, because some of them may hold objects: a
+ * WebDAV server without an identity stays `fresh` even after it has been claimed.
+ */
 static struct vote_count count_votes(struct trust *trust)
 {
     struct volumes *volumes = trust->master->volumes;
@@ -149,9 +155,14 @@ static enum index_doubt doubt_empty_index(const struct trust *trust,
     return DOUBT_NONE;
 }
 
-/* Returns the doubt that results from a missing quorum. Reads may start earlier than claims: as
- * soon as a majority has responded, even if some volumes are still unchecked. With exactly half,
- * they do not wait for TIE_MS. */
+/*
+ * Returns the doubt that results from a missing quorum. This doubt restricts reads, and it can end
+ * before the quorum that claims need is reached:
+ *
+ * - If a majority has responded, it ends even if some volumes are still unchecked.
+ * - If all volumes have been checked and exactly half have responded, it ends without the wait of
+ *   TIE_MS.
+ */
 static enum index_doubt doubt_quorum(const struct trust *trust, const struct vote_count *counts)
 {
     if (is_outdated(trust->master, counts))
@@ -174,8 +185,9 @@ static enum index_doubt find_doubt(struct trust *trust, const struct vote_count 
     size_t accepts = votes[VOTE_ACCEPTS] + votes[VOTE_UNJUDGED] + votes[VOTE_NEWER_INDEX];
     if (votes[VOTE_SHARD_GONE] > accepts)
         return DOUBT_SHARD_GONE;
-    /* A former leader of a cluster also finds that a newer index has written to the volumes, but it
-     * catches up from the log. */
+    /* The index is superseded if more volumes report a newer index than accept this one. That does
+     * not apply in a cluster: a former leader gets the same reports, but it catches up from the
+     * log. */
     if (master->index_accepted && !master->cluster &&
         votes[VOTE_NEWER_INDEX] > votes[VOTE_ACCEPTS] && !index_restored(master->index))
         return DOUBT_SUPERSEDED;

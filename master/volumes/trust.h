@@ -19,7 +19,9 @@ struct trust;
 enum vote {
     VOTE_UNCHECKED,
     VOTE_NO_RESPONSE, /* The volume did not respond, or a different server did. */
-    VOTE_UNJUDGED,    /* The volume has changes that this follower may still get from the log. */
+    /* The volume has recorded changes that this follower's index lacks. The index may be outdated,
+     * or may just be catching up with the cluster's log. */
+    VOTE_UNJUDGED,
     VOTE_UNCLAIMED,   /* The volume may still be claimed by this store. */
     VOTE_ACCEPTS,     /* The volume belongs to this store, or does not track owners. */
     VOTE_NEWER_INDEX, /* A newer copy of this index has written to the volume. */

@@ -133,7 +133,8 @@ struct disk_facts {
 
 /* The facts that each index keeps for itself. Shards share all the others. */
 struct local_facts {
-    /* Equals volume_facts.replaced_ms once this index has recorded that replacement. */
+    /* The value of volume_facts.replaced_ms that this index has already acted on. If the two
+     * differ, this index has not recorded the last `add-volume --replace` yet. */
     uint64_t replaced_ms;
     struct disk_facts disks[VOLUME_DISKS];
 };
@@ -241,8 +242,8 @@ uint64_t volumes_loss_count(struct volumes *volumes);
 enum { VOLUMES_FIRST_LOSS_COUNT = 1 }; /* The counter's value when the master starts. */
 /* Returns true if a replica cannot be assumed to exist, because its disk was replaced (disks.h).
  * Until the sweep has ended, that is true for all replicas on the disk. After that, it is true only
- * for keys that were flagged as suspect by the end of the sweep. `suspect_ms` is the Unix time at
- * which the replica's key was flagged, or 0 if it is not flagged. */
+ * if the replica's key is still flagged as suspect, and was flagged no later than the end of the
+ * sweep. `suspect_ms` is the Unix time at which the key was flagged, or 0 if it is not flagged. */
 bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms);
 /* Returns true if a disk was replaced, and the keys on it have not all been flagged yet. */
 bool volumes_await_sweep(struct volumes *volumes);
@@ -260,8 +261,9 @@ void volumes_failed(struct volumes *volumes, const char *place);
 bool volumes_unresponsive(struct volumes *volumes, const char *place);
 
 /* Returns true if the volume has been up continuously for a few seconds, and is not a WebDAV volume
- * that was just claimed. Uploads that were in progress when it went down have ended by then, so a
- * deleted file cannot reappear. */
+ * that was just claimed. Garbage can then be removed safely. Any earlier, an upload that was in
+ * progress when the volume went down could still finish, and recreate a file that was just
+ * deleted. */
 bool volumes_settled(struct volumes *volumes, const char *place);
 
 /* Returns true if the volume has been checked since it was added or moved, is not foreign, and has
@@ -269,8 +271,8 @@ bool volumes_settled(struct volumes *volumes, const char *place);
 bool volumes_are_claimed(struct volumes *volumes, const char *name);
 
 /* Returns true if the last health check found a server that this store must not use, such as a
- * master or a volume that another store owns. A wrong identity alone does not count. `why` is then
- * set to an explanation and advice for the operator. */
+ * master or a volume that another store owns. In that case, `why` is set to an explanation and
+ * advice for the operator. Returns false if the server merely has the wrong identity. */
 bool volumes_refused(struct volumes *volumes, const char *name, char why[VOLUMES_WHY]);
 
 /* Returns true if some volume has not been checked since startup, or has disks that are being
@@ -305,11 +307,14 @@ struct replica_status {
  * Looks up the `count` replicas of a record atomically, and fills in one element of `replicas` for
  * each. Appends their current addresses to `text`, separated by commas, and allocates nothing else.
  *
- * Returns true if `places` equals the result of volumes_wanted(), in the same order, except that
- * single disks that are lost or given up still count as wanted here. Finding that out costs one MD5
- * per volume, so the result is cached in `*stamp`, which must be 0 at first. A later call with the
- * same key, `places` and `wanted` uses the cached result, unless the set of volumes whose replicas
- * count (volumes_keeps()) has changed.
+ * Returns true if the replicas are where they belong, which means that `places` equals the result
+ * of volumes_wanted(), in the same order. There is one difference: volumes_wanted() skips a disk
+ * that is lost or given up, but this function considers only whole volumes.
+ *
+ * The comparison costs one MD5 per volume, so its result is cached in `*stamp` (which is unrelated
+ * to a disk's write stamp). Set `*stamp` to 0 at first. A later call with the same key, `places`
+ * and `wanted` uses the cached result, unless the set of volumes whose replicas count
+ * (volumes_keeps()) has changed.
  */
 bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wanted,
                     const char *const *places, size_t count, struct buf *text,

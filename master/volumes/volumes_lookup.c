@@ -15,7 +15,9 @@
  * preferred, which is harmless. */
 enum {
     LAG_MS = 250,
-    STAMP_VOLUMES_MAX = 62 /* A stamp has 64 bits, of which two are not for volumes. */
+    /* The `*stamp` of volumes_lookup() needs one bit per volume. Two of its 64 bits hold the result
+     * and a leading 1. */
+    STAMP_VOLUMES_MAX = 62
 };
 
 static bool is_lagging(const struct volume *volume)

@@ -22,10 +22,10 @@ struct buffer_pool;
  * Only buffers of `buffer_size` bytes are aligned and cached. That size must be a multiple of
  * `alignment`, which must be a power of two.
  *
- * A returned buffer is cached only if fewer than `max_cached` buffers (BUFFER_POOL_CACHE_MAX at
- * most) are cached or in use. Buffers in use count so that many slow clients get new buffers
- * instead of reused ones. A new buffer takes memory only as it is filled, whereas a reused one is
- * fully resident.
+ * A returned buffer is cached only if the cached buffers and those in use together number fewer
+ * than `max_cached`, which is capped at BUFFER_POOL_CACHE_MAX. When many slow clients hold buffers,
+ * the cache therefore empties, and further clients get new buffers. That saves memory, because a
+ * new buffer takes memory only as it is filled, whereas a reused one is fully resident.
  */
 enum { BUFFER_POOL_CACHE_MAX = 64 };
 struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,

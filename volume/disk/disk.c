@@ -112,7 +112,7 @@ static int real_start_writeback(int fd, uint64_t offset, uint64_t len)
  * syncfs is used only on ext4 and XFS, and only since Linux 5.17, which is the first version to
  * report the file system's errors ("vfs: make sync_filesystem return errors from ->sync_fs"). On
  * other file systems, syncfs may not make every file durable. FUSE, by default, does not even pass
- * it to the server.
+ * the call to the file system's daemon.
  *
  * On XFS, syncfs is used only if a single thread has many files to sync. fsyncs from several
  * threads share log writes there, which is faster than one syncfs.

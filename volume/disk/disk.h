@@ -57,8 +57,9 @@ struct disk {
     /* Returns the conditions under which one `sync_all` is a safe and faster replacement for a
      * `sync` of each file, on the file system of `fd`. */
     enum disk_syncfs_use (*syncfs_use)(int fd);
-    /* Returns 0 unless writing the file's data has failed since `fd` was opened. Call it after
-     * `sync_all`, which misses errors that occurred before its own descriptor was opened. */
+    /* Returns 0 unless writing the file's data has failed since `fd` was opened. Call it for each
+     * file after `sync_all`. `sync_all` may have been given a newer descriptor, and misses errors
+     * that occurred before that descriptor was opened. */
     int (*wait_writeback)(int fd);
     int (*rename)(int from_dir, const char *from, int to_dir, const char *to);
     int (*unlink)(int dir, const char *path);

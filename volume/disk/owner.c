@@ -34,7 +34,8 @@
 enum {
     ACTIVE_MS = 1000, /* an owner seen this recently is active; health checks come twice a second */
     SAVE_MS = 5000,   /* minimum time between two saves of an epoch's number */
-    SETTLE_MS = 10000,   /* how long after a change its epoch number may still arrive */
+    /* how long after a change the master may still send the epoch number that covers it */
+    SETTLE_MS = 10000,
     CLAIM_WAIT_MS = 5000 /* how long a claim waits for changes in progress */
 };
 
@@ -139,9 +140,10 @@ static enum status read_file(int meta, const char *name, const char *subvolume,
     return st == ST_NOT_FOUND || st == ST_CORRUPT ? ST_OK : st;
 }
 
-/* Reads all owner files of a disk. A disk that a WebDAV server has used may still have owner files
- * of a previous store. If the files name different stores, only the owners from the same store as
- * the lowest-numbered shard stay in the list. */
+/* Reads all owner files of a disk. A WebDAV server does not enforce ownership, so a disk that it
+ * has served may still have owner files of a previous store. If the files name different stores,
+ * the store of the lowest-numbered shard counts, and the owners from other stores are dropped from
+ * the list. */
 static enum status read_files(int root, const char *subvolume, struct shard_owner **first)
 {
     DIR *meta = disk_list(root, ".larder", 0);
@@ -188,9 +190,9 @@ static enum status write_file(int root, unsigned shard, const struct owner *owne
  * Changes a shard's owner, first on the disk and then in memory. The caller holds `changes` for
  * writing.
  *
- * With `even_full`, the change also succeeds if the disk has no space for the file, so that the new
- * owner can delete garbage. The file then still names the previous owner, which the master's next
- * claim also accepts.
+ * With `even_full`, the change also succeeds if the disk has no space for the owner file, so that
+ * the new owner can delete garbage. The file then still names the previous owner. If the volume
+ * restarts and reads that file, the master can claim the disk from the previous owner again.
  */
 static enum status change_owner(struct disk_owner *owners, int root, unsigned shard,
                                 const struct owner *owner, bool even_full)
@@ -222,9 +224,13 @@ void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root,
     (void)pthread_rwlock_unlock(&owners->changes);
 }
 
-/* Unless `now` is set, a higher epoch number is saved only if the owner changed the disk recently,
- * because otherwise nothing on the disk depends on that number. `changes` is held so that no claim
- * can run meanwhile, because this function could overwrite the owner file that the claim wrote. */
+/*
+ * Unless `now` is set, a higher epoch number is saved only if the owner changed the disk recently.
+ * Without a recent change, nothing on the disk depends on the higher number.
+ *
+ * The function holds `changes` to keep claims out. Otherwise it could overwrite the owner file that
+ * a claim has just written.
+ */
 void disk_owner_save(struct disk_owner *owners, int root, bool now)
 {
     uint64_t ms = loop_now_ms();
@@ -574,9 +580,15 @@ static enum status remove_others(struct disk_owner *owners, int root, unsigned s
     return st;
 }
 
-/* Applies a claim. Within one epoch the number never decreases, because a claim can arrive late or
- * twice. If another shard of the same store already owns the disk, the objects on it belong to that
- * store, so the disk need not be empty. */
+/*
+ * Applies a claim.
+ *
+ * A claim from the epoch that already owns the disk can arrive late or twice, and then carries an
+ * old epoch number. So such a claim never lowers the number.
+ *
+ * If another shard of the same store already owns the disk, the objects on it belong to that store,
+ * so the disk need not be empty.
+ */
 static enum status claim_disk(struct disk_owner *owners, const struct owner_claim *claim, int root,
                               char why[OWNERS_WHY])
 {
@@ -609,8 +621,12 @@ static void leave_disk(struct subvolume *sub, int root)
     (void)subvolume_disk(sub)->close(root);
 }
 
-/* ThreadSanitizer does not support pthread_rwlock_clockwrlock(), and would report races on
- * everything that the lock protects. */
+/*
+ * Locks `lock` for writing. Returns false if that takes longer than CLAIM_WAIT_MS.
+ *
+ * A ThreadSanitizer build uses pthread_rwlock_timedwrlock(). The sanitizer does not support
+ * pthread_rwlock_clockwrlock(), and would report races on everything that the lock protects.
+ */
 static bool lock_for_claim(pthread_rwlock_t *lock)
 {
 #ifdef __SANITIZE_THREAD__
@@ -682,9 +698,9 @@ enum status owners_release(struct subvolumes *disks, const struct owner_claim *c
 
 /* --- Shards that have left --- */
 
-/* Finds a shard that has left the store and whose owner entry must still be changed. Stores the new
- * entry in *next. That is no owner if a remaining shard is using the disk, and otherwise the old
- * owner marked as released. Returns the shard, or 0 if there is none. */
+/* Returns a shard that has left the store and whose owner entry must still be changed, or 0 if
+ * there is none. Stores the new entry in *next. If a remaining shard is using the disk, *next has
+ * no store, which removes the entry. Otherwise *next is the old owner, marked as released. */
 static unsigned find_departed(struct disk_owner *owners, owners_has_left *has_left, void *arg,
                               struct owner *next)
 {

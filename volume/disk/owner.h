@@ -27,10 +27,13 @@ struct subvolume;
 struct subvolumes;
 
 /*
- * owners_note_request() notes that a request from `epoch` has arrived for one disk. It returns
- * false if the disk has owners but `epoch` is not one of them, and the request must then be
- * refused. The exception is an epoch that owns the volume, if its shard has no owner on this disk
- * yet. A request without an epoch always passes.
+ * owners_note_request() notes that a request from `epoch` has arrived for one disk. If it returns
+ * false, the request must be refused. It returns true in these cases:
+ *
+ * - The request has no epoch.
+ * - `epoch` owns the disk, or the disk has no owner.
+ * - `epoch` owns the volume's own directory (subvolume 0), and the epoch's shard has no owner on
+ *   this disk yet.
  *
  * owners_note_health_check() notes a health check, which counts for all disks. Neither function
  * blocks.
@@ -111,7 +114,7 @@ struct shard_owner {
     struct shard_owner *next; /* the list is sorted by shard */
     unsigned shard;
     struct owner owner;
-    uint64_t saved; /* the epoch's number as stored in the file */
+    uint64_t saved; /* the epoch's number as last saved in the disk's owner file */
     /* loop_now_ms() of the last save, change and request */
     uint64_t saved_ms, changed_ms, seen_ms;
 };

@@ -12,9 +12,10 @@
  * out through subvolume_failed().
  *
  * An operation need not wait if the whole file system was synced (see disk_queue.h) after its file
- * was put into the directory. That is safe even if a symbolic link in the path leads to another
- * file system. Renaming an object into such a directory fails, so `changed` is not set and the
- * operation does not skip the wait.
+ * was put into the directory, because that sync covered the new directories too. A symbolic link in
+ * the path could lead to another file system, which the sync would not cover. But an object cannot
+ * be renamed across file systems. The caller then leaves `changed` unset, so the directory is not
+ * synced and the operation still waits.
  *
  * The list's lock is never held during disk I/O. An operation never waits while it is in the list,
  * so there can be no deadlock.
@@ -164,7 +165,8 @@ static enum status sync_created(struct parents *p)
         while (len > p->existing_len && p->path[len] != '/');
         int fd = open_prefix(p, len);
         if (fd < 0 && errno == ENOENT)
-            continue; /* removed by another process; the rename has already failed */
+            /* never created, or removed by another process; this operation has already failed */
+            continue;
         if (fd < 0)
             return subvolume_sync_error(p->sub, p->request, "opendir", p->path, errno);
         int err = disk_queue_sync_one(subvolume_queue(p->sub), disk, fd);

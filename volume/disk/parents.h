@@ -29,7 +29,7 @@ struct parents {
     const char *path;    /* the file's path below `root`; owned by the caller */
     size_t len;          /* length of the directory part of `path` */
     size_t existing_len; /* length of the prefix of `path` that already existed */
-    bool creating;       /* it is in the list of creators */
+    bool creating;       /* it is in the list `creators` (see parents.c) */
     uint64_t number;     /* increases with each operation that joins the list */
     struct parents *next;
     bool changed;       /* the directory's entries have changed and must be synced */

@@ -75,8 +75,8 @@ struct subvolume {
     uint64_t free, total, used, files, errors, quarantined;
     uint64_t writes; /* number of calls of subvolume_note_written() */
     struct write_stamp stamp;
-    bool stamping;           /* a thread is updating the stamp */
-    bool stamp_failed;       /* a failed update was logged; reset when the stamp rises again */
+    bool stamping;     /* a thread is updating the stamp */
+    bool stamp_failed; /* a failed stamp update was logged; cleared when the stamp next changes */
     uint64_t checking_since; /* loop_now_ms() when the current check began, or 0 */
     enum subvolume_state state;
 };
@@ -318,10 +318,14 @@ enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use, uint6
     return admit(sub, use, bytes, false);
 }
 
-/* Repeats the checks of subvolume_admit() just before the disk is used. A write that has already
- * been admitted waits for a hung disk instead of failing, because its sender cannot start over. It
- * must also ignore a hung check, because the write often resumes as soon as the disk does, before
- * that check has finished. */
+/*
+ * Repeats the checks of subvolume_admit() just before the disk is used.
+ *
+ * A write that has already been admitted waits for a hung disk instead of failing, because its
+ * sender cannot start over. So a write is not refused here just because a check of the disk is
+ * hung. When the disk recovers, the write often resumes before that check has finished, and would
+ * otherwise fail on a working disk.
+ */
 static enum status admit_again(struct subvolume *sub, enum subvolume_use use)
 {
     return admit(sub, use, 0, use == SUBVOLUME_WRITE);
@@ -418,12 +422,14 @@ static const char *open_advice(int err)
 }
 
 /*
- * Records that opening the subvolume's directory failed with `err`.
+ * Records that opening the subvolume's directory failed with `err`. There are three cases:
  *
- * If nothing exists at the path, the subvolume is not `refused`, because a write can create it
- * unless an identity is recorded. Every other failure sets `refused`, because a master would
- * otherwise keep sending writes there. A dangling link is refused too, since it usually points to
- * an unmounted disk.
+ * - The process ran out of file descriptors or memory. That says nothing about the disk, so the
+ *   result is IDENTITY_UNKNOWN.
+ * - Nothing exists at the path. The subvolume is not `refused`, so a write can create the
+ *   directory, provided that DIR records no identity for it.
+ * - Any other failure sets `refused`, because a master would otherwise keep sending writes there.
+ *   That includes a dangling link, which usually points to an unmounted disk.
  */
 static void note_open_failure(const struct subvolume *sub, struct check *check, int err)
 {
@@ -656,8 +662,9 @@ static void probe_sync(struct subvolume *sub)
     (void)disk->close(root);
 }
 
-/* Updates the write stamp. This runs without check_lock, because a disk whose syncs hang must
- * remain readable. */
+/* Updates the write stamp (write_stamp.h), which needs a sync. This is done after the check,
+ * without check_lock. If the sync hung during the check, the disk would count as missing, and a
+ * disk whose syncs hang must remain readable. */
 static void update_stamp(struct subvolume *sub)
 {
     if (disk_queue_stalled_ms(subvolume_queue(sub)))
@@ -765,8 +772,8 @@ static enum status ensure_identity(struct subvolume *sub, int fd, const char *re
     return st;
 }
 
-/* Creates the subvolume's directory in DIR. Nothing is mounted there yet, so the time that this
- * takes counts against DIR's disk. */
+/* Creates the subvolume's directory in DIR. Nothing is mounted there yet, so a slow sync here
+ * counts as a stall of the disk that holds DIR (see disk_queue_wait_begin()). */
 static enum status make_directory(const struct subvolume_home *home, const char *name)
 {
     struct stat dir;
@@ -863,7 +870,7 @@ int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *r
         (void)pthread_mutex_lock(&sub->lock);
         bool must_exist = sub->id[0] != '\0';
         (void)pthread_mutex_unlock(&sub->lock);
-        if (must_exist) { /* the disk is unmounted, so its objects may still exist */
+        if (must_exist) { /* the disk is probably unmounted; do not report its objects as gone */
             (void)subvolume_check(sub, true);
             *st = ST_UNAVAILABLE;
         }

@@ -86,8 +86,10 @@ void subvolume_free(struct subvolume *sub);
  * owners, removes the temporary files of earlier processes, and syncs it. Blocks.
  *
  * With `wait`, the function first waits for any other thread that is checking the subvolume.
- * Without `wait`, it returns false at once if there is such a thread or the disk hangs. Only a
- * check without `wait` also tests the disk with an uncached read and updates the write stamp.
+ *
+ * Without `wait`, it returns false at once if another thread is checking the subvolume or the disk
+ * hangs. Otherwise it does two more things after the check: it tests the disk with an uncached
+ * read, and it updates the write stamp (write_stamp.h).
  */
 bool subvolume_check(struct subvolume *sub, bool wait);
 

@@ -95,8 +95,9 @@ static bool is_a_subvolume(const struct subvolumes *disks)
            faccessat(disks->meta_fd, "lock", F_OK, 0) != 0;
 }
 
-/* Locks DIR and opens the directory of its records. This must precede reading anything that another
- * process could be changing. */
+/* Locks DIR, and opens DIR/.larder/subvolumes. That directory has a record for each subvolume,
+ * which is a file that holds the identity of its disk. Take the lock before reading anything that
+ * another process could be changing. */
 static enum status take_lock(struct subvolumes *disks, char **error)
 {
     enum status st;
@@ -315,8 +316,9 @@ static void discover(struct subvolumes *disks)
     (void)closedir(dir);
 }
 
-/* DIR is checked first. It is listed only if that check ran, so that a second thread does not get
- * stuck on a hung DIR. */
+/* DIR is checked first. That check is skipped if DIR hangs or another thread is checking it. The
+ * search for new subvolumes is then skipped too, so that a second thread does not get stuck on a
+ * hung DIR. */
 void subvolumes_check(struct subvolumes *disks)
 {
     if (subvolume_check(subvolumes_find(disks, 0), false))

@@ -2,9 +2,10 @@
  * Keeps the addresses of the volume's masters, and tracks which masters are alive (see
  * access_list.h).
  *
- * A master's address is forgotten only when its table is full, because a host name can resolve to
- * different addresses at different times. Names are resolved by one thread at a time, and at most
- * once in RESOLVE_EVERY_MS, however many unknown peers send requests.
+ * A host name can resolve to different addresses at different times. Resolving a name again
+ * therefore adds to the master's earlier addresses, and the oldest address is dropped only when the
+ * table is full. Names are resolved by one thread at a time, and at most once in RESOLVE_EVERY_MS,
+ * however many unknown peers send requests.
  */
 #include "volume/masters/access_list.h"
 
@@ -217,8 +218,9 @@ bool access_list_may_resolve(struct access_list *masters)
     return due;
 }
 
-/* Resolves all names if that is due. It does not wait for another thread that is already doing so.
- * The caller then uses the known addresses, and a refused master can try again. */
+/* Resolves all names if that is due. If another thread is already resolving them, this function
+ * returns at once, and the caller uses the addresses that are known so far. A master with a new
+ * address may then be refused, but it can try again. */
 static void resolve_all(struct access_list *masters)
 {
     (void)pthread_mutex_lock(&masters->lock);
@@ -315,8 +317,9 @@ void access_list_note_check(struct access_list *masters, const char *peer, const
         masters->unlisted_ms = now;
     } else if (!listed && is_known(masters, address) &&
                (advertised[0] != ':' || !masters->list->count)) {
-        /* Clients may not be able to reach the master at its source address, so that address is
-         * used only if --master is empty. */
+        /* If the master advertised only ":port", the source address of its request has to serve as
+         * the host. Clients may not be able to reach that address, so it is used only if --master
+         * is empty. */
         bool v6 = strchr(address, ':');
         if (advertised[0] == ':')
             (void)snprintf(masters->unlisted, sizeof masters->unlisted, "%s%s%s%s", v6 ? "[" : "",

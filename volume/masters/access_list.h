@@ -3,8 +3,8 @@
  * only they may make this volume copy a replica from another volume. These addresses count as
  * masters:
  * - All addresses of the hosts in --master.
- * - Without --master, the first host that ever assigned the volume its name. Only masters assign
- *   names.
+ * - Without --master, the first host that ever assigned the volume its name (store_name.h). That
+ *   host is assumed to be a master, because assigning names is a master's job.
  * - The masters of all shards, once a known master has sent their list.
  *
  * The module also tracks which masters are alive, from the health checks that they send twice a
@@ -57,8 +57,9 @@ bool access_list_may_resolve(struct access_list *masters) MUST_CHECK;
  * Blocks for as long as the resolver takes. */
 bool access_list_resolve_peer(struct access_list *masters, const char *peer) MUST_CHECK;
 
-/* Notes a health check. `advertised` is where the master listens, as "host:port", or as ":port" if
- * it has no host name to give. An unknown peer cannot add an address this way. */
+/* Notes a health check from `peer`. `advertised` is where the master listens, as "host:port", or as
+ * ":port" if it has no host name to give. access_list_live_master() may then return that address,
+ * but only if the address or the peer is already known to be a master's. */
 void access_list_note_check(struct access_list *masters, const char *peer, const char *advertised);
 /* Returns loop_now_ms() of the last call of access_list_note_check(), or 0 if there was none. */
 uint64_t access_list_checked_ms(struct access_list *masters);

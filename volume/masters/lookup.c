@@ -23,7 +23,8 @@
 
 enum {
     THREADS = 8,
-    TIMEOUT_MS = 2500,     /* short, so that a volume that is copying the file does not time out */
+    /* short, because the reader may be another volume, whose request would time out */
+    TIMEOUT_MS = 2500,
     QUEUED_MAX_MS = 10000, /* after this wait, the file is served without a lookup */
     SKIP_MASTER_MS = 10000,
     SKIP_FILE_MS = 60000,
@@ -132,8 +133,13 @@ static void return_fetcher(struct lookups *lookups, struct http_fetcher *fetcher
         http_fetcher_free(fetcher);
 }
 
-/* Returns the HTTP status, or 0 if there is no response. A master that refuses the connection or
- * returns 503 is not skipped: asking it costs little, and it may be back for the next reader. */
+/*
+ * Sends the request to `url`. Returns the HTTP status, or 0 if there is no response.
+ *
+ * A master that hangs, or that returns 401, 403 or 404, is skipped for SKIP_MASTER_MS. A master
+ * that refuses the connection or returns 503 is not skipped. Asking it again costs little, and it
+ * may be back for the next reader.
+ */
 static int send_to(struct lookups *lookups, struct http_fetcher *fetcher, const char *url,
                    const struct buf *body)
 {
@@ -146,7 +152,8 @@ static int send_to(struct lookups *lookups, struct http_fetcher *fetcher, const 
                                         .body = body->data,
                                         .name_timeout_ms = TIMEOUT_MS,
                                         .timeout_ms = TIMEOUT_MS};
-    size_t len = strcspn(url, "?"); /* ignore the ticket in a redirect's URL */
+    /* ignore the query, which holds a redirect's short-lived signature */
+    size_t len = strcspn(url, "?");
     uint64_t hash = hash_bytes(0, url, len), began = loop_now_ms();
     int status;
     if (is_skipped(lookups, hash, &status))

@@ -39,7 +39,9 @@ struct lookups *lookups_new(struct access_list *masters) MUST_CHECK;
 /* Waits for the lookups that were started. NULL is allowed. */
 void lookups_free(struct lookups *lookups);
 
-/* Returns true if the file has no MD5 and a master may have it. It does not block. */
+/* Returns true if the file has no MD5 attribute and a master should be asked for the MD5. Returns
+ * false if the attributes are malformed, if the disk cannot store attributes, or if a master
+ * recently had no MD5 for this file. It does not block. */
 bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup) MUST_CHECK;
 /* Asks a master, and blocks for a few seconds at most. It does not touch the file. */
 void lookup_run(struct lookups *lookups, struct lookup *lookup);

@@ -33,9 +33,10 @@ enum {
     REDIRECTS = 5
 };
 
-/* A master that has stopped may come back with an empty index, and it waits only briefly for its
- * volumes (master/volumes/trust.c). So a volume that has had no health check for CHECK_TIMEOUT_MS
- * registers at once, and tries again every POLL_MS for as long as it cannot connect. */
+/* A master that has stopped may come back with an empty index. If no volume registers with it soon,
+ * it assumes that the store is new and empty (master/volumes/trust.c). So a volume that has had no
+ * health check for CHECK_TIMEOUT_MS registers at once, and tries again every POLL_MS for as long as
+ * it cannot connect. */
 enum { CHECK_TIMEOUT_MS = 1000, POLL_MS = 250 };
 
 struct registration {

@@ -25,7 +25,7 @@ struct shard_list {
     pthread_mutex_t lock;    /* guards the members below; held briefly, as event loops take it */
     struct buf text;
     struct owner_list list; /* points into `text` */
-    bool trusted;           /* a known master has sent the list since the process started */
+    bool trusted;           /* a known master sent the current list, after the process started */
 };
 
 struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters)
@@ -84,7 +84,8 @@ void shard_list_enforce(struct shard_list *shards)
     owners_remove_departed(shards->disks, has_left, shards);
 }
 
-/* Masters normally check this themselves, but releases that predate shards do not. */
+/* A master normally compares its claim with the shard list before it sends the claim. Masters of
+ * releases that predate shards do not, so the volume checks too. */
 bool shard_list_admits(struct shard_list *shards, const struct owner_claim *claim,
                        char why[OWNERS_WHY])
 {
@@ -184,7 +185,8 @@ enum status shard_list_set(struct shard_list *shards, const char *text, const st
         return ST_BAD_REQUEST;
     }
     bool known = secret_is_set() || access_list_resolve_peer(shards->masters, peer);
-    /* apply the old list first; a shard that left may be in the new one */
+    /* Apply the old list first. A shard that has left according to the old list may appear in the
+     * new one, and would otherwise keep its former ownership of the disks. */
     shard_list_enforce(shards);
     (void)pthread_mutex_lock(&shards->writing);
     const char *refused = refusal(shards, &list, epoch);

@@ -18,9 +18,9 @@ struct shard_list;
 struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters) MUST_CHECK;
 void shard_list_free(struct shard_list *shards);
 
-/* Appends the list, if there is one, to `out`. Returns true if no known master has sent the list
- * since the process started. The access list may then lack the shards' masters, so a known master
- * should be asked to send the list again. */
+/* Appends the list, if there is one, to `out`. Returns true if the store has shards but the list
+ * was loaded from the disk or last sent by an unknown peer. The access list may then lack the
+ * shards' masters, so a known master should be asked to send the list again. */
 bool shard_list_get(struct shard_list *shards, struct buf *out);
 
 /* Replaces the list with `text`, which the master with this epoch sent from `peer`. Returns
@@ -28,7 +28,9 @@ bool shard_list_get(struct shard_list *shards, struct buf *out);
 enum status shard_list_set(struct shard_list *shards, const char *text, const struct epoch *epoch,
                            const char *peer, char why[OWNERS_WHY]) MUST_CHECK;
 
-/* Returns false, with a message in `why`, if the list rules out the claim. */
+/* Checks a master's claim to own a disk (volume/disk/owner.h) against the list. Returns false, with
+ * a message in `why`, if the master's shard has left the store, or if the store has shards and the
+ * master does not belong to one. */
 bool shard_list_admits(struct shard_list *shards, const struct owner_claim *claim,
                        char why[OWNERS_WHY]) MUST_CHECK;
 

@@ -67,7 +67,8 @@ void store_name_get(struct store_name *stored, char name[VOLUME_NAME_MAX + 1])
     (void)pthread_mutex_unlock(&stored->lock);
 }
 
-/* The file is written first, so that a name in a health report always survives a restart. */
+/* The file is written before the name in memory changes, so that a health report never shows a name
+ * that a restart would lose. */
 enum status store_name_set(struct store_name *stored, const char *name)
 {
     char before[VOLUME_NAME_MAX + 1], line[VOLUME_NAME_MAX + 2];

@@ -101,7 +101,8 @@ static bool publish(struct checksum_draft *draft, const struct store_op *op, int
 }
 
 /* Appends `output` to the draft, and publishes the draft if `last` is set. Checksum files are tiny,
- * so the disk is entered with SUBVOLUME_DELETE, which also works on a full disk. */
+ * so they may be written even if the disk counts as full. store_enter() is therefore called with
+ * SUBVOLUME_DELETE, which a full disk allows, and not with SUBVOLUME_WRITE. */
 static void write_draft(struct checksum_draft *draft, const struct store_op *op,
                         const struct buf *output, bool last)
 {

@@ -6,8 +6,9 @@
  * and its MD5. They are therefore never synced, and a failure to write one does not fail any
  * request.
  *
- * All functions block. No descriptor stays open between the calls that write a file, so a disk can
- * be unmounted while its scrub pauses.
+ * All functions block. The scrub also writes these files, and it can pause in the middle of one.
+ * This module keeps no descriptor open between calls, so that the disk can be unmounted during the
+ * pause.
  */
 #ifndef LARDER_VOLUME_CHECKSUM_FILE_H
 #define LARDER_VOLUME_CHECKSUM_FILE_H

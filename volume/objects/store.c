@@ -41,7 +41,8 @@ int store_enter(const struct store_op *op, int use, struct subvolume **sub, enum
     return -1;
 }
 
-/* The fence is needed for masters that send a term but no epoch. */
+/* owners_begin_change() rejects a replaced master by its epoch. Masters of older releases send a
+ * term but no epoch, so the term is checked as well (volume/fence.h). */
 enum status store_begin_change(const struct store_op *op, int root)
 {
     const struct owners_change change = {.disks = op->disks,
@@ -249,7 +250,9 @@ bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
     struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
     object->corrupt = false;
-    object->headers[0] = '\0'; /* The cache has no attributes for objects with stored headers. */
+    /* The cache has attributes only for objects without stored headers, so a hit means that there
+     * are none. */
+    object->headers[0] = '\0';
     object->fd = sub && op->file[0] ? subvolume_open_cached(sub, op->file, flags) : -1;
     if (object->fd < 0)
         return false;
@@ -267,9 +270,14 @@ static bool write_attribute(const struct disk *disk, int fd, const char *name, c
     return !text[0] || disk->set_attribute(fd, name, text, strlen(text)) == 0;
 }
 
-/* The MD5 is written last, and nothing is synced. After a failure or a crash, the file still lacks
- * its MD5, so the master is asked again. The `created` attribute is not added, because it
- * determines who may change the file and whether the file can count as an orphan. */
+/*
+ * The MD5 is written last, and nothing is synced. If a failure or a crash interrupts this function,
+ * the file still lacks its MD5, so the master is asked again.
+ *
+ * The `created` attribute is not restored, because it has two other effects. It determines who may
+ * change the file (volume/disk/owner.h). It also determines whether a master may delete the file as
+ * an orphan, which is a file that the index does not refer to.
+ */
 void store_restore_attributes(const struct store_op *op, const struct store_object *object)
 {
     const struct verified_file verified = store_identify(object);

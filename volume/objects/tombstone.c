@@ -33,7 +33,9 @@
 #define TOMBSTONES ".larder/tombstones"
 enum {
     PIECE_BYTES = 64 * 1024,
-    DEPTH_MAX = 12 /* The limit on directory nesting. A 1,024-byte key adds five levels. */
+    /* The limit on directory nesting. Long names are split into directories (common/format/name.h),
+     * which adds five levels for a 1,024-byte key. */
+    DEPTH_MAX = 12
 };
 
 /* Reads the generation from a tombstone file. Returns ST_NOT_FOUND if there is no file, or
@@ -141,9 +143,10 @@ static enum status change(struct tombstone *tomb,
     return closed ? closed : st;
 }
 
-/* Writes or removes a key's tombstone. The file is always named after generation 0, whichever
- * generation was deleted. Each key therefore has at most one tombstone, and the key can be
- * recovered from the file name if the index is lost. */
+/* Writes or removes a key's tombstone. Below TOMBSTONES, the file has the path that a replica of
+ * generation 0 would have (common/format/name.h). The deleted generation is stored inside the file,
+ * and not in its name, so each key has at most one tombstone. The name encodes the key, so the key
+ * can be recovered if the index is lost. */
 static enum status update_tombstone(const struct store_op *op, const struct key *key, bool writes,
                                     uint64_t generation)
 {

@@ -202,10 +202,14 @@ static enum status set_attribute(struct writing *w, const char *name, const char
     return ST_OK;
 }
 
-/* Saves the stored headers. If they do not fit, the write fails, because clients would get back
- * different metadata from what they stored. ext4 allows at most 4 KiB for all attributes of a file,
- * and reports ENOSPC beyond that. ENOSPC is therefore not treated as a full disk here. If the disk
- * really is full, the next write detects it. */
+/*
+ * Saves the stored headers. If they do not fit, the write fails, because clients would otherwise
+ * get back different metadata from what they stored.
+ *
+ * ext4 allows at most 4 KiB for all attributes of a file, and reports ENOSPC beyond that. Here,
+ * ENOSPC is therefore taken to mean that the headers are too large. If the disk really is full, the
+ * next write detects that.
+ */
 static enum status set_headers(struct writing *w, const char *headers)
 {
     if (w->disk->set_attribute(w->fd, "user.larder.fields", headers, strlen(headers)) == 0)
@@ -226,12 +230,12 @@ static enum status set_headers(struct writing *w, const char *headers)
 }
 
 /*
- * Sets all attributes, in an order that is tuned for ext4. A 256-byte inode has space for the size
- * and the creation time, so only the MD5 goes to a separate block.
+ * Sets all attributes, in an order that saves work on ext4. The size and the creation time come
+ * first, because both fit in a 256-byte inode. Only the MD5 then goes to a separate block.
  *
- * If the MD5 came first, it would fill the inode, and the other two would go to the separate block
- * one at a time. ext4 would allocate a block for the size. Adding the creation time could then make
- * that block identical to another file's, so ext4 would share the other block and free the new one.
+ * If the MD5 came first, it would fill the inode, and ext4 would allocate a separate block for the
+ * size. Adding the creation time could then make that block identical to the block of another file.
+ * ext4 shares identical attribute blocks, so it would free the block that it had just allocated.
  */
 static enum status set_attributes(struct writing *w, const struct writing_end *end)
 {

@@ -3,9 +3,10 @@
  * final name. All functions block and must run on a thread pool. Only one thread at a time may use
  * a struct writing.
  *
- * The file is synced before the rename. Syncing afterwards would be safe only if the journal
- * preserved the order of the two, which no file system guarantees. O_TMPFILE with linkat() is not
- * used, because it is slower than a named temporary file and cannot replace an existing file.
+ * The file is synced before the rename. Syncing afterwards would be safe only if the data always
+ * reached the disk before the rename did, which no file system guarantees. O_TMPFILE with linkat()
+ * is not used, because it is slower than a named temporary file and cannot replace an existing
+ * file.
  */
 #ifndef LARDER_VOLUME_WRITING_H
 #define LARDER_VOLUME_WRITING_H

@@ -228,8 +228,8 @@ static void add_health(void *arg, struct subvolume *sub)
         add_owner(&health->text, other ? "other" : "owner", &owner, heard);
     }
     buf_addc(&health->text, '}');
-    /* The state of DIR is the state of the volume server, because its identity and lock file are
-     * there. */
+    /* The state of DIR is reported as the state of the whole volume server, because DIR holds the
+     * server's identity and lock file. */
     if (report.name[0] == '\0') {
         health->top = report;
     } else if (report.state != SUBVOLUME_MISSING && !is_counted(health, report.device)) {
@@ -307,8 +307,9 @@ static void reply_name(struct service *service, struct http_request *req)
     reply(req, HTTP_TEXT_JSON, &text);
 }
 
-/* Saves the name. This runs on the thread pool, because it may resolve host names and write files.
- * The sender claims to be a master, and access_list.c decides whether to accept that claim. */
+/* Saves the name, whoever sent it. If the volume knows no master yet, the sender also becomes its
+ * first master (access_list.h). This runs on the thread pool, because it may resolve host names and
+ * write files. */
 static void save_name(void *arg)
 {
     struct name_request *request = arg;
@@ -370,8 +371,8 @@ static bool read_claim(const struct http_request *req, struct claim_request *req
     claim->only_if_empty = http_request_header(req, "Larder-Empty") != NULL;
     request->releases = gone || (owner && strcmp(owner, "none") == 0);
     if (gone)
-        /* After `gone`, the disks still belong to their store. owners_release() only checks that
-         * this name is not empty, so a placeholder is enough. */
+        /* After `gone`, the disks must still belong to their store. owners_release() ensures that
+         * if `owner.store` is not empty. It does not use the value, so a placeholder is enough. */
         claim->owner.store[0] = '-';
     return owner && (request->releases || owner_parse(&claim->owner, owner)) &&
            (!saw || owner_parse_epoch(&claim->expected, saw)) && epoch_header &&

@@ -1,11 +1,13 @@
 /*
  * Handles DELETE and UNLINK. DELETE removes an object. UNLINK only marks it as unlinked, so that a
- * rebuilt index can restore that state. Both are durable before they return 204, and return 404 if
+ * rebuilt index can restore that state. Both are durable before they return 204. They return 404 if
  * there is no such object.
  *
- * With `Larder-Tombstone: GENERATION`, DELETE first writes a tombstone, so that a replica that
- * turns up later cannot bring the key back. With `Larder-Tombstone: drop`, it removes only the
- * tombstone.
+ * The Larder-Tombstone header changes what DELETE does:
+ *
+ * - With `Larder-Tombstone: GENERATION`, DELETE first writes a tombstone, so that a replica that
+ *   turns up later cannot bring the key back. It then returns 204 even if there is no such object.
+ * - With `Larder-Tombstone: drop`, DELETE removes only the tombstone.
  */
 #include <string.h>
 

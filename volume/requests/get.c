@@ -1,6 +1,6 @@
 /*
  * Handles GET and HEAD of an object. If the object has a known MD5, its bytes are verified before
- * they are sent.
+ * they are sent. An object is small if it has at most CHECKSUMS_ABOVE bytes, and large otherwise.
  *
  *   get_cached   Sends a small object without leaving the event loop, if it was verified
  *                recently and is still in the page cache.
@@ -15,12 +15,12 @@
  *
  * If the first chunk is corrupt or unreadable, the client is redirected to another replica or gets
  * an error. If a later chunk fails, the connection is closed. In both cases the scrub examines the
- * object and quarantines it if it is corrupt. If the object is large, other requests for it are
- * also redirected until the scrub has done so.
+ * object and quarantines it if it is corrupt. While a large object waits to be examined, other
+ * requests for it are also redirected.
  *
  * A client may pause for minutes while its chunk stays in memory, so chunks share a memory budget.
- * When that is used up, a small object is sent from the page cache right after it was verified, and
- * a large one is sent a block at a time.
+ * When the budget is used up, a small object is verified and then sent from the page cache, so that
+ * its chunk is not needed for sending. A large object is then sent one block at a time.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -53,7 +53,8 @@ enum {
 struct get {
     struct flow flow;
     struct store_object object; /* The flow must close object.fd unless it is -1. */
-    /* lookup.found is reset so that the file's attributes are restored only once. */
+    /* The request to a master for a missing MD5. Once the file's attributes have been restored,
+     * lookup.found is set to false, so that they are not restored again. */
     struct lookup lookup;
     struct response_plan plan;
     struct block_reader *blocks; /* Set only while a large object is being verified. */
@@ -111,9 +112,10 @@ static void get_close(struct get *get)
 
 /* --- Deciding whether to verify --- */
 
-/* Returns true if the object is verified by block checksums. Such objects never enter the verified
- * cache. Sending one takes so long that its pages could be evicted, and read from the disk again,
- * in the middle of the response. */
+/* Returns true if the object is large, and is therefore verified by block checksums. A large object
+ * is verified on every read, and never enters the verified cache (verified_cache.h). Sending it
+ * takes so long that the kernel could evict its pages in the middle of the response, and read them
+ * from the disk again without verification. */
 static bool is_large(const struct get *get)
 {
     return get->object.size > CHECKSUMS_ABOVE;
@@ -125,9 +127,12 @@ static bool is_large(const struct get *get)
  * kernel read ahead and load other parts without verification.
  *
  * Call this before any read. Even a non-blocking read makes the kernel fetch missing pages, which
- * would then look like verified ones. For the same reason, the page cache is checked first and the
- * verified cache second: another GET may have just removed the object from the verified cache and
- * started to read the file from the disk.
+ * would then look like verified ones.
+ *
+ * Another GET may be fetching such unverified pages right now. That GET removes the object from the
+ * verified cache before it reads. This function therefore checks the page cache first and the
+ * verified cache second: if the first check sees the new pages, the second finds that the entry is
+ * gone.
  */
 static bool is_still_verified(const struct get *get)
 {
@@ -254,9 +259,10 @@ static void apply_check_result(struct get *get, enum check_result check)
     }
 }
 
-/* Makes sure that a response without a body, such as one to HEAD, does not report a wrong size. The
- * file has no attributes, so it may have been truncated unnoticed. A small object is always checked
- * against the MD5 from the index. A large one is checked only if the index has a different size. */
+/* Makes sure that a response without a body, such as one to HEAD, does not report a wrong size.
+ * This is called only for a file that lacks its MD5 attribute, and whose MD5 came from the master's
+ * index instead. That file may have been truncated unnoticed. A small object is always checked
+ * against the MD5. A large one is checked only if the index has a different size. */
 static void check_size(struct get *get)
 {
     if (!is_large(get)) {
@@ -401,7 +407,10 @@ static void get_send_chunk(struct get *get)
     struct http_request *req = get->flow.req;
     const struct response_plan *plan = &get->plan;
     response_headers(plan, req, &get->object);
-    if (get->blocks) /* A master may then resume from another replica if this response fails. */
+    /* This header tells a master that every byte is verified before it is sent. If this response
+     * fails, the master may therefore keep what it has received, and fetch the rest from another
+     * replica. */
+    if (get->blocks)
         http_reply_header(req, "Larder-Verified", "blocks");
     if (get->to - get->from == plan->length) {
         get_close(get);

@@ -67,7 +67,7 @@ void list_start(struct service *service, struct http_request *req, struct path *
 }
 
 /* Starts a listing for the disk that the `place` parameter names, such as "/svXX". The default is
- * DIR itself. */
+ * the volume's top directory (--dir). */
 static void begin_for_disk(struct service *service, struct http_request *req, enum list_kind kind)
 {
     char place[PATH_LIMIT] = "";

@@ -25,7 +25,8 @@ static void read_file(void *arg)
 
 static void write_file(void *arg)
 {
-    /* All writers share one temporary file. */
+    /* Only one thread at a time may write the list, because all writers use the same temporary
+     * file. */
     static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER;
     struct flow *flow = arg;
     (void)pthread_mutex_lock(&writing);

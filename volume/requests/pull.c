@@ -43,9 +43,10 @@
 #include "volume/service.h"
 
 enum {
-    /* The limits per file system. A pull mostly needs CPU time for hashing and writing, so more
-     * threads would only use more memory. If the queue is full, the master copies the object
-     * itself, which is faster than waiting in a long queue. */
+    /* The limits on running and waiting pulls, per file system. A pull mostly needs CPU time for
+     * hashing and writing, so more threads would only use more memory. If the queue is full, the
+     * pull is refused and the master copies the object itself, which is faster than waiting in a
+     * long queue. */
     THREADS = 12,
     WAITING = 64,
     CHUNK_BYTES = 1024 * 1024,
@@ -191,7 +192,8 @@ static void parts_ended(void *arg, enum status st)
     struct pull *pull = arg;
     const char *type = http_request_header(pull->flow.req, "Content-Type");
     (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
-    /* A join opens no connection, so any client that may PUT may also join. */
+    /* Any client that may PUT may also join. Copies are restricted to masters because they make
+     * this server connect to another address, but a join opens no connection. */
     pull->authorized = true;
     if (pull->flow.body.len > PARTS_BYTES ||
         (!st && (pull->flow.path->directory || !pull->flow.path->file[0])))
@@ -222,8 +224,9 @@ void pull_start(struct service *service, struct http_request *req, struct path *
 }
 
 /* Returns the path of the URL, or NULL if the URL is not acceptable. The path goes into an outgoing
- * request, so white space is rejected. A query is rejected too. Otherwise, the URL of any resource
- * could pass for an object by having the object's name in its query. */
+ * request, so white space is rejected. A query is rejected too, because parse_copy_from() checks
+ * only that the result ends in the object's name. A URL for any other resource could pass that
+ * check by having the name at the end of its query. */
 static const char *target_of(const char *url)
 {
     size_t scheme = url_scheme_length(url);
@@ -233,8 +236,9 @@ static const char *target_of(const char *url)
     return *host == '/' ? NULL : strchr(host, '/');
 }
 
-/* Parses `Larder-Copy-From: MD5 URL`. All replicas of an object have the same file name, so the
- * source and destination paths may differ only in their prefix. */
+/* Parses `Larder-Copy-From: MD5 URL`. All replicas of an object have the same file name. The source
+ * and destination paths may therefore differ only in the part before the object's name, such as the
+ * disk. */
 static enum status parse_copy_from(struct pull *pull)
 {
     const char *header = http_request_header(pull->flow.req, "Larder-Copy-From");
@@ -298,9 +302,9 @@ static enum status begin_object(struct pull *pull, const struct http_call *sourc
         return st;
     (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
     loop_timer_set(pull->fetcher->deadline, DEADLINE_MS + pull->length / BYTES_PER_MS);
-    /* Copying the data into the page cache would cost more CPU time than hashing it, and would
-     * evict data that clients need. The object is not added to the verified cache, which applies
-     * only to data in the page cache. */
+    /* Bypass the page cache. Copying the data into it would cost more CPU time than hashing the
+     * data, and would evict data that clients need. The object is therefore not added to the
+     * verified cache, which applies only to data in the page cache. */
     writing_bypass_cache(pull->writing);
     return ST_OK;
 }

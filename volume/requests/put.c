@@ -105,7 +105,8 @@ void put_start(struct service *service, struct http_request *req, struct path *p
         put_finish(put);
         return;
     }
-    /* The master is relaying the upload of a client, which may pause. */
+    /* Allow long pauses in the body if the request comes from a master. The master is relaying the
+     * upload of a client, which may pause, and the master enforces the timeout itself. */
     if (http_request_header(req, "Larder-Internal"))
         http_request_allow_pause(req, CONFIG_PAUSE_MAX_MS);
     http_request_read_body(req, &sink, put);

@@ -36,9 +36,9 @@ void plan_response(struct response_plan *plan, const struct http_request *req,
     plan->sends = plan->status / 100 == 2 && http_request_method(req) == HTTP_GET;
 }
 
-/* Adds the stored headers. Any program may have written the attribute, so only well-formed headers
- * on the allow list are sent. A 304 response gets only those that control caching (RFC 9110,
- * 15.4.5). */
+/* Adds the stored headers. They come from an extended attribute of the file, which any program may
+ * have written, so only well-formed headers on the allow list are sent. A 304 response gets only
+ * the headers that control caching (RFC 9110, 15.4.5). */
 static void add_stored_headers(struct http_request *req, const struct store_object *object,
                                bool not_modified)
 {

@@ -75,10 +75,12 @@ static enum examine_result unreadable(struct examine *examine, int err)
  * Classifies a failure of store_open():
  *
  * - If store_open() found that the file has the wrong size, the object is corrupt.
- * - ST_IO covers many errors, so it counts as corruption only if the disk is now marked as failed.
- *   A permission error, for example, is not the disk's fault and must not make it read-only.
- * - Other errors are treated as temporary, such as an offline disk or a shortage of memory or
- *   descriptors. The exception is a file that is gone.
+ * - If the file is gone or is now a directory, the result is EXAMINE_GONE.
+ * - ST_IO counts as corruption only if the disk is now marked as failed. ST_IO also covers errors
+ *   that are not the disk's fault, such as a permission error. Treating one of those as a failed
+ *   read would make the disk read-only.
+ * - Other errors are treated as temporary. Examples are an offline disk and a shortage of memory or
+ *   descriptors.
  */
 static enum examine_result open_failed(struct examine *examine, struct subvolume *sub,
                                        const struct store_object *object, enum status st)

@@ -1,8 +1,8 @@
 /*
  * This module checks whether an object is intact, by reading all of it and comparing it with its
- * attributes. If the file has no MD5 attribute, a master is asked for the MD5, and the file's
- * attributes are restored if it matches. An intact large object gets new block checksums. Nothing
- * else on the disk is changed.
+ * attributes. If the file has no MD5 attribute, a master is asked for the MD5. If the data matches
+ * that MD5, the file's attributes are restored. An intact large object gets new block checksums.
+ * Nothing else on the disk is changed.
  *
  * examine_object() blocks. It may run on several threads at once if each has its own buffer.
  */
@@ -45,8 +45,9 @@ struct examine {
     uint64_t bytes; /* The size of the file. */
     dev_t device;   /* The device and inode of the file, or 0 if it could not be opened. */
     ino_t inode;
-    /* The errno of a failed read, or 0. The caller passes it to subvolume_error(), but only after
-     * quarantining the object, because a failed disk accepts no more writes. */
+    /* The errno of a failed read, or 0. The caller must first quarantine the object, and only then
+     * pass this errno to subvolume_error(). That call may mark the disk as failed, and a failed
+     * disk accepts no more writes. */
     int err;
     char reason[EXAMINE_REASON]; /* A readable explanation of EXAMINE_CORRUPT. */
 };

@@ -21,7 +21,9 @@ struct report_damage {
     const char *base;            /* this volume's address */
     size_t current;              /* index of the master to try first */
     bool logged;                 /* the last attempt failed, and the failure was logged */
-    bool shard_only;             /* the last report got a 307 or 503, so other shards may be up */
+    /* The last report got a 307 or 503. A master is therefore reachable, and the failure may affect
+     * only the shard of that report's key. */
+    bool shard_only;
     struct {
         uint64_t url;                 /* hash of the URL */
         uint64_t until_ms;            /* loop_now_ms() when the entry expires */

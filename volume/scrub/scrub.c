@@ -3,10 +3,12 @@
  *
  * Each file system has one thread, called a lane. Disks on the same file system share a lane, so
  * that they do not compete for the device. A round visits a disk's files in order of their names
- * (read_round, read_directory, read_object), so the last path is enough to resume it. Files are
- * read in steps of EXAMINE_STEP bytes. Between steps, the lane sleeps to limit its read rate and to
- * yield to client requests. It also does its chores: it handles findings, loads the saved position
- * of a disk that has come online, and scans the quarantines for unreported replicas.
+ * (read_round, read_directory, read_object), so the last path is enough to resume it. That path and
+ * the round's totals are the disk's position (scrub_position.h).
+ *
+ * Files are read in steps of EXAMINE_STEP bytes. Between steps, the lane sleeps to limit its read
+ * rate and to yield to client requests. It also does its chores: it handles findings, loads the
+ * saved position of a disk that has come online, and scans the quarantines for unreported replicas.
  *
  * A finding is a replica that is, or may be, corrupt. All findings are in one list, in these
  * states:
@@ -66,8 +68,8 @@ enum {
     SAVE_EVERY_MS = 10 * 60 * 1000,
     RETRY_MS = 250, /* The delay before retrying after a temporary failure. */
     TRIES = 5,      /* Attempts per file before it is skipped. */
-    /* The longest pause for client requests. Without a limit, the scrub of a slow, busy disk would
-     * never finish. */
+    /* The longest time that a lane pauses after a step in order to yield to client requests.
+     * Without a limit, the scrub of a slow, busy disk would never finish. */
     YIELD_MAX_US = 50 * 1000,
     REPORT_FIRST_MS = 1000, /* The delay after a failed report, which then doubles. */
     REPORT_LONGEST_MS = 30 * 1000,
@@ -107,7 +109,9 @@ struct lane {
     char *buffer;            /* Allocated before the thread starts, and freed by scrub_free(). */
     struct scrub_disk *disk; /* The disk whose files or quarantine the lane is reading. */
     struct scrub_pace pace;
-    uint64_t cost;     /* SCRUB_PACE_FILE_COST until the file's first step is charged, then 0. */
+    /* The cost of opening the file, which throttle() adds to the bytes of the file's first step. It
+     * is SCRUB_PACE_FILE_COST before that step, and 0 afterwards. */
+    uint64_t cost;
     uint64_t step_us;  /* When the current step began. */
     uint64_t requests; /* The number of client requests at the end of the previous step. */
 };
@@ -325,10 +329,14 @@ static unsigned next_backoff(unsigned pause_ms)
     return pause_ms < REPORT_LONGEST_MS ? pause_ms : REPORT_LONGEST_MS;
 }
 
-/* Reports findings to the masters. If a report fails only for its key's shard, that finding moves
- * to the end of the list and backs off alone, because the others may belong to other shards. After
- * any other failure, all findings back off. If no master is known, the findings wait, and
- * /admin/scrub shows their number. */
+/*
+ * Reports findings to the masters. After a failed report, the finding moves to the end of the list
+ * and is retried after a growing delay. If the failure may affect only the shard of that key, the
+ * other findings are not delayed, because they may belong to other shards. After any other failure,
+ * all findings are delayed.
+ *
+ * If no master is known, the findings wait, and /admin/scrub shows their number.
+ */
 static void *run_reporter(void *arg)
 {
     struct scrub *scrub = arg;
@@ -362,9 +370,9 @@ static void *run_reporter(void *arg)
 
 /* --- A lane's chores. Unless noted, these functions are called without the lock. --- */
 
-/* Examines a replica and quarantines it if it is corrupt. A read error is recorded only afterwards,
- * because it makes the disk read-only. Returns EXAMINE_GONE if the file was replaced before it
- * could be moved. */
+/* Examines a replica and quarantines it if it is corrupt. A read error is recorded only after the
+ * move, because recording it can make the disk read-only, which would prevent the move. Returns
+ * EXAMINE_GONE if the file was replaced before it could be moved. */
 static enum examine_result check(struct lane *lane, struct scrub_disk *disk, const char *path,
                                  bool (*pause)(void *arg, uint64_t bytes), uint64_t *bytes)
 {
@@ -712,9 +720,10 @@ static bool may_clean_up(void *arg)
 }
 
 /* Removes checksum files that are older than the round. A complete round has rewritten the checksum
- * file of every large object that it verified. Older files therefore belong to objects that were
- * removed by hand, by an earlier release, or just before a crash. An object that the round skipped
- * loses its checksum file too. The margin allows for coarse file timestamps. */
+ * file of every large object that it verified, so an older checksum file normally has no object. A
+ * checksum file is left behind if its object is removed by hand, by an earlier release of larder,
+ * or just before a crash. An object that the round skipped loses its checksum file too, which is
+ * recreated when needed. MARGIN_MS allows for coarse file timestamps. */
 static void remove_stale_checksums(struct lane *lane, const struct scrub_disk *disk,
                                    uint64_t started_ms)
 {
@@ -755,7 +764,8 @@ static void read_round(struct lane *lane, struct scrub_disk *disk)
         p.total = p.bytes;
         log_round(disk, &p);
     }
-    /* Save first, so that a round shown as finished stays finished after a restart. */
+    /* Save the position before disk->position shows the round as finished. Otherwise, a round that
+     * was shown as finished could be running again after a restart. */
     if (same_disk)
         save(scrub, disk, &p);
     if (finished) {
@@ -879,11 +889,11 @@ void scrub_force(struct scrub *scrub, uint64_t rate)
 
 /*
  * A round that was requested but has not started is shown as running with nothing read. Otherwise,
- * the previous round's totals could be mistaken for its result.
+ * the previous round's totals could be mistaken for the result of the new round.
  *
  * A round's expected size is the size of the last round, or the bytes read so far if that is more.
- * Before the first round has finished, it is the space in use on the file system, counted once per
- * lane.
+ * If a disk has not finished a round yet, the space in use on its file system is taken instead.
+ * That space is counted only once per lane, because the disks of a lane share a file system.
  */
 void scrub_report(struct scrub *scrub, struct scrub_report *report)
 {

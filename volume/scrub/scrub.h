@@ -45,13 +45,13 @@ struct scrub_report {
     uint64_t unreported; /* Corrupt replicas not yet reported to a master. */
 };
 
-/* Starts the scrub. Disks that have not been checked yet are picked up by a later
+/* Starts the scrub. A disk that subvolumes_check() has not seen yet is picked up by a later
  * scrub_update_disks(). Returns NULL if memory or threads run out. */
 struct scrub *scrub_new(const struct scrub_options *options) MUST_CHECK;
 
-/* Stops all threads, which save their positions, and waits about `timeout_ms` in total for them.
- * Returns false if a thread is still running, probably because its disk hangs. Nothing may be freed
- * in that case. Accepts NULL. */
+/* Stops all threads, and waits about `timeout_ms` in total for them. Each thread saves the progress
+ * of its round (scrub_position.h). Returns false if a thread is still running, probably because its
+ * disk hangs. Nothing may be freed in that case. Accepts NULL. */
 bool scrub_stop(struct scrub *scrub, unsigned timeout_ms) MUST_CHECK;
 /* Frees the scrub after scrub_stop() has returned true. Accepts NULL. */
 void scrub_free(struct scrub *scrub);

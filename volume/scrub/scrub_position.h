@@ -6,8 +6,8 @@
  *   scrub 1 / running 0|1 / forced 0|1 / rate N / started MS / finished MS / values N / bytes N /
  *   damaged N / total N / after PATH
  *
- * The position is a path and not a directory offset. Files are visited in sorted order, so a round
- * can resume after any path, even if that file has since been deleted.
+ * The point at which to resume (`after`) is a path, not a directory offset. Files are visited in
+ * sorted order, so a round can resume after any path, even if that file has since been deleted.
  */
 #ifndef LARDER_VOLUME_SCRUB_POSITION_H
 #define LARDER_VOLUME_SCRUB_POSITION_H

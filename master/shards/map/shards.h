@@ -25,8 +25,13 @@ struct worker;
  * Returns false if the map could not be loaded. */
 bool shards_load_map(void *shards, const char *text, bool restored);
 
-/* Returns false if the store has never had a second shard. The queries from here to shards_hold(),
- * except shards_keep_volumes(), treat a NULL `shards` as such a store. */
+/*
+ * Returns false if the store has never had a second shard.
+ *
+ * This function and the queries that follow, up to but not including shards_hold(), accept a NULL
+ * `shards`. They then answer as for a store without shards. The exception is shards_keep_volumes(),
+ * which does not accept NULL.
+ */
 bool shards_active(struct shards *shards) MUST_CHECK;
 /* Returns the name of this shard, which is a number. It is 1 in a store without shards, and 0 if
  * this shard has not joined yet or has left. */
@@ -43,9 +48,14 @@ unsigned shards_other(struct shards *shards, const struct key *key);
 /* Sets *other to the shard to ask for the key, or to 0 if this shard serves it. Returns false if
  * neither is possible now, for example because the key is in flight. */
 bool shards_find(struct shards *shards, const struct key *key, unsigned *other) MUST_CHECK;
-/* Returns a Unix time in milliseconds. Files that were created before it must not be removed as
- * orphans. During a move it returns UINT64_MAX, which protects all files, because keys may arrive
- * from a source whose index has been rebuilt. */
+/*
+ * Returns a Unix time in milliseconds. Files that were created before that time must not be removed
+ * as orphans.
+ *
+ * During a move it returns UINT64_MAX, which protects all files. A source shard whose index has
+ * been rebuilt protects its files up to a later time (index_owning_ms()). This shard may receive
+ * keys from that source, but learns the later time only from the next shard list.
+ */
 uint64_t shards_since_ms(struct shards *shards);
 
 /* Records that a volume server has reported shards of which this index has no record. If this index
@@ -66,8 +76,8 @@ bool shards_keep_volumes(struct shards *shards) MUST_CHECK;
  * which one applies. */
 enum index_doubt {
     DOUBT_NONE,
-    /* In these three states, the keys in the index are served, but other keys may be missing from
-     * it. */
+    /* With DOUBT_NO_QUORUM, DOUBT_UNCONFIRMED and DOUBT_MIXED, the keys in the index are served,
+     * but the store may have other keys that the index lacks. */
     DOUBT_NO_QUORUM,
     DOUBT_UNCONFIRMED, /* listings are refused until the first write */
     DOUBT_MIXED,       /* listings are refused */

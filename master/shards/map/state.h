@@ -19,8 +19,9 @@ struct peer {
     /* True if the shard was marked up because of its own heartbeat, and has not responded to one
      * from this master since. */
     bool revived;
-    /* True if the shard's map lists this master's address, which shows that this master is not a
-     * duplicate running alongside the original. */
+    /* True if the peer's map lists this master's address. That shows that this master is not a
+     * duplicate: if it ran on a copy of an index while the original master was up, the peer would
+     * keep the original's address. */
     bool knows_us;
     bool in_progress; /* true while a heartbeat to the shard is in progress */
     uint64_t due_ms;  /* when the next heartbeat is due */

@@ -45,9 +45,9 @@ static bool wait_check(const struct wait *wait)
     struct shards *shards = wait->worker->master->shards;
     bool late = loop_now_ms() >= wait->until_ms;
     enum index_doubt doubt = shards_doubt(shards);
-    /* In a cluster, keep waiting even if the volume servers have refused the index. The master
-     * starts with an empty index and fills it from the log, so they may accept it at the next
-     * health check. */
+    /* In a cluster, keep waiting even if the volume servers have refused the index. A master in a
+     * cluster starts with an empty index and fills it from the cluster's log. The volume servers
+     * may therefore accept the index at the next health check. */
     bool may_pass = doubt == DOUBT_CHECKING || wait->worker->master->cluster;
     if (doubt >= DOUBT_CHECKING)
         return wait->check(wait, late || !may_pass ? ST_LAGGING : ST_OK);

@@ -117,10 +117,14 @@ static void job_free(void *state)
     free(job);
 }
 
-/* Creates the thread's client when the thread gets its first item, so that a small operation opens
- * few connections. Creating a client also probes the master. If that is unresponsive, the threads
- * wait for it at the same time instead of one after another. Aborts the operation and returns false
- * on failure. */
+/*
+ * Creates the thread's client, unless it has one. Aborts the operation and returns false on
+ * failure.
+ *
+ * Each thread does this when it gets its first item, for two reasons. A small operation then opens
+ * few connections. Also, creating a client probes the master, so if the master is unresponsive, the
+ * threads wait for it at the same time instead of one after another.
+ */
 static bool job_connect(struct batch_job *job)
 {
     if (!job->client) {

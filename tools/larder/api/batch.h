@@ -88,10 +88,15 @@ enum batch_result batch_fail(const struct batch_job *job, const char *action, co
  * Returns BATCH_STORE_ERROR if other items are likely to fail too, and BATCH_FAILED otherwise. */
 enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *action,
                                 const struct key *key);
-/* Decides whether an object can be skipped, if the index says that it has the expected content
- * already. Returns BATCH_SAME if the master reports a readable replica. If there is none, it
- * returns BATCH_DONE, which here means that the caller must store the object again. If the request
- * fails, it returns the result of batch_explain(). */
+/*
+ * Checks whether storing an object can be skipped. Call this when the index says that the key
+ * already has the expected content. Returns one of these:
+ *
+ * - BATCH_SAME if the master reports a readable replica.
+ * - BATCH_DONE if there is no readable replica. Here that means that the caller must store the
+ *   object again.
+ * - The result of batch_explain() if the request fails.
+ */
 enum batch_result batch_check_readable(const struct batch_job *job, const struct key *key);
 /* Handles a PUT that did not return 201. Returns BATCH_SAME if the object exists with this MD5 and
  * is readable, which happens after an earlier run or a lost response. Otherwise, it prints an error

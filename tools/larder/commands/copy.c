@@ -82,8 +82,8 @@ static enum batch_result read_etag(struct batch_job *job, char condition[CONDITI
 }
 
 /* Asks the master to copy the job's object to `to`, and sets `md5` to the MD5 of the copy. It first
- * looks up the source's current size and MD5. Those in the job may be out of date, and `mv`
- * compares the MD5 with the ETag that it has just read. */
+ * looks up the source's current size and MD5, because the values in the job may be out of date. An
+ * outdated MD5 could make delete_source() conclude that the source was replaced. */
 static enum batch_result copy_object(struct batch_job *job, const struct key *to,
                                      char md5[MD5_HEX + 1])
 {
@@ -174,13 +174,15 @@ static enum batch_result check_present(struct batch_job *job, const struct key *
     return batch_explain(job, st, "read the existing destination", to);
 }
 
-/* Deletes the source if it still matches `condition`, an If-Match header. The master also returns
- * 412 if the key no longer exists, for example if the response to an earlier attempt was lost. */
+/* Deletes the source if it still matches `condition`, an If-Match header. A 412 response means
+ * either that the source was replaced or that it no longer exists, so the key is looked up to tell
+ * which. The source may be gone because an earlier attempt deleted it and the response was lost. */
 static enum batch_result delete_source(struct batch_job *job, const char *condition,
                                        const char *md5)
 {
-    /* An ETag without a '-' is an MD5. It would match again if the source was replaced during the
-     * copy and then changed back, so also check that it is the MD5 of the copy. */
+    /* If-Match alone is not enough. If the source was replaced before the master read it and then
+     * changed back, its ETag matches again, but the copy has the wrong content. An ETag without a
+     * '-' is an MD5, so in that case check that it equals the MD5 of the copy. */
     if (!strchr(condition + strlen("If-Match"), '-') && !strstr(condition, md5))
         return batch_fail(job, "move", replaced);
     const struct key *key = &job->object->key;

@@ -111,7 +111,8 @@ static enum batch_result get_file(struct get *get, struct batch_job *job, int di
     buf_free(&path);
     if (got == DOWNLOAD_DONE)
         return BATCH_DONE;
-    /* If the master responded and the local disk has space, other downloads may still succeed. */
+    /* Stop the whole batch only if the master did not respond or the local disk is full. After any
+     * other failure, the remaining downloads may still succeed. */
     int http = client_status(job->client);
     if (http == 503)
         get->gave_up_waiting = true;

@@ -154,8 +154,8 @@ static enum status print_objects(struct ls *ls)
 }
 
 /* Returns true, and prints the reason, if the master refuses to list keys because its index may be
- * incomplete. This tries an ordinary listing, because /admin/keys keeps working in that state for
- * the recovery commands. */
+ * incomplete. The test uses the ordinary listing. /admin/keys would not reveal the problem: it
+ * works even with an incomplete index, because the recovery commands need it. */
 static bool is_refused(struct client *client)
 {
     bool refused = !client_request(client, "GET", "/?list&limit=1") && client_status(client) == 503;

@@ -62,8 +62,8 @@ static bool add_member(struct members *members, const char *address)
     return member->client != NULL;
 }
 
-/* Adds all masters of the cluster. `masters` is the value of --master, or NULL. Returns false if
- * there is nothing to compare. */
+/* Adds all masters of the cluster. `masters` is the value of --master, or NULL. Returns false on
+ * failure, or if there is nothing to compare. */
 static bool find_members(struct members *members, struct client *client, const char *masters)
 {
     enum status st = client_request(client, "GET", "/admin/status");

@@ -36,7 +36,7 @@ static const char *type_of(const struct put *put, const struct key *key, const c
 static bool send_one(const struct put *put, struct upload *upload, struct client *client,
                      const struct key *key)
 {
-    if (upload->length == 0) { /* An empty file is often the output of a failed program. */
+    if (upload->length == 0) { /* Refuse an empty file, which often comes from a failed program. */
         output_file_error("could not store", upload->file,
                           "it is empty; to store an empty file, use 'larder put FILE PREFIX/'");
         return false;
@@ -236,8 +236,8 @@ static bool check_type(const char *type)
     return true;
 }
 
-/* Chooses the form of `put`. A file name cannot end in '/', which distinguishes `FILE PREFIX/` from
- * `KEY FILE`. */
+/* Chooses the form of `put`. If the last of several arguments ends in '/', the form is `FILE...
+ * PREFIX/`. It cannot be `KEY FILE`, because a file name never ends in '/'. */
 static int put_objects(void *arg, char *const *args, int count)
 {
     struct put *put = arg;

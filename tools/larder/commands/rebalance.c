@@ -200,10 +200,14 @@ static void print_move(const struct info *info)
     buf_free(&line);
 }
 
-/* Lists all keys, and hands those that need work to `workers`. If `workers` is NULL, it only counts
+/*
+ * Lists all keys, and hands those that need work to `workers`. If `workers` is NULL, it only counts
  * them. With --all, correctly placed keys are selected too, so that the master checks that their
- * replicas exist. Objects move while the listing is in progress; one that is already in place when
- * it is listed is skipped. */
+ * replicas exist.
+ *
+ * The listing is not a snapshot. Each key is selected or skipped according to where its replicas
+ * are when the listing reaches it.
+ */
 static enum status scan_keys(struct rebalance *rebalance, struct client *client,
                              struct workers *workers)
 {
@@ -348,7 +352,8 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
         st = move_keys(rebalance, client);
     if (counted)
         print_summary(rebalance);
-    /* Old replicas stay for a while, for readers that were redirected to them. */
+    /* Wait until the old replicas are deleted. The master keeps them for a while, because readers
+     * may have been redirected to them. */
     if (rebalance->bytes && rebalance->waits && !must_stop(rebalance))
         (void)!wait_until_idle(client, SETTLE_MS);
     int result = counted ? rebalance_result(rebalance, st) : EXIT_TROUBLE;

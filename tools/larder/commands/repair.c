@@ -7,9 +7,11 @@
  *
  * A scrub has three phases:
  *
- * 1. Each volume server reads its replicas and quarantines the corrupt ones.
- * 2. The master runs an audit, which compares the index with the volumes. The audit finds a
- *    quarantined replica missing, even if the volume server could not report it.
+ * 1. Each volume server reads its replicas, quarantines the corrupt ones, and reports them to the
+ *    master.
+ * 2. The master runs an audit, which compares the index with the volumes. To the audit, a
+ *    quarantined replica is a missing one. The master therefore learns of it even if the volume
+ *    server's report failed.
  * 3. The master repairs everything that was found.
  */
 #include <inttypes.h>
@@ -32,8 +34,8 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    /* The pause before a job is restarted. If keys were moving between shards, it gives all shards
-     * time to learn that the move has ended. */
+    /* The pause before wait_for_all_keys() restarts a sweep or an audit. If keys were moving
+     * between shards, the pause gives all shards time to learn that the move has ended. */
     RESTART_PAUSE_MS = 500,
     /* How many times the master may restart its count of replicas before the command gives up. The
      * count restarts whenever a volume goes down or comes back. */
@@ -99,8 +101,14 @@ struct recount {
     unsigned restarts;
 };
 
-/* Returns 1 while the count is not final, 0 when it is, and -1 if it has restarted too often. A
- * count that finds under-replicated keys is final only if it began after the repairs ended. */
+/*
+ * Returns 1 to keep waiting for the master's count of replicas, 0 to stop waiting, and -1 if the
+ * count has restarted too often.
+ *
+ * The wait ends when the count is complete. However, a count that finds under-replicated keys may
+ * be older than the repairs, so it is accepted only if it began after this wait did. The wait also
+ * ends if a new sweep has started.
+ */
 static int64_t left_to_count(void *arg, const struct wait_state *state, struct progress *progress)
 {
     struct recount *recount = arg;
@@ -134,9 +142,13 @@ static void explain_problems(struct client *client)
     json_free(status);
 }
 
-/* Checks that no key is under-replicated. An empty queue does not prove that, because replicas on a
- * disk that is down are not queued until --down-after has passed. Sets `*again` if another sweep
- * has started since `swept`, which happens when the master detects a replaced disk. */
+/*
+ * Checks that no key is under-replicated. An empty queue does not prove that, because replicas on a
+ * disk that is down are not queued until --down-after has passed.
+ *
+ * `swept` is the master's state at the end of this command's sweep. Sets `*again` if the master has
+ * started another sweep since then, as it does when it detects a replaced disk.
+ */
 static enum wait_result confirm_repaired(struct repair_task *task, const struct wait_state *swept,
                                          bool *again)
 {
@@ -183,8 +195,9 @@ static enum wait_result repair(struct repair_task *task)
             break;
         if (!state.sweep_keys && !info_confirm_empty(task->client, "repair"))
             return WAIT_STUCK;
-        /* The sweep does not flag keys with a replica on a disk that is down, but the master's
-         * count of under-replicated keys includes them. The larger number is printed. */
+        /* Print the larger of two numbers: the keys that the sweep queued for repair, and the
+         * master's count of under-replicated keys. Only the second includes the keys with a replica
+         * on a disk that is down. */
         uint64_t under_replicated = state.under_replicated > state.sweep_flagged
                                         ? state.under_replicated
                                         : state.sweep_flagged;
@@ -299,7 +312,8 @@ static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
     if (!*volume->kind || !*state || !strcmp(state, "lost"))
         return false;
     if (is_unavailable(state)) {
-        if (!scrub->incomplete) /* If set, report_unavailable() has normally printed this. */
+        /* If `incomplete` is set, report_unavailable() has normally named this volume already. */
+        if (!scrub->incomplete)
             output_error("%s is %s, so it is not scrubbed", name, state);
         scrub->incomplete = true;
     } else if (strcmp(volume->kind, "larder") != 0) {
@@ -511,7 +525,7 @@ static enum wait_result scrub(struct repair_task *scrub)
         output_error("interrupted; the servers continue the work that has already started");
     if (end == WAIT_DONE && !scrub->waits)
         say("the scrub has started\n");
-    /* A disk may have failed in the meantime. */
+    /* Check the volumes and disks again, because one may have failed during the scrub. */
     if (end == WAIT_DONE && scrub->waits && !scrub->incomplete && !report_unavailable(scrub))
         return WAIT_FAILED;
     if (end != WAIT_DONE || !scrub->incomplete)
@@ -568,8 +582,9 @@ static const char repair_summary[] =
     "Makes the master search its index for under-replicated objects and add replicas now.\n"
     "The master also does this automatically. Interrupting this command only stops the wait.\n\n"
     "Replicas on a volume or disk that is down are replaced only after the master's\n"
-    "--down-after; until then, --wait reports them and fails. To find individual files that\n"
-    "are missing or corrupt, run 'larder scrub' instead, or 'larder verify' before the repair.\n"
+    "--down-after; until then, --wait reports them and fails.\n"
+    "This command does not look for individual files that are missing or corrupt. To fix\n"
+    "those, run 'larder scrub', or run 'larder verify' and then 'larder repair'.\n"
     "Exit status: 0 the repair has started (with --wait: every object has all its replicas),\n"
     "1 it failed, 2 usage error.";
 

@@ -127,9 +127,13 @@ static bool start_removal(struct removal *removal)
     return http == 200 || http == 404;
 }
 
-/* Returns whether the shard is gone and every remaining shard has the final version of the shard
- * map. `shards` may come from a master of the removed shard. If this function returns true, that
- * master has the final version too. */
+/*
+ * Returns whether the removed shard is absent from `shards`, and every remaining shard has the
+ * final version of the shard map. `shards` is the list in /admin/status.
+ *
+ * The master that sent the list may belong to the removed shard, and then needs no separate check.
+ * If this function returns true, that master has the final version too.
+ */
 static bool has_ended(const struct removal *removal, const struct json *shards)
 {
     for (size_t i = 0; i < json_count(shards); i++) {

@@ -121,8 +121,9 @@ static bool print_replicas(struct http_fetcher *fetcher, const struct inventory 
     (void)fflush(stdout); /* A volume server may take seconds to respond. */
     for (size_t i = 0; i < record->place_count; i++)
         probe_replica(fetcher, volumes, info, record->places[i], &replicas[i]);
-    /* If the replicas differ in size, do not compare them with the size in the index, because the
-     * index may have taken it from the corrupt replica. */
+    /* If the replicas differ in size, do not compare them with the size that the master lists. If
+     * the index has no size for an object, the master gets the size from one replica, which may be
+     * the corrupt one. */
     bool differ = sizes_differ(replicas, record->place_count);
     bool ok = !differ;
     for (size_t i = 0; i < record->place_count; i++)
@@ -177,8 +178,9 @@ static void print_pending_work(const struct info *info)
 }
 
 /* Prints the error for a key that has no record. If the index was restored from a backup, the key
- * may exist even though it has no record. Only an ordinary read reveals that uncertainty: it
- * returns 503 instead of 404. */
+ * may still exist on the volumes. The request for the record returns 404 either way, so this
+ * function also sends an ordinary GET. That GET returns 503 if the master cannot be sure that the
+ * key is absent. */
 static void explain_missing(struct client *client, const char *master, const struct key *key)
 {
     struct client *reader = client_new(master);

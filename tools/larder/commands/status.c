@@ -95,8 +95,8 @@ static void print_scalar(void *arg, const char *name, const struct json *value)
     buf_free(&number);
 }
 
-/* Appends the length of the repair queue as of the janitor's last complete round (see 'Status' in
- * larder-protocol(7)). */
+/* Appends the length of the repair queue. The figure dates from the janitor's last complete pass
+ * over the keys that have work, so it omits keys that were queued since then. */
 static void add_repair(struct buf *out, const struct json *repair)
 {
     uint64_t oldest = json_unsigned(repair, "oldest_seconds");
@@ -171,7 +171,8 @@ static bool add_run_state(struct buf *out, const struct json *object)
     return true;
 }
 
-/* Appends the results of the sweep, which adds the keys that it flags to the repair queue. */
+/* Appends the results of the sweep, in which the master searches its index for keys that need
+ * repair and adds them to the repair queue. */
 static void add_sweep(struct buf *out, const struct json *sweep)
 {
     if (add_run_state(out, sweep))
@@ -200,7 +201,8 @@ static const struct {
     {"repair", "repair", add_repair},
     {"sweep", "sweep", add_sweep},
     {"audit", "audit", add_audit},
-    /* The rest are skipped here, and left to print_health() and print_shards(). */
+    /* The rest are omitted from the figures. The output of print_health() and print_shards() covers
+     * them. */
     {"ready", NULL, NULL},
     {"verdict", NULL, NULL},
     {"problems", NULL, NULL},
@@ -304,9 +306,9 @@ static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
     json_free(scrub);
 }
 
-/* Prints the table of volumes. Returns true if every volume is up and no disk is down or foreign,
- * apart from disks that were given up. If the HTTP client cannot be allocated, the scrub lines are
- * omitted. */
+/* Prints the table of volumes. Returns true if every volume is up, and no disk is down or foreign
+ * (has the wrong identity). Disks that were given up with `remove-volume --lost` are ignored. If
+ * the HTTP client cannot be allocated, the scrub lines are omitted. */
 static bool print_volumes(const struct json *volumes)
 {
     bool good = true;

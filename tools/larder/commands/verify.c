@@ -266,9 +266,9 @@ static void check_first(void *state, void *item)
     free(item);
 }
 
-/* Sends the checker's current findings to the master, and returns whether it accepted them. A
- * failure counts only if `required` is set. The first such failure is printed, and after
- * FAILURES_MAX of them no more reports are sent. */
+/* Sends the checker's current findings to the master, and returns whether it accepted them. If
+ * `required` is set, a failure is counted in `reports_failed`, and the first counted failure is
+ * printed. After FAILURES_MAX counted failures, no more reports are sent. */
 static bool send_findings(struct checker *checker, const struct key *key, bool required)
 {
     enum { FAILURES_MAX = 10 };
@@ -293,9 +293,13 @@ static void update_record(struct checker *checker, const struct key *key)
             return;
 }
 
-/* Asks the master to repair a key, and returns true if the key has no problems afterwards. Corrupt
- * replicas are reported first, because the master does not read their content. The report after the
- * repair makes the master count the replicas again. */
+/*
+ * Asks the master to repair a key, and returns true if the key has no problems afterwards.
+ *
+ * Corrupt replicas are reported to the master before the repair. The master does not read every
+ * replica during a repair, so it could otherwise take them for intact. After a successful repair, a
+ * second report makes the master count the replicas again.
+ */
 static bool repair_key(struct checker *checker, const struct key *key)
 {
     if (checker->findings.bad.corrupt)
@@ -343,8 +347,8 @@ static enum status compare_key(void *arg, const struct info *info, struct scan_g
     return st ? st : record_failure(verify, ST_OK);
 }
 
-/* Runs the first check on all keys. The workers also add suspects, so they must finish before the
- * scan is flushed. */
+/* Runs the first check on all keys. scan_flush() writes the buffered suspects to the scratch
+ * database. The workers add suspects too, so they must finish before that call. */
 static enum status verify_compare(struct verify *verify)
 {
     const struct workers_callbacks work = {checker_begin, check_first, checker_end, verify};
@@ -389,8 +393,8 @@ static enum status verify_suspects(struct verify *verify)
     return st == ST_NOT_FOUND ? record_failure(verify, ST_OK) : st;
 }
 
-/* Runs both checks. Nothing is printed if the first fails, because its differences may be caused by
- * clients' writes. */
+/* Runs both checks. If the first check fails, no findings are printed. Without the second check, a
+ * difference may just be the result of a client's write. */
 static enum status verify_keys(struct verify *verify)
 {
     enum status st = verify_compare(verify);
@@ -404,9 +408,14 @@ static enum status verify_keys(struct verify *verify)
 
 /* --- The command --- */
 
-/* Probes the volumes, opens the scratch database, and starts a reconciliation if one is needed.
- * A reconciliation stops writes, which must happen before the volumes are scanned. It is started
- * last, so that a typing error or an offline volume cannot leave the store read-only. */
+/*
+ * Probes the volumes and opens the scratch database. If the index was restored or --adopt is given,
+ * it also starts a reconciliation, which updates the index to match the volumes.
+ *
+ * Writes must stop before the volumes are scanned, and starting the reconciliation stops them. The
+ * reconciliation is started last, so that a mistyped option or an offline volume cannot leave the
+ * store read-only.
+ */
 static enum status verify_begin(struct verify *verify)
 {
     size_t count;
@@ -505,7 +514,7 @@ static const char summary[] =
     "  problems   the count for each PROBLEM\n"
     "  ok         true if the check is complete and found no problems\n"
     "It also has the counts keys, files, bytes, strays, unchecked and repaired, and the\n"
-    "booleans deep and complete.\n\n"
+    "booleans deep and complete. A stray is a file whose name does not encode a key.\n\n"
     "Exit status: 0 no problems remain, 1 some do, 2 usage error, or the check is incomplete\n"
     "(for example, because a volume is down).";
 

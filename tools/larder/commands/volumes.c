@@ -25,8 +25,9 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    SETTLE_MS = 30 * 1000,  /* The longest wait for old replicas to be deleted. */
-    SWEEP_MS = 3 * 1000,    /* The time without progress after which a new sweep is requested. */
+    SETTLE_MS = 30 * 1000, /* The longest wait for old replicas to be deleted. */
+    /* How long keys_left() waits without progress before it requests a sweep. */
+    SWEEP_MS = 3 * 1000,
     COUNT_PAUSE_FACTOR = 10 /* The pause between counts is this multiple of a count's duration. */
 };
 
@@ -112,7 +113,9 @@ static int64_t count_keys(struct change *change)
     key_encode(&path, change->name, strlen(change->name));
     enum status st;
     unsigned tries = 0;
-    do { /* With shards, a count fails if a move between shards starts or ends during it. */
+    /* With shards, retry, because a count fails if a move between shards starts or ends during
+     * it. */
+    do {
         uint64_t began = loop_now_ms();
         st = buf_ok(&path) ? client_request(change->client, "GET", buf_text(&path)) : ST_NO_MEMORY;
         change->count_ms = loop_now_ms() - began;
@@ -129,9 +132,13 @@ static int64_t count_keys(struct change *change)
     return count;
 }
 
-/* Returns the number of keys left on the volume, or -1 on failure. The master's sweep skips keys
- * that are being written, so another sweep is requested if the count has stopped falling while the
- * master is idle. */
+/*
+ * Returns the number of keys left on the volume, or -1 on failure.
+ *
+ * The master finds the keys to move with a sweep, which is a scan of its index. A sweep can end
+ * before it has queued the keys that are locked by writes. This function therefore requests another
+ * sweep if the count has stopped falling while the master is idle.
+ */
 static int64_t keys_left(void *arg, const struct wait_state *state, struct progress *progress)
 {
     struct change *drain = arg;
@@ -155,12 +162,15 @@ static int64_t keys_left(void *arg, const struct wait_state *state, struct progr
 }
 
 /*
- * Waits until the volume is empty, and returns whether it is.
+ * Waits until the volume is empty, and returns whether it is. There are three steps:
  *
- * It also waits for the old replicas to be deleted. They stay for a while for readers that were
- * redirected to them, and unplugging the disk would cut those readers off. This second wait ends
- * when the master has no work left at all, so work for another volume that is offline can make it
- * time out. A timeout is therefore not a failure, and a final count of the keys decides the result.
+ * 1. Wait until no record refers to the volume.
+ * 2. Wait until the old replicas are deleted. The master keeps them for a while for readers that
+ *    were redirected to them, and unplugging the disk would cut those readers off.
+ * 3. Count the keys once more. This count decides the result.
+ *
+ * Step 2 ends only when the master has no work left for any volume. It can therefore time out just
+ * because another volume is offline, so a timeout is not a failure.
  */
 static bool wait_until_empty(struct change *drain)
 {

@@ -22,7 +22,7 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    STALL_MS = 45 * 1000, /* The master sends a heartbeat every 15 seconds. */
+    STALL_MS = 45 * 1000, /* The idle timeout. The master sends a heartbeat every 15 seconds. */
     PAUSE_MS = 500,
     LINE_MAX = 16 * 1024
 };
@@ -34,7 +34,8 @@ struct watcher {
     bool json;
     unsigned long long remaining; /* The number of events still to print, or 0 for no limit. */
     char last_id[WATCH_ID_TEXT];  /* The ID from which to resume, or "" if there is none yet. */
-    /* Set when an outage is reported, and cleared by the next new event ID. */
+    /* Set once an outage has been reported, to suppress further messages. It is cleared when the
+     * master sends an event ID that differs from `last_id`. */
     bool outage_reported;
     /* The remaining members are the state of the stream parser. */
     struct buf line;
@@ -166,9 +167,13 @@ static enum status watch_once(struct watcher *watcher)
     return st;
 }
 
-/* Prints the error for changes that the master no longer has. A 410 response includes the master's
- * current position, from which the user can resume without a gap after listing the keys. A stream
- * that fell behind includes no position. */
+/*
+ * Prints the error for changes that the master no longer has. There are two cases:
+ *
+ * - A 410 response includes the ID of the master's latest change. The user can list the keys and
+ *   then resume from that ID without a gap.
+ * - A "behind" event, which ends a stream that has missed changes, includes no ID to resume from.
+ */
 static void explain_gone(const struct watcher *watcher)
 {
     struct json *json = json_parse(buf_text(&watcher->error_body), watcher->error_body.len, NULL);

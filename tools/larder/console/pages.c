@@ -62,8 +62,8 @@ static void add_button(struct page *page, const char *action, const char *volume
          action, volume, action, page->token, volume, label);
 }
 
-/* Starts the page with the health summary. The data is called safe only if all keys have been
- * counted and have more than one replica. */
+/* Starts the page with the health summary. The heading says "Your data is safe" only if all keys
+ * have been counted and have more than one replica. */
 static void add_health(struct page *page, const struct json *status)
 {
     struct buf *out = &page->out;

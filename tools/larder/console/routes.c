@@ -26,7 +26,8 @@
 
 enum {
     PAGE_ENTRIES = 200,
-    /* Downloads and watches each have this limit, which leaves threads for pages. */
+    /* The limit on concurrent downloads, and separately on concurrent watches. Each stream occupies
+     * a thread, so the limit keeps some threads free for pages. */
     STREAMS_MAX = WEB_REQUESTS * 3 / 8,
     STALL_MS = 40 * 1000 /* The idle timeout of streams. A watch sends a heartbeat every 15 s. */
 };
@@ -180,8 +181,9 @@ static void stream(struct visit *visit, atomic_uint *count, const char *header, 
     atomic_fetch_sub(count, 1);
 }
 
-/* Sends an object as an attachment. A HEAD request gets its length, and If-Match ensures that the
- * GET returns the same version. The object's stored headers are not forwarded. */
+/* Sends an object as an attachment. It first asks the master for the object's length and ETag with
+ * a HEAD request. The GET that follows has If-Match, so it returns the same version. The object's
+ * stored headers are not forwarded. */
 static void download(struct visit *visit)
 {
     struct web_request *request = visit->request;

@@ -188,9 +188,14 @@ static bool is_object_directory(const char *directory, const struct listing_item
                        : strlen(item->name) == 2 && strspn(item->name, "0123456789abcdef") == 2;
 }
 
-/* Adds the files of a listing to the scan, and descends into its subdirectories. An aa directory is
- * only queued for the workers. Nested listings are used only directly below aa, so that a server
- * cannot cause unbounded recursion. */
+/*
+ * Adds the files of a listing to the scan, and descends into its subdirectories. An aa directory is
+ * only queued for the workers.
+ *
+ * A listing may include the contents of a subdirectory (`item.below`). Those contents are used only
+ * in the listing of an aa directory, so that a server cannot cause unbounded recursion by nesting
+ * them.
+ */
 static enum status add_listing(struct walker *walker, const char *directory,
                                const struct listing *listing)
 {

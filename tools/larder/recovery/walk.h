@@ -1,9 +1,10 @@
 /*
- * A walk lists all files on the volumes, using many threads, and adds the replicas, tombstones and
- * quarantined files to a scan.
+ * A walk lists all files on the volumes, using many threads. It adds the replicas, tombstones and
+ * quarantined files to a scan, which is a scratch database (scan.h).
  *
- * A replica that its volume server cannot open is added without an MD5. Omitting it could drop its
- * key from a rebuilt index, and the file would later be removed as an orphan.
+ * A replica that its volume server cannot open is still added, without an MD5. If it were omitted,
+ * a rebuilt index could lack its key. The file would then be an orphan, which the index does not
+ * know, and would later be removed.
  *
  * A stray is a file whose name does not encode a key. Strays are counted, but never changed.
  */
@@ -29,9 +30,9 @@ struct walk_result {
     char *stray[WALK_STRAYS_SHOWN]; /* The URLs of the first strays. Unused elements are NULL. */
 };
 
-/* Walks all locations of an inventory, which must have been probed. Blocks, and shows its progress.
- * Returns ST_CLOSED if it is interrupted, and prints an error if a volume cannot be read. Call
- * walk_result_free() even after a failure. */
+/* Walks every location (a disk, or a volume's top directory) in `inventory`. Call inventory_probe()
+ * first. The function blocks, and shows its progress. It returns ST_CLOSED if it is interrupted,
+ * and prints an error if a volume cannot be read. Call walk_result_free() even after a failure. */
 enum status walk_run(const struct inventory *inventory, unsigned threads, struct scan *scan,
                      struct walk_result *result) MUST_CHECK;
 void walk_result_free(struct walk_result *result);

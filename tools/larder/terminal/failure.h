@@ -7,8 +7,8 @@
 #include "common/base/attr.h"
 
 /* Returns whether the server was reached, but the TLS handshake failed or the server refused the
- * signature. The message then contains the remedy, and advice to start the server would be wrong.
- */
+ * signature. In that case the server is running, so the caller must not advise the user to start
+ * it. `why` already says what to do. */
 bool failure_is_rejection(const char *why) MUST_CHECK;
 
 /* Returns whether the cause is a wrong certificate, scheme or secret, so that retrying is futile.

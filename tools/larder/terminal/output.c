@@ -344,7 +344,8 @@ void progress_text(struct buf *out, const struct progress_figures *figures)
     if (part >= 0)
         buf_addf(out, " (%u %%)", (unsigned)(part * 100));
     buf_adds(out, ", ");
-    /* The rate is the average since the start, because listings arrive in bursts. */
+    /* Show the average rate since the start. Directory listings arrive in bursts, so the current
+     * rate would fluctuate too much. */
     double elapsed_ms = (double)figures->elapsed_ms;
     add(out, figures->elapsed_ms ? (uint64_t)((double)figures->done * 1000 / elapsed_ms) : 0);
     buf_adds(out, "/s");

@@ -98,7 +98,8 @@ bool proxy_is_at_fault(const char *why)
     return proxy_is_used() && strstr(why, "(" HTTP_PROXY_FAULT);
 }
 
-/* After a TLS error or a refused signature, the server is known to be reachable. */
+/* A TLS error or a refused signature shows that the server is reachable, so neither leads to the
+ * advice to use a proxy. */
 const char *proxy_advice(const char *why)
 {
     bool unreachable = strstr(why, "no connection") && !failure_is_rejection(why);

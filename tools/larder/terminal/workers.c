@@ -17,7 +17,8 @@
 #include "common/base/loop.h"
 #include "tools/larder/terminal/interrupt.h"
 
-/* Enough items to keep the workers busy while the producer fetches its next page. */
+/* Enough items to keep the workers busy while the producer fetches the next page of a key
+ * listing. */
 enum { QUEUE_SIZE = 64 };
 
 struct worker {
