@@ -404,7 +404,7 @@ START_TEST(a_second_repair_is_refused)
     ck_assert_ptr_eq(fake_method("POST", "http://m:1/admin/reconcile?begin", 409, NULL), begin);
     repair_said();
     ck_assert_uint_eq(begin->requests, 1);
-    check_output("could not stop writes: http://m:1 answered 409");
+    check_output("could not stop writes: http://m:1 responded with 409");
     struct buf text = output();
     ck_assert(!strstr(buf_text(&text), "writes stay refused"));
     buf_free(&text);
