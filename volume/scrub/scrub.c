@@ -550,8 +550,8 @@ static bool throttle(void *arg, uint64_t bytes)
     uint64_t paid = scrub_pace_spend(&lane->pace, now, bytes + lane->cost, rate);
     uint64_t until = now + (paid > yield ? paid : yield);
     lane->cost = 0;
+    const uint64_t old_rate = disk->position.rate; /* do_chores() releases the lock. */
     do_chores(lane);
-    const uint64_t old_rate = disk->position.rate;
     while (may_read(lane, disk) && disk->position.rate == old_rate && now_us() < until) {
         wait_until(scrub, until);
         do_chores(lane);
