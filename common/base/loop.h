@@ -13,7 +13,8 @@
  * calls it before returning. Even an immediate result goes through the loop, for example with
  * loop_post(). The caller can therefore keep using its state after the call, and callbacks do not
  * nest. The only exceptions are functions on hot paths whose names end in `_eager`. They may call
- * the callback before they return.
+ * the callback before they return. A few functions in master/shards also do so if they cannot
+ * allocate their own state, and their comments say that.
  */
 #ifndef LARDER_COMMON_LOOP_H
 #define LARDER_COMMON_LOOP_H

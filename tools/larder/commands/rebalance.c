@@ -383,7 +383,7 @@ int rebalance_run(int argc, char **argv)
         {"jobs", 0, OPTION_UNSIGNED, &rebalance.jobs, 1, 256, NULL, "N",
          "objects to move at a time (default: 16)"},
         {"dry-run", 'n', OPTION_FLAG, &rebalance.dry_run, 0, 0, NULL, NULL,
-         "only list what would be moved"},
+         "only list the keys that would be moved or checked"},
         {"all", 'a', OPTION_FLAG, &rebalance.all, 0, 0, NULL, NULL,
          "also check correctly placed objects, and recreate missing replicas"},
         {"volumes", 'v', OPTION_LIST, &rebalance.volumes, 0, 0, NULL, "HOST:PORT[/PATH],...",
