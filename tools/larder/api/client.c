@@ -40,7 +40,7 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
-/* RESPONSE_MS is long because counting or sweeping an index can take minutes. */
+/* RESPONSE_MS is long because a request that has to scan a large index can take minutes. */
 enum {
     MASTERS_MAX = 16,
     CONNECT_MS = 3000,
@@ -95,8 +95,9 @@ static bool add_master(struct client *client, const char *text, size_t len)
     const char *why = client->count == MASTERS_MAX ? "at most 16 masters can be listed"
                                                    : address_parse(&address, text, len, 0);
     if (why) {
-        /* The entry may be a URL whose password contains a comma. So the whole rest of the list is
-         * redacted, and not just this entry. */
+        /* If a URL has a password that contains a comma, the list is split in the middle of the
+         * password, and this entry alone does not look like a URL with a password. The whole rest
+         * of the list is therefore redacted. */
         const char *shown = options_redact(text);
         output_error("'%.*s' is not a valid master address: %s. Use %sHOST:PORT",
                      (int)(shown == text ? len : strlen(shown)), shown, why, url_scheme());
@@ -443,9 +444,10 @@ static enum status send_following(struct client *client, const struct http_call_
     return st;
 }
 
-/* A streamed body can be sent only once. In a store with shards, this function therefore first
- * finds the key's shard with a POST. A POST needs the same permission and is redirected in the same
- * way, but the key's shard rejects it with 405 and changes nothing. */
+/* A streamed body can be sent only once, so its request cannot follow a redirect. In a store with
+ * shards, this function therefore first finds the key's shard by sending a POST without a body. The
+ * POST needs the same permission as the real request, and is redirected in the same way. The key's
+ * shard rejects it with 405 and changes nothing. */
 enum status client_send(struct client *client, const struct http_call_spec *spec, const char *path)
 {
     const struct http_call_spec probe = {.method = "POST", .timeout_ms = RESPONSE_MS};
@@ -505,8 +507,9 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
 {
     enum status st =
         client_request(client, "GET", client->sharded ? "/admin/status?own" : "/admin/status");
-    /* If the access key may not read the status, find the leader with a POST instead. Followers
-     * redirect any POST to the leader, and this one has no effect there. */
+    /* If the access key may not read the status, find the leader with a POST instead. A follower
+     * redirects any POST to the leader, and following that redirect makes the leader the current
+     * master. `url` then stays empty. This POST has no effect on the leader. */
     if (!st && (client_status(client) == 401 || client_status(client) == 403))
         st = client_request(client, "POST", "/admin/health");
     struct json *json = st ? NULL : client_json(client);
@@ -518,8 +521,8 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
     return st;
 }
 
-/* If the named leader does not respond, an election is about to happen, so this function waits for
- * the result. */
+/* The status may name a leader that does not respond. The other masters will then soon elect a new
+ * one, so this function waits up to ELECTION_MS for the new leader. */
 void client_find_leader(struct client *client)
 {
     struct buf url = BUF_INIT;

@@ -86,8 +86,9 @@ static bool open_temp(struct output *output)
         return output_fail(output, "could not create a temporary file for");
     }
     output->temp = temp;
-    /* Restore the exact mode only if the owner and group can be preserved. Otherwise, the umask
-     * applies. */
+    /* openat() has applied the umask to the mode. Restore the old file's exact mode only if its
+     * owner and group can be preserved, because the same mode could otherwise give access to
+     * different users. */
     if (replaces && fchown(output->fd, old.st_uid, old.st_gid) == 0)
         (void)fchmod(output->fd, mode);
     return true;
@@ -208,8 +209,9 @@ static bool output_finish(struct output *output)
  * STALL_MS limits the time without data, and TRIES limits the attempts that make no progress. */
 enum { TRIES = 8, PAUSE_MS = 200, CONNECT_MS = 3000, STALL_MS = 20 * 1000, ETAG_SIZE = 100 };
 
-/* If an object has no block checksums, the volume server reads all of it before it responds, which
- * can take longer than STALL_MS. The limit is therefore doubled after each timeout, up to this many
+/* A volume server verifies a large object block by block as it sends it. If the block checksums are
+ * missing, the server first reads and verifies the whole object, which can take longer than
+ * STALL_MS. The time allowed without data is therefore doubled after each timeout, up to this many
  * times. */
 enum { STALL_DOUBLINGS = 4 };
 
@@ -310,8 +312,9 @@ static enum get_outcome get_locate(struct get *get)
     return GET_DONE;
 }
 
-/* Excludes the current replica's location from later attempts. The location is the part of the URL
- * between the scheme and "/aa/bb/", the first two bytes of the key's MD5. */
+/* Excludes the current replica's location from later attempts. A replica's URL has the form
+ * "http://LOCATION/aa/bb/…", where aa and bb are the first two bytes of the key's MD5 in hex. The
+ * location therefore ends where "/aa/bb/" begins. */
 static void avoid_replica(struct get *get)
 {
     unsigned char digest[MD5_SIZE];
@@ -357,8 +360,9 @@ static bool on_data(void *arg, const char *data, size_t len)
         return false;
     }
     /* The server sent the entire object in response to a Range request. Either the object has
-     * changed, or the server does not support ranges. Start over if possible. Otherwise, skip the
-     * bytes that were already written, and rely on the MD5 check to detect a change. */
+     * changed, or the server does not support ranges. Start over if the output can be rewound. If
+     * it cannot, skip the bytes that were already written, and rely on the MD5 check to detect a
+     * change. If there is no MD5 to check either, abort the transfer. */
     if (!get->begun && http == 200 && get->received) {
         if ((output_can_rewind(&get->output) || !get->expected_md5[0]) && !discard(get))
             return false;
@@ -415,9 +419,10 @@ static enum get_outcome get_fetch(struct get *get)
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&get->location),
                                         .headers = headers,
-                                        /* Do not sign the request. The URL either carries its own
-                                         * signature (a ticket), or points to the master's
-                                         * --fallback server. */
+                                        /* Do not sign the request. If a volume server needs a
+                                         * signature, the master has put one in the URL (a ticket).
+                                         * The URL may also point to the master's --fallback server,
+                                         * which is not part of this store. */
                                         .no_signing = true,
                                         .write = on_data,
                                         .arg = get,
@@ -456,8 +461,8 @@ static enum get_outcome get_fetch(struct get *get)
 }
 
 /* Compares the MD5 of the download with the expected one. A corrupt replica is reported to the user
- * only if no other replica works. The volume server detects the corruption itself when it serves or
- * scrubs the replica. */
+ * only if no other replica works. The master need not be told either, because the volume server
+ * detects the corruption itself when it serves or scrubs the replica. */
 static enum get_outcome get_check(struct get *get)
 {
     unsigned char digest[MD5_SIZE];

@@ -20,8 +20,8 @@ struct download {
      * requests to a busy master are retried, and an interruption is not reported. */
     const char *name;
     int dir;
-    /* If `name` is set, retry only when the master does not respond, and not when it responds that
-     * it is busy (such as 503). */
+    /* Turns off the retries after a master has responded that it is busy, as with a 503. A master
+     * that does not respond is still retried. This flag matters only if `name` is set. */
     bool no_busy_retry;
     /* Fail if the object is not text, and filter control characters for a terminal. */
     bool text_only;

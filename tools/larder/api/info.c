@@ -185,8 +185,9 @@ bool info_confirm_empty(struct client *client, const char *action)
 
 enum { PAGE = 1000 }; /* Records per page. Each has a few hundred bytes. */
 
-/* A listing holds only one page at a time. Each page starts at the key at which the previous one
- * ended, so a key that exists throughout the listing is never missed. */
+/* A listing holds only one page at a time. Each page names the key at which the next page starts.
+ * Because pages are requested by key and not by offset, a key that exists throughout the listing is
+ * never missed. */
 struct keylist {
     struct client *client;
     struct buf next;   /* The percent-encoded key at which the next page starts. */

@@ -36,9 +36,9 @@ enum status info_fetch(struct client *client, const struct key *key, struct info
 bool info_fetch_quietly(struct client *client, const struct key *key, struct info *info,
                         enum status *st) MUST_CHECK;
 
-/* Checks that an index without keys is really empty. A master refuses to list keys if it may have
- * the wrong index. In that case, this prints "could not ACTION" with the reason, and returns
- * false. */
+/* Call this after finding no keys in the index, to check that the store is really empty. It asks
+ * the master to list keys, which the master refuses if it may have the wrong index. If the request
+ * fails, this function prints "could not ACTION" with the reason, and returns false. */
 bool info_confirm_empty(struct client *client, const char *action) MUST_CHECK;
 
 /* Returns whether the record describes a stored object, which may be live or unlinked. `record` may
@@ -66,13 +66,14 @@ struct keylist;
  * outlive the listing, and may be used for other requests in the meantime. Returns NULL if memory
  * runs out. */
 struct keylist *keylist_new(struct client *client, const void *start, size_t len) MUST_CHECK;
-/* Starts a listing of one master's restored index, without the other shards. If `work` is set, it
- * lists the keys for which the janitor has work, including keys that clients cannot see. */
+/* Starts a listing of the current master's own index, without the other shards. It works even if
+ * the index was restored from a backup and is not trusted yet. If `work` is set, the listing
+ * contains the keys for which the janitor has work, including keys that clients cannot see. */
 struct keylist *keylist_new_restored(struct client *client, bool work) MUST_CHECK;
 void keylist_free(struct keylist *list);
 
-/* Reads the next record into `info`, which must be initialized, and frees its previous contents.
- * The caller frees it at the end. Returns ST_NOT_FOUND after the last record, and prints an error
+/* Frees the contents of `info`, which must be initialized, and reads the next record into it. Call
+ * info_free() after the last call. Returns ST_NOT_FOUND after the last record, and prints an error
  * for any other failure. */
 enum status keylist_next(struct keylist *list, struct info *info) MUST_CHECK;
 

@@ -68,7 +68,8 @@ void object_list_free(struct object_list *list)
     list->index = 0;
 }
 
-/* Lists one object with the key as the prefix. If the key exists, it sorts first. */
+/* Requests a listing that uses the key as its prefix and has at most one entry. If the key exists,
+ * it is that entry, because it sorts before all longer keys that start with it. */
 enum object_lookup object_list_find(struct client *client, const struct key *key,
                                     struct listed_object *object, enum status *st)
 {

@@ -36,7 +36,8 @@ bool upload_open(struct upload *upload, int dir, const char *file, int flags)
     if (S_ISDIR(info.st_mode))
         return upload_fail(upload, "could not read",
                            "it is a directory; use 'larder put -r DIR PREFIX/'");
-    /* Standard input counts as a stream, because part of it may already have been read. */
+    /* Standard input counts as a stream even if it is a regular file, because another program may
+     * already have read part of it. */
     if (file && S_ISREG(info.st_mode))
         upload->length = info.st_size;
     upload->modified_ms =

@@ -354,8 +354,8 @@ enum status volume_stream(struct http_fetcher *fetcher, const char *volume, cons
 
 /* --- Single replicas --- */
 
-/* Builds a replica's URL. The file name is percent-encoded, because base64 contains `+`, which a
- * server might decode as a space. */
+/* Builds a replica's URL. The file name contains the key in base64, and may therefore contain `+`.
+ * The name is percent-encoded, so that no server decodes the `+` as a space. */
 static enum status replica_url(struct buf *url, const char *location, const struct key *key,
                                uint64_t generation, enum naming naming)
 {

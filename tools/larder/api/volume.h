@@ -37,8 +37,8 @@ struct listing_item {
     bool has_expected;
     uint64_t size;
     uint64_t expected;
-    /* The creation time in Unix milliseconds, or the file's modification time if that attribute is
-     * missing. */
+    /* The object's creation time in Unix milliseconds. If the server does not report one, this is
+     * the file's modification time. */
     uint64_t created;
     char md5[MD5_HEX + 1];
     /* A directory's listing if the server included it, or NULL. The parent listing owns it. */
@@ -65,8 +65,13 @@ bool listing_item(const struct listing *listing, size_t i, struct listing_item *
 
 /* --- Admin requests --- */
 
-/* Fetches /admin/health, including the disks' owners for `shard`, or for all shards if that is 0.
- * Sets *health to NULL if the server is not larder-volume. Free it with json_free(). */
+/*
+ * Fetches /admin/health, including the owner of each disk. A disk has one owner per shard. `shard`
+ * selects whose owners are reported, and 0 selects all shards.
+ *
+ * Sets *health to the response, which the caller frees with json_free(). Sets it to NULL, and still
+ * returns ST_OK, if the server is not larder-volume or responds with an HTTP error.
+ */
 enum status volume_health(struct http_fetcher *fetcher, const char *volume, unsigned shard,
                           struct json **health, char *why) MUST_CHECK;
 

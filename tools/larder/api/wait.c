@@ -5,12 +5,13 @@
  * A round is one pass of the master's janitor over all keys that have work. Three things complicate
  * the waiting:
  *
- * - The reported repair queue is that of the last complete round, so it may miss keys that were
- *   flagged since. An empty queue is therefore trusted only after two more rounds.
- * - A count may stay the same while a large object is being copied or a retry is pending. Work
- *   therefore counts as stalled only after several rounds without progress.
- * - A restarted master resets its counters. If a counter decreases, the wait starts over instead of
- *   failing.
+ * - The reported repair queue is that of the last complete round, so it may lack keys that have
+ *   been flagged as needing repair since then. The round in progress may miss them too. An empty
+ *   queue is therefore trusted only after two more rounds have ended.
+ * - The amount of work left may stay the same while a large object is being copied or a retry is
+ *   pending. Work therefore counts as stalled only after several rounds without progress.
+ * - A restarted master counts its rounds from zero again. If the number of rounds decreases, the
+ *   wait therefore starts over instead of failing.
  */
 #include "tools/larder/api/wait.h"
 
@@ -268,8 +269,9 @@ enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
     enum wait_result end = WAIT_DONE;
     int64_t left = 0;
     while (!st && (left = job->left(job->arg, state, progress)) > 0) {
-        /* During a move, keys may be counted twice or may not have been swept yet, so do not look
-         * for a stall. */
+        /* Do not look for a stall while keys are moving between shards. The amount left is
+         * unreliable then, because two shards may count the same key, and the search for keys to
+         * repair may not have reached a moved key yet. */
         if (state->moving)
             pace.least = UINT64_MAX;
         uint64_t stall = stalled_ms(&pace, (uint64_t)left, state->rounds);

@@ -19,8 +19,8 @@ struct progress;
 /* The state of the background work, as /admin/status reports it. A round is one pass of the
  * master's janitor over all keys that have work. */
 struct wait_state {
-    /* The number of keys that have work of any kind, and the number whose work has been
-     * completed. */
+    /* `work` is the number of keys that have work of any kind. `settled` is the number of keys
+     * whose work the janitor has completed since the master started. */
     uint64_t work, settled;
     uint64_t queue; /* The number of keys that need repair, as of the last round. */
     /* The number of keys in `queue` that cannot be repaired without an operator. */
@@ -28,19 +28,23 @@ struct wait_state {
     uint64_t rounds; /* The number of completed rounds. */
     uint64_t replicas;
     bool sweeping, auditing;
-    bool restored; /* Whether the index is restored or outdated, which stops all background work. */
+    /* Whether the index was restored from a backup or is an outdated copy. The master then does no
+     * background work. */
+    bool restored;
     uint64_t sweep_keys, sweep_flagged, sweep_finished;
-    bool counting;             /* Whether the master is still counting the replicas of all keys. */
-    uint64_t counted;          /* The number of keys counted so far. */
-    uint64_t under_replicated; /* The number of under-replicated keys, including internal keys. */
-    uint64_t count_age;        /* The age of the count in seconds, rounded down. */
+    bool counting;    /* Whether the master is still counting the replicas of all keys. */
+    uint64_t counted; /* The number of keys counted so far. */
+    /* The number of under-replicated keys; see report_under_replicated(). */
+    uint64_t under_replicated;
+    uint64_t count_age; /* The age of the count in seconds, rounded down. */
     uint64_t audit_keys, audit_suspects, audit_files, audit_orphans;
     /* The remaining members are used only if the store has shards. */
     bool moving;    /* Whether keys are moving between shards. */
     bool disturbed; /* Whether keys have moved or a shard has restarted since the wait began. */
     uint64_t map_number; /* The version of the shard list when the wait began. */
-    /* Each shard's own round count, as of the last time that `rounds` increased. `rounds` increases
-     * again when every shard has passed its count. */
+    /* Each shard counts its own rounds. This array holds those counts as they were when `rounds`
+     * last increased. `rounds` increases again once every shard's count is higher than its entry
+     * here. */
     uint64_t shard_rounds[SHARDS_MAX];
 };
 
@@ -48,9 +52,11 @@ struct wait_state {
  * Prints an error on failure, unless it returns ST_CLOSED because of a signal. */
 enum status wait_fetch_json(struct client *client, const char *path, struct json **json) MUST_CHECK;
 
-/* Returns the number of under-replicated keys, including internal keys, from /admin/status. */
+/* Returns the number of under-replicated keys in a response to /admin/status. The number includes
+ * internal keys, under which the master stores S3 buckets and multipart uploads. */
 uint64_t report_under_replicated(const struct json *status) MUST_CHECK;
-/* Returns whether /admin/status shows that the master is still counting those keys. */
+/* Returns whether a response to /admin/status shows that the master is still counting the
+ * under-replicated keys. */
 bool report_is_counting(const struct json *status) MUST_CHECK;
 
 /* Returns the most serious problem in a response to /admin/status, or NULL if there is none. */
@@ -74,8 +80,9 @@ struct wait_job {
      * number. */
     int64_t (*left)(void *arg, const struct wait_state *state, struct progress *progress);
     void *arg;
-    /* The text after the number in the error for a stall, such as "keys still need repair". If it
-     * is NULL, stalls are not detected. */
+    /* Describes the remaining work, such as "keys still need repair". If the work stalls, the error
+     * message begins with the amount left, followed by this text. If `what` is NULL, stalls are not
+     * detected. */
     const char *what;
     /* The wait ends with WAIT_STUCK if the amount left has not decreased for this long. */
     uint64_t stall_limit_ms;
@@ -96,8 +103,8 @@ enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit
  * still counting, or if the wait failed. */
 bool wait_for_count(struct client *client, uint64_t timeout_ms) MUST_CHECK;
 
-/* Waits until the master has no work left, which means that old replicas are deleted. Also returns
- * WAIT_DONE after `timeout_ms`. */
+/* Waits until the master has no work left. By then, it has finished deleting old replicas. Also
+ * returns WAIT_DONE if `timeout_ms` passes first. */
 enum wait_result wait_until_idle(struct client *client, uint64_t timeout_ms) MUST_CHECK;
 
 #endif

@@ -69,7 +69,8 @@ struct run {
     uint64_t start_ns; /* The start time, on the clock of bench_now(). */
     /* No operation starts after this time. It is UINT64_MAX if there is no limit. */
     uint64_t end_ns;
-    /* Assigns the operations their numbers. It may exceed the plan's count. */
+    /* The number that the next operation gets. Several workers may take a number at once, so this
+     * can end up higher than the plan's `count`. No operation starts with a number that high. */
     atomic_uint_fast64_t begun;
     atomic_uint working; /* The number of workers that have not finished. */
     atomic_bool stop;    /* Set to stop immediately. Operations in progress are not counted. */
@@ -118,8 +119,11 @@ static bool is_finished(const struct worker *worker)
  * may have become free.
  *
  * In sequential order, the operation's number selects the key, so the workers together use each key
- * once per pass. Overdue operations start oldest first. The timer is needed because epoll_wait()
- * has a resolution of one millisecond, and a late start would be counted as latency.
+ * once per pass. Overdue operations start oldest first.
+ *
+ * If the next operation is not due yet, this function sets the worker's timer for it. The timeout
+ * of epoll_wait() is too coarse for that: it has a resolution of one millisecond, and a late start
+ * would be counted as latency.
  */
 static void begin_due(struct worker *worker)
 {
@@ -284,9 +288,9 @@ static bool run_workers(struct run *run, struct worker **workers, unsigned count
     return started == count;
 }
 
-/* Prints the report, and returns the exit status. The elapsed time ends with the last operation, so
- * that the workers' final wait does not make a short run look slower. After an interruption, the
- * elapsed time ends now. */
+/* Prints the report, and returns the exit status. The elapsed time ends when the last operation
+ * ended, and not when the workers exited. A worker may wait up to TICK_MS before it exits, which
+ * would make a short run look slower. If the run was interrupted, the elapsed time ends now. */
 static int report(const struct run *run, struct worker **workers, bool json)
 {
     static struct benchstats total; /* Too large for the stack. */

@@ -350,9 +350,10 @@ void benchclient_start(struct benchthread *thread, uint64_t number, uint64_t ind
     step_begin(client);
 }
 
-/* Returns the server for a step's first request. With --direct, that is the first master of the
- * key's shard. If its name cannot be resolved, server 0 is used, and the error is reported when
- * that server redirects. */
+/* Returns the server for a step's first request. That is server 0, or with --direct, the first
+ * master of the key's shard. If that master's name cannot be resolved, this function returns server
+ * 0 and reports no error. Server 0 then redirects to the shard, and redirected() reports the
+ * error. */
 static int first_server(struct benchclient *client)
 {
     const struct shard_map *map = client->thread->plan->shards;
@@ -433,8 +434,9 @@ static void request_begin(struct benchclient *client, int server, const char *pa
         fail(client, BENCH_LOCAL, "no memory");
 }
 
-/* Fills `pieces` with the unsent parts of the headers and the object, and returns their number. A
- * small PUT thus fits in one TCP segment, and a large one is never copied. */
+/* Fills `pieces` with pointers to the unsent parts of the headers and the object, and returns the
+ * number of pieces. Sending both in one call lets a small PUT fit in one TCP segment. Using
+ * pointers avoids copying a large object. */
 static size_t gather(const struct benchclient *client, struct iovec *pieces)
 {
     size_t count = 0;
@@ -453,9 +455,10 @@ static size_t gather(const struct benchclient *client, struct iovec *pieces)
 /*
  * Sends until the request is complete or the socket is full, as edge-triggered epoll requires.
  *
- * If an established connection fails, this only re-arms epoll, and read_response() handles the
- * failure. The server may already have responded, as it does with 413 before it has read a large
- * body.
+ * If sending fails on an established connection, the server may already have responded. For
+ * example, it responds with 413 before it has read all of a large body. This function therefore
+ * does not fail the operation. It re-arms epoll, so that read_response() runs and finds either the
+ * response or the failure.
  */
 static void request_send(struct benchclient *client)
 {
@@ -609,10 +612,13 @@ static void connection_lost(struct benchclient *client)
     }
 }
 
-/* Compares a Content-MD5 header with the expected object, if the response is sampled. The header
- * may be part of a master's redirect, which does not include the object's size. With `any_size`, a
- * redirect's MD5 therefore cannot be checked. Returns ST_DIGEST on a mismatch, and ST_INTERNAL if
- * the expected MD5 could not be computed. */
+/*
+ * Compares a Content-MD5 header with the MD5 of the expected object, if the response is sampled.
+ * Returns ST_DIGEST on a mismatch, and ST_INTERNAL if the expected MD5 could not be computed.
+ *
+ * The expected MD5 depends on the object's size. With `any_size`, the size is taken from the
+ * response. A master's redirect has the MD5 but not the size, so with `any_size` it is not checked.
+ */
 static enum status check_md5(const struct benchclient *client, const char *md5)
 {
     const struct benchplan *plan = client->thread->plan;
@@ -664,7 +670,8 @@ static void response_complete(struct benchclient *client)
     bool any_length = client->thread->plan->any_size || (response->head_request && !length);
     enum status st;
     client->conn->used = true;
-    /* If the server responded early, it would treat the next request as the rest of this one. */
+    /* Also close the connection if the server responded before the whole request was sent.
+     * Otherwise, the server would treat the next request as the rest of this one. */
     if (!response->reusable || client->sent < client->total)
         conn_close(client->conn);
     if (response->status == 307 ||
@@ -755,7 +762,8 @@ void benchclient_event(void *data, uint32_t events)
     struct benchclient *client = conn->client;
     bool readable = events & ~(uint32_t)EPOLLOUT; /* This includes errors and hangups. */
     if (conn != client->conn) {
-        /* The connection is idle, so the server has closed it or sent unexpected data. */
+        /* No request is using this connection. If it is readable nevertheless, the server has
+         * closed it or sent unexpected data. */
         if (readable)
             conn_close(conn);
         return;

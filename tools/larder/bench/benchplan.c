@@ -6,8 +6,9 @@
  * bytes. Every part of an object is thus already in memory, so sending and comparing need not
  * generate data.
  *
- * Different objects have different first bytes and start at different positions in the sequence. A
- * block that ends up in the wrong object, or at the wrong offset, is therefore detected.
+ * Two objects almost always have different first bytes and start at different positions in the
+ * sequence. A block that ends up in the wrong object, or at the wrong offset, is therefore
+ * detected.
  */
 #include "tools/larder/bench/benchplan.h"
 
@@ -23,7 +24,8 @@
 #include "common/format/address.h"
 
 enum {
-    /* The length of the sequence. It is the first prime above 2^20, so no block size divides it. */
+    /* The length of the sequence. It is the first prime above 2^20, so no block size divides it.
+     * Data that is misplaced by a few whole blocks therefore cannot match by coincidence. */
     PERIOD = 1048583,
     WEIGHT_MAX = 1000000
 };
@@ -105,9 +107,14 @@ const char *benchsize_parse(struct benchsize *size, const char *text)
     return "at most 16 sizes or ranges can be listed";
 }
 
-/* The low 32 bits choose the part, and the high 32 bits choose u between 0 and 1. The size is min *
- * (max / min)^u, whose logarithm is uniform. It is clamped, because rounding could take it out of
- * the range. */
+/*
+ * The low 32 bits of `random` choose the part, and the high 32 bits choose a number u between 0 and
+ * 1. This formula then gives a size whose logarithm is uniformly distributed:
+ *
+ *   size = min * (max / min)^u
+ *
+ * The size is clamped, because rounding could take it out of the range.
+ */
 uint64_t benchsize_of(const struct benchsize *size, uint64_t random)
 {
     uint64_t chosen = (random & UINT32_MAX) % size->weights;

@@ -149,7 +149,8 @@ static void begin_body(struct response_parser *parser)
     } else if (parser->chunked) {
         http_chunk_init(&parser->chunk);
         if (parser->has_length)
-            parser->reusable = false; /* Having both indicates smuggling or a broken proxy. */
+            /* Chunks plus a length suggest smuggling or a broken proxy. */
+            parser->reusable = false;
     } else if (!parser->has_length) {
         parser->reusable = false;
     } else if (parser->length == 0) {

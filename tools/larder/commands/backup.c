@@ -94,9 +94,10 @@ static bool shard_is_read(const struct backup *backup)
     return backup->shard && checkpoint_reader_complete(backup->reader);
 }
 
-/* Passes a chunk of the file to the reader. The reader rejects bytes after the end of a checkpoint.
- * If that checkpoint is being skipped, those bytes start the next one, so they are passed again
- * after a reset. */
+/* Passes a chunk of the file to the reader. One chunk may contain the end of one shard's checkpoint
+ * and the start of the next, but the reader rejects any bytes after the end of a checkpoint. If the
+ * checkpoint that has ended is one to skip, this function therefore resets the reader and passes it
+ * the rejected bytes again. */
 static enum status feed_reader(struct backup *backup, const char *chunk, size_t len)
 {
     enum status st = checkpoint_reader_feed(backup->reader, chunk, len);
@@ -114,8 +115,9 @@ static enum status feed_reader(struct backup *backup, const char *chunk, size_t 
  * Passes the rest of the file to the reader, and stops early once the chosen shard has been read.
  * ST_OK does not mean that the checkpoint is complete; checkpoint_reader_complete() reports that.
  *
- * Returns ST_CLOSED if a signal arrives. The check for that follows read(): if the input is a pipe,
- * the same signal may have killed the writer, which would look like the end of the file.
+ * Returns ST_CLOSED if a signal arrives. The loop checks for a signal before it examines the result
+ * of read(). If the input is a pipe, the same signal may have killed the program that writes to it,
+ * which would look like the end of the file.
  */
 static enum status read_file(struct backup *backup)
 {
@@ -313,9 +315,10 @@ static enum status fetch_shard(struct backup *backup, const struct shard_report 
     return ST_SHARD_UNAVAILABLE;
 }
 
-/* Backs up all shards. Source shards are saved before destination shards, so that a key that moves
- * during the backup is in at least one checkpoint. A leaving shard therefore goes first; a joining
- * shard is already last in the list. Fails if another move has started in the meantime. */
+/* Backs up all shards. A key may move to another shard during the backup. To make sure that it is
+ * in at least one checkpoint, the shards that send keys are saved before the shards that receive
+ * them. A leaving shard therefore goes first. A joining shard must go last, and is already last in
+ * the list. Fails if another shard starts to join or leave during the backup. */
 static enum status fetch_shards(struct backup *backup, struct client *client)
 {
     struct buf line = BUF_INIT;
