@@ -113,7 +113,7 @@ static const char *add_prefix(struct account *a, const char *word)
         return "separate permissions with commas, as in read,write; if this is a prefix, start it "
                "with '/'";
     if (strpbrk(word, "*,;\"\\") || word[strlen(word) - 1] == '\'' || strstr(word, "://"))
-        return "write prefixes like /bucket/folder/, separated by spaces; use no s3://, "
+        return "write prefixes like /bucket/folder/, separated by spaces, and without s3://, "
                "quotes, '*', ',', ';' or '\\' (percent-encode such characters: %2A, %2C, %20)";
     char prefix[KEY_MAX + 1] = "/";
     word += *word == '/';

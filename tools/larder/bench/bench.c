@@ -407,8 +407,8 @@ static bool make_plan(struct settings *settings, const char *url)
         url = "127.0.0.1:3000";
     arguments_scheme(url);
     if ((why = benchplan_url(plan, url))) {
-        output_error("bench: '%s' is not a valid URL: %s. Use http[s]://HOST:PORT[/PATH]", url,
-                     why);
+        output_error("bench: '%s' is not a valid URL: %s. Use http[s]://HOST:PORT[/PATH]",
+                     options_redact(url), why);
         return false;
     }
     if ((why = benchsize_parse(&plan->size, settings->size ? settings->size : "1K"))) {
