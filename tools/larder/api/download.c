@@ -504,13 +504,15 @@ static enum get_outcome get_once(struct get *get)
 static bool get_all(struct get *get)
 {
     enum get_outcome outcome = GET_AGAIN;
+    uint64_t furthest = 0;
     for (int i = 0; i < TRIES && outcome == GET_AGAIN && !get->lost && !interrupt_seen(); i++) {
-        uint64_t before = get->received;
         if (i)
             interrupt_sleep(get->received ? (unsigned)PAUSE_MS << i : PAUSE_MS);
         outcome = get_once(get);
-        if (get->received > before)
+        if (get->received > furthest) { /* Fetching discarded data again is not progress. */
+            furthest = get->received;
             i = 0;
+        }
         if (outcome == GET_AGAIN && !get->received && !output_can_rewind(&get->output))
             break;
     }
