@@ -3,8 +3,8 @@
  * requests, because each one remembers which master responded.
  *
  * Counting the keys on a draining volume requires a scan of the whole index. The count therefore
- * runs in the background, and only while the overview is being viewed. Pauses between counts limit
- * it to 1/COUNT_SHARE of the time.
+ * runs in the background, and only while the overview is being viewed. A pause follows each count,
+ * so that a volume's keys are being counted for at most 1/COUNT_SHARE of the time.
  */
 #include "tools/larder/console/store.h"
 

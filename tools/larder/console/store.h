@@ -33,8 +33,8 @@ void session_end(struct session *session);
 bool store_request(struct session *session, const char *method, const char *path, const char *body);
 /* Sends a GET and returns the parsed response, or NULL on failure. Free it with json_free(). */
 struct json *store_json(struct session *session, const char *path) MUST_CHECK;
-/* Starts the master's audit and a scrub on each available volume server. Returns false if any of
- * them failed to start. */
+/* Starts a scrub on each available volume server, and the master's audit, which compares the index
+ * with the files on the volumes. Returns false if any of them failed to start. */
 bool store_scrub(struct session *session) MUST_CHECK;
 
 struct drain_count {

@@ -11,8 +11,10 @@
 #include "common/base/attr.h"
 
 struct tree_entry {
-    const char *path;     /* The entry's path, which begins with the directory being walked. */
-    const char *relative; /* The part of `path` after that directory. */
+    const char *path; /* The entry's path, which begins with the directory being walked. */
+    /* The part of `path` after that directory, or NULL if that directory itself cannot be
+     * opened. */
+    const char *relative;
     int error; /* An errno value if the file or directory at `path` cannot be read, or 0. */
     struct stat stat;
 };

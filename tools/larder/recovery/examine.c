@@ -42,8 +42,9 @@ const char *problem_name(enum problem problem)
     return words[problem];
 }
 
-/* Returns whether the file belongs to the version with this generation and naming scheme. For some
- * keys, both schemes give generation 0 the same path, so the file matches either scheme. */
+/* Returns whether the file belongs to the version with this generation and naming scheme. A file is
+ * named by either larder's scheme or minikeyvalue's (common/format/name.h). For some keys, both
+ * schemes give generation 0 the same path, so the file matches either scheme. */
 static bool is_version(const struct key *key, const struct scan_file *file, uint64_t generation,
                        enum naming naming)
 {
@@ -97,8 +98,14 @@ static void add_finding(struct comparison *comparison, enum problem problem, con
     va_end(args);
 }
 
-/* Compares a replica's size with the size recorded in the file's extended attribute, and its MD5
- * with the one in the index. Returns true if both match, and adds a finding otherwise. */
+/*
+ * Returns true if a replica passes the following checks, and otherwise adds a finding:
+ *
+ * - Its size equals the size in the file's extended attribute.
+ * - If the attribute is not known, the file is empty only if the index has the MD5 of an empty
+ *   object.
+ * - Its MD5 equals the one in the index, if both are known.
+ */
 static bool check_replica(struct comparison *comparison, const struct scan_file *file)
 {
     const char *md5 = comparison->record->md5;
@@ -196,9 +203,10 @@ static void check_replicas(struct comparison *comparison)
                     "too few replicas (%zu)", record->place_count);
 }
 
-/* Adds a finding for each tombstone that covers the record's version. A new version always gets a
- * higher generation than the key's tombstones, so such a tombstone must date from an index that was
- * lost. */
+/* Adds a finding for each tombstone that covers the record's version. The master always gives a new
+ * version a higher generation than any tombstone that its index knows for the key. A tombstone that
+ * covers the version is therefore unknown to this index, and must have been written under an index
+ * that was lost. */
 static void check_tombstones(struct comparison *comparison)
 {
     const struct scan_list *list = &comparison->group->tombstones;
@@ -257,8 +265,9 @@ struct examiner {
     struct client *client;
     struct http_fetcher *fetcher;
     struct scan_reader *reader;
-    struct scan_group scanned; /* The files that the walk found for the current key. */
-    struct scan_group fresh;   /* The files that exist now. */
+    /* The current key's files and tombstones, according to the earlier scan. */
+    struct scan_group scanned;
+    struct scan_group fresh; /* The files that exist now. */
 };
 
 struct examiner *examiner_new(const struct examine_options *options)
@@ -298,8 +307,9 @@ static void throttle_read(void *arg, size_t bytes)
  * Updates the size and MD5 of `file` with a HEAD request, or by reading the file if `deep` is set.
  * Sets `*exists` to false if the file is gone.
  *
- * A volume server does not serve a file of the wrong size. If the walk saw such a file, it still
- * counts as existing, so that it is reported as corrupt rather than missing.
+ * A volume server does not serve a file of the wrong size. If the earlier scan found that the file
+ * has the wrong size, the file still counts as existing, so that it is reported as corrupt rather
+ * than missing.
  */
 static enum status refresh_file(struct examiner *examiner, struct scan_file *file, bool deep,
                                 bool *exists)
@@ -327,9 +337,9 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     return ST_OK;
 }
 
-/* Fills `examiner->fresh` with the key's files that exist now. It checks the files that the walk
- * found and the replicas that the record lists. A replica is read in full if `deep` is set or the
- * record marks it as corrupt. All other files get a HEAD request. */
+/* Fills `examiner->fresh` with the key's files that exist now. It checks the files that the earlier
+ * scan found and the replicas that the record lists. A replica is read in full if `deep` is set or
+ * the record marks it as corrupt. All other files get a HEAD request. */
 static enum status refresh_files(struct examiner *examiner, const struct record *record, bool deep)
 {
     struct scan_group *fresh = &examiner->fresh;

@@ -288,8 +288,8 @@ enum status inventory_fetch(struct inventory **created, struct client *client,
 /* --- Checks before the volumes are probed --- */
 
 /* Checks that every item of --without is a known volume or one of its disks. This check comes
- * first, so that a misspelled name is reported instead of the offline volume that the user meant to
- * exclude. */
+ * before the volumes are probed. Otherwise, a user who misspelled the name of an offline volume
+ * would be told that the volume is offline, and not that the name is wrong. */
 static enum status check_exclusions(const struct inventory *inventory)
 {
     enum status st = ST_OK;
@@ -306,9 +306,14 @@ static enum status check_exclusions(const struct inventory *inventory)
     return st;
 }
 
-/* Fails if the master reports a volume as foreign, because every object on that volume would
- * otherwise be listed as a problem. Only the first such volume is reported. A foreign volume passes
- * this check if the master gives no reason for its state. */
+/*
+ * Fails if the master reports a volume as foreign, which means that the server at its address is
+ * not the expected volume. Without this check, every object on that volume would be listed as a
+ * problem.
+ *
+ * Only the first foreign volume is reported. The check skips a volume that is excluded, or for
+ * which the master gives no reason in `why`.
+ */
 static enum status check_owners(const struct inventory *inventory)
 {
     for (size_t i = 0; i < inventory->count; i++) {
@@ -668,9 +673,9 @@ enum status inventory_probe(struct inventory *inventory)
     return first ? first : check_unlisted(inventory);
 }
 
-/* If two volumes have swapped addresses, or one was replaced, the scan would see the wrong files.
- * The master's list is fetched again, because it may have changed while the volumes were being
- * probed. */
+/* The identities are compared because the scan would see the wrong files if two volumes have
+ * swapped addresses, or if one was replaced. The master's list is fetched again, because it may
+ * have changed while the volumes were being probed. */
 enum status inventory_confirm(const struct inventory *inventory, struct client *client)
 {
     struct inventory *now;

@@ -36,7 +36,8 @@ struct inventory_volume {
     bool name_confirmed;               /* Whether an index or a master supplied the name. */
     /* The identity that inventory_probe() found, or "" if there is none. */
     char identity[IDENTITY_SIZE + 1];
-    bool is_larder;    /* Set by inventory_probe(), unless this is a WebDAV volume. */
+    /* Set by inventory_probe() if the server is a larder-volume, and not a plain WebDAV server. */
+    bool is_larder;
     const char *kind;  /* The kind of server, such as "larder". */
     const char *state; /* The state, such as "up". */
     const char *expected_identity;

@@ -10,8 +10,9 @@
  * There are three pitfalls:
  *
  * - LevelDB modifies an index when it opens it, and may be unable to open a corrupt one. The old
- *   index is therefore never opened. Its LOCK file is locked directly, as both LevelDB and
- *   goleveldb do, and its entries are read from a temporary copy, called the shadow.
+ *   index is therefore never opened. Its entries are read from a temporary copy, called the shadow.
+ *   Its LOCK file is locked directly, with both fcntl() and flock(), because larder's LevelDB uses
+ *   the first and minikeyvalue's uses the second.
  * - Closing any descriptor of a file releases all of this process's fcntl locks on that file. LOCK
  *   must therefore be opened only once.
  * - Another process can change the directory before the lock is taken, so the directory is
@@ -530,7 +531,8 @@ static char *old_name(const char *dir)
 }
 
 /* Moves the old index to *old and the new one to DIR. If that fails, the new index stays where it
- * is. An old index that is not worth keeping is removed; a failure to do so is harmless. */
+ * is. After a successful swap, the old directory is removed if it held no index, or if this is a
+ * restore, which only replaces an index without keys. A failure to remove it is harmless. */
 static enum status swap(struct newindex *index, char **old)
 {
     char *new = NULL;

@@ -48,7 +48,7 @@ enum {
 
 /* An index to reconcile. */
 struct target {
-    unsigned shard; /* The shard's name, or 0 if the store has no shards. */
+    unsigned shard; /* The shard's number, or 0 if the store has no shards. */
     struct client *client;
     /* A second client, for the renewal thread. reconcile_end() uses it after the thread ends. */
     struct client *lease_client;
@@ -202,8 +202,9 @@ static enum status stop_writes(struct client *client)
 }
 
 /* Returns the number of a target shard that is not ready, or 0 if all are ready. A shard is ready
- * once it has determined which keys it owns (SHARD_PLACED in shard_map.h), and has the same volume
- * list as the first shard. */
+ * once it has determined which keys it owns (SHARD_PLACED in shard_map.h), and has the current
+ * volume list. The current list is the one on the shard that maintains it; see
+ * shard_map_first(). */
 static unsigned find_unready(const struct reconciler *reconciler)
 {
     const struct topology *topology = reconciler->options.topology;
@@ -217,9 +218,14 @@ static unsigned find_unready(const struct reconciler *reconciler)
     return 0;
 }
 
-/* Waits until every target shard has determined which keys it owns. A master may have added volumes
- * in the meantime. So this function then calls stop_writes() again, which makes each master record
- * the owners of those volumes too. */
+/*
+ * Waits until every target shard has determined which keys it owns, and then calls stop_writes()
+ * again.
+ *
+ * That request also makes a master record the epochs that own its disks, which it needs to claim
+ * those disks later. It is repeated because a master may have learned of more volumes during the
+ * wait.
+ */
 static enum status wait_for_positions(struct reconciler *reconciler)
 {
     const struct reconcile_options *options = &reconciler->options;
@@ -242,9 +248,10 @@ static enum status wait_for_positions(struct reconciler *reconciler)
     return st;
 }
 
-/* Writes are stopped on all targets before this function waits for any of them. If keys were moving
- * between shards, a destination shard needs its source shards to tell it how far the move had
- * got. */
+/* Writes are stopped on all targets before this function waits for any of them, because the targets
+ * may depend on each other. A shard starts to determine which keys it owns only when its writes are
+ * stopped. If keys were moving between shards, a destination shard cannot finish that until its
+ * source shards have reported how far the move had got. */
 enum status reconcile_begin(struct reconciler **created, const struct reconcile_options *options)
 {
     *created = NULL;

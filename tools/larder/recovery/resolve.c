@@ -235,8 +235,9 @@ static bool is_obsolete(const struct resolver *resolver, const struct record *re
  * Returns the newest version that is not obsolete and has an intact replica. If there is none,
  * returns the newest version that is not obsolete. If all are obsolete, the result's count is 0.
  *
- * A PUT is acknowledged only after its replicas are synced. A version without an intact replica was
- * therefore never acknowledged, unless its disks have failed.
+ * Skipping a newer version that has no intact replica normally loses no acknowledged write. A PUT
+ * is acknowledged only after its replicas are synced, so the skipped version was never
+ * acknowledged, unless its disks have failed.
  */
 static struct version choose_version(const struct resolver *resolver, const struct scan_list *files,
                                      struct resolution *resolution)
@@ -299,9 +300,14 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     return chosen;
 }
 
-/* Adds the replicas that match `chosen` to the record's locations, and the other files to
- * its garbage. `chosen` is NULL if there is no version. Replicas on two disks of one volume count
- * as one, because they can be lost together. */
+/*
+ * Adds the replicas that match `chosen` to the record's locations, and the other files to its
+ * garbage. `chosen` is NULL if there is no version. If the version has no intact replica, its
+ * corrupt replicas are added to the locations, and only obsolete files become garbage.
+ *
+ * Also decides whether the object is under-replicated. Replicas on two disks of one volume count as
+ * one, because they can be lost together.
+ */
 static enum status assign_files(const struct resolver *resolver, const struct scan_list *files,
                                 const struct scan_file *chosen, struct resolution *resolution)
 {
@@ -394,8 +400,9 @@ static bool is_excluded(const struct resolver *resolver, const char *place)
     return inventory_excludes(resolver->options.inventory, place);
 }
 
-/* If the key has a tombstone, adds its location on each excluded volume to the garbage. A replica
- * may remain there, and it would bring the deleted object back at the next rebuild. */
+/* If the key has a tombstone, adds garbage for each excluded location at which placement would put
+ * the key. A replica may remain there, and it would bring the deleted object back at the next
+ * rebuild. */
 static enum status add_excluded_garbage(const struct resolver *resolver, const struct key *key,
                                         struct record *record)
 {
@@ -511,7 +518,8 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
     if (is_gone && (resolution->quarantined || in_doubt))
         return ST_OK;
     enum status st = keep_excluded(resolver, known, record);
-    /* An absent record is not stored, so its pending work would be lost. */
+    /* A KEY_ABSENT record is not stored, so a record that still has work for the janitor must be
+     * KEY_PENDING instead. */
     if (!st && record->state == KEY_ABSENT && has_work(record))
         record_move(record, KEY_PENDING);
     resolution->change = classify_change(&group->key, known, record);
@@ -540,7 +548,8 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         chosen = apply_version(resolver, &version, resolution);
     st = assign_files(resolver, &group->files, chosen, resolution);
     if (chosen && chosen->generation == 0)
-        /* Generation 0 was reused, so the earlier index's tombstone is obsolete. */
+        /* Any tombstone covers generation 0. If that generation was chosen anyway, it is a new
+         * object, and a tombstone from the earlier index does not apply to it. */
         record->has_tombstone = false;
     if (!st)
         st = add_excluded_garbage(resolver, &group->key, record);

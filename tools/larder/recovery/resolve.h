@@ -1,15 +1,17 @@
 /*
  * Computes the record that a key should have, from its files and tombstones on the volumes. This
- * module does no I/O. It applies these rules:
+ * module does no I/O. "Placement order" is the order in which the master prefers the volumes for
+ * this key (common/format/placement.h). The rules are:
  *
  * 1. All generations up to that of the newest tombstone are deleted, and their files are garbage.
  * 2. Of the remaining generations, the highest with an intact replica is the visible version. Files
- *    of other generations are garbage. A replica is corrupt if its size differs from its size
- *    attribute, or if it is empty and has no such attribute.
+ *    of other generations are garbage. A replica is corrupt if its size differs from the size in
+ *    its extended attribute, or if it is empty and has no such attribute.
  * 3. If the version's replicas differ, the majority decides. Replicas without an MD5 get a vote
- *    only if no replica has an MD5. A tie goes to the newer content, and then to placement order.
- *    The losing replicas are corrupt and become garbage. The majority also decides whether the
- *    record uses larder's or minikeyvalue's file names (the naming scheme).
+ *    only if no replica has an MD5. In a tie, the newer content wins, or failing that, the replica
+ *    that is first in placement order. The losing replicas are corrupt and become garbage. The
+ *    majority also decides whether the record uses larder's or minikeyvalue's file names (the
+ *    naming scheme).
  * 4. The object is unlinked if any of its replicas is marked as unlinked.
  * 5. Replica locations are listed in placement order. The object is under-replicated if they are on
  *    fewer volumes than --replicas.
@@ -35,9 +37,10 @@
  *   and the earlier record does not apply to it.
  *
  * The last rule has a limitation. Moving a replica creates a new file. If all replicas of a
- * generation 0 object were moved after the backup, it is mistaken for a new object, and the earlier
- * index's unlinked state is ignored. WebDAV volumes do not record that state either, so an unlinked
- * object on them becomes live again.
+ * generation 0 object were moved after the backup, the object is mistaken for a new one, and its
+ * unlinked state in the earlier index is ignored. Only the marks on its replicas then show that it
+ * was unlinked. WebDAV volumes cannot store those marks, so an unlinked object on them becomes live
+ * again.
  */
 #ifndef LARDER_TOOLS_RESOLVE_H
 #define LARDER_TOOLS_RESOLVE_H
@@ -57,8 +60,8 @@ struct resolve_options {
     const struct inventory *inventory; /* The inventory, which must outlive the resolver. */
     unsigned subvolumes;
     unsigned replicas; /* The number of replicas that each object should have. */
-    /* The Unix time at which the earlier index was saved. If it is 0, generation 0 is never treated
-     * as reused. */
+    /* The Unix time at which the earlier index was saved. If it is 0, the rule above that treats a
+     * newer generation 0 file as a new object does not apply. */
     uint64_t index_ms;
 };
 

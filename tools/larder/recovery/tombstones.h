@@ -1,6 +1,7 @@
 /*
- * Reads the tombstones on one disk of a volume. A disk may have a tombstone for every key that was
- * ever deleted, so they are processed one at a time as the response arrives.
+ * Reads the tombstones on one disk of a volume. A tombstone stays until all replicas of its key are
+ * gone, so a disk can accumulate any number of them. They are therefore processed one at a time as
+ * the response arrives.
  */
 #ifndef LARDER_TOOLS_TOMBSTONES_H
 #define LARDER_TOOLS_TOMBSTONES_H

@@ -171,8 +171,9 @@ enum status topology_require_all(struct topology *topology, struct client *clien
 }
 
 /*
- * Masters with an outdated shard list would take over the keys of any shard that joined later. Two
- * cases are harmless:
+ * The masters' shard list must not be older than the list on the volumes. Otherwise, the masters
+ * would take over the keys of any shard that joined later. The check allows two harmless
+ * exceptions:
  *
  * - The volumes' list is one version ahead, but has the same number of shards. No shard has been
  *   added or removed, and the masters will create that version themselves.
@@ -237,8 +238,9 @@ static enum status send_heartbeats(struct topology *topology, const struct shard
     return st;
 }
 
-/* Returns a new incarnation for this shard. It is the current time, unless a report shows that the
- * shard has already used that number or a higher one. */
+/* Returns a new incarnation for this shard. An incarnation is a number that must increase whenever
+ * the shard's index is replaced. The result is the current time in milliseconds, or one more than
+ * the shard's highest known incarnation if that is higher. */
 static uint64_t next_incarnation(const struct topology *topology)
 {
     uint64_t incarnation = loop_wall_ms();

@@ -39,7 +39,8 @@ enum status topology_check(const struct topology *topology,
 /* Returns a shard's report, or NULL if the shard does not exist or did not respond. */
 const struct shard_report *topology_report(const struct topology *topology, unsigned shard);
 /* Returns the report of the best shard to get the volume list from. It prefers shards that are up
- * to date, and among those the first shard. Returns NULL if no shard responded. */
+ * to date, and among those the one that maintains the list (shard_map_first()). Returns NULL if no
+ * shard responded. */
 const struct shard_report *topology_best_source(const struct topology *topology);
 
 /* Returns whether the shard responded and its index is up to date. */
@@ -48,13 +49,14 @@ static inline bool topology_is_current(const struct shard_report *report)
     return report->map && !report->stale && report->map->state == SHARD_NORMAL;
 }
 
-/* Turns topology->map into the map of `shard`, whose new index has the ID `id`. The map is
- * SHARD_STALE until topology_announce() succeeds. */
+/* Makes this command act as `shard`, whose new index has the ID `id`. From then on, topology->map
+ * is that shard's own map, to be stored in the new index. Its state is SHARD_STALE until
+ * topology_announce() succeeds. */
 void topology_act_as(struct topology *topology, unsigned shard, const char *id);
 /* Tells all other shards that this shard has a new index, so that they reject its old index from
- * then on. Their responses show how far any move of keys had got, and so which keys the shard owns.
- * This function stores that in the map, and sets its state to SHARD_NORMAL. Call topology_act_as()
- * first. Prints an error on failure. */
+ * then on. Their responses show how far any move of keys had got, which determines the keys that
+ * this shard owns. This function stores the progress of the move in the map, and sets the map's
+ * state to SHARD_NORMAL. Call topology_act_as() first. Prints an error on failure. */
 enum status topology_announce(struct topology *topology) MUST_CHECK;
 
 #endif
