@@ -25,6 +25,12 @@ class TruncatedTest(S3Test):
         minikeyvalue.write_index(c.path("index"), {KEY: record})
         return c, places, paths
 
+    def test_an_empty_object_without_an_md5_is_not_truncated(self):
+        c = self.new_cluster(volumes=1, master_options=["--no-md5sum"])
+        self.expect(c.request("PUT", "/empty", b"", headers={"Larder-Empty": "1"}), 201)
+        done = c.larder("verify", "--deep")
+        self.assertEqual(done.returncode, 0, done.stdout)
+
     def start(self, c):
         start(c)
         poll("the master trusts its index", 30 * SLOW, lambda: c.get("/absent").status == 404)

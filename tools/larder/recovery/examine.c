@@ -331,7 +331,8 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     *exists = copy.exists || (file->has_expected && file->expected != file->size);
     if (copy.exists) {
         file->size = copy.size;
-        file->has_expected = false;
+        /* If the size still matches the attribute, that proves an empty file to be intact. */
+        file->has_expected = file->has_expected && file->expected == copy.size;
         memcpy(file->md5, copy.md5, sizeof file->md5);
     }
     return ST_OK;
