@@ -67,9 +67,14 @@ enum status swap_sync_files(const char *dir) MUST_CHECK;
  * directory become durable. */
 enum status swap_sync_parent(const char *path) MUST_CHECK;
 
-/* Renames `dir` to `old`, and `path` to `dir`. `old` must not exist, and all three must be on one
- * file system. `dir` is replaced atomically if the file system can exchange two names. On failure,
- * restores the original names, sets errno and returns false. This function does not sync. */
+/*
+ * Replaces the directory `dir` with the new directory `path`, and keeps the previous one under the
+ * name `old`. `old` must not exist, and all three must be on one file system.
+ *
+ * The replacement is atomic if the file system can exchange two names. Otherwise, `dir` does not
+ * exist for a moment. On failure, restores the original names, sets errno and returns false. This
+ * function does not sync.
+ */
 bool swap_exchange(const char *dir, const char *path, const char *old) MUST_CHECK;
 
 #endif

@@ -27,7 +27,9 @@ struct copy_spec {
     size_t source_count;
     const char *const *targets; /* The locations to write to. */
     size_t target_count;
-    uint64_t length; /* The object's length, if known, which determines the timeout. */
+    /* The object's length, or 0 if it is unknown. The targets may fetch a large object directly
+     * from a source, and its length then determines the timeout. */
+    uint64_t length;
     /* Called once. ST_OK means that at least one target has a durable replica, and stored[i] is
      * true for each target that does. `bytes` is the object's length. */
     void (*done)(void *arg, enum status st, const bool *stored, uint64_t bytes);

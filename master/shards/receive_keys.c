@@ -1,7 +1,9 @@
 /*
- * Handles PUT /admin/take, which delivers a batch of keys from a source shard. The entries and the
- * position at the end of the batch are committed in one synced write. That write alone makes this
- * shard the owner of the keys.
+ * Handles PUT /admin/take, which delivers a batch of keys from a source shard.
+ *
+ * One synced write commits both the batch's index entries and the new position, which records how
+ * far the move from that source has got (shard_map.h). This shard owns the keys as soon as that
+ * write is committed.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +19,9 @@ struct batch {
     struct master *master;
     struct http_request *req;
     uint64_t number, source_incarnation, dest_incarnation;
-    uint64_t after; /* the source's newest event number when it sent the batch */
+    /* The number of the source's newest event when it sent the batch. A watch delivers the source's
+     * events up to this number before any later event of this shard (merged_watch.h). */
+    uint64_t after;
     unsigned source, self;
     char begin[SHARD_POSITION], end[SHARD_POSITION];
     struct buf ops;
@@ -58,8 +62,9 @@ static enum status parse(struct batch *batch, const struct buf *body)
     return buf_ok(&batch->ops) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* Accepts the batch only if it is the next one from its source. Applying a duplicate or late batch
- * would undo what clients have written since. */
+/* Applies the batch only if it is the next one from its source. Applying a duplicate or late batch
+ * would undo what clients have written since. A duplicate of the latest batch succeeds without
+ * changing anything, and any other batch is refused. */
 static enum status decide(void *arg, struct shard_map *map, struct index_change *change)
 {
     struct batch *batch = arg;

@@ -46,9 +46,13 @@ static enum status write_id(int dir_fd, const char *file, const char *id)
     return durable_write(dir_fd, file, line, sizeof line);
 }
 
-/* Records that cannot be read do not match an `id`. Files that are not named after a subvolume are
- * skipped, because a process that was killed while writing a record leaves a temporary file with
- * the same identity. */
+/*
+ * If `id` is not NULL, a record that cannot be read does not match.
+ *
+ * Files that are not named after a subvolume are skipped. A process that is killed while writing a
+ * record leaves a temporary file, which would otherwise look like the record of a second subvolume
+ * with the same identity.
+ */
 bool identity_is_recorded(const struct subvolume_home *home, const char *name, const char *id)
 {
     bool found = false;
@@ -87,10 +91,13 @@ static bool adopt(const struct subvolume_home *home, const char *name, const cha
     return st == ST_OK;
 }
 
-/* A corrupt identity, or one that the process lacks permission to read, counts as a mismatch, so
- * nothing is written to an unidentified disk. Wrong permissions are not a fault of the disk, and
- * the next check tries again. An I/O error is reported separately, because it marks the disk as
- * failed. */
+/*
+ * If .larder/id is corrupt, or the process lacks permission to read it, the result is
+ * IDENTITY_MISMATCH. Nothing is then written to the disk, and the next check tries again.
+ *
+ * Only a real I/O error gives IDENTITY_UNREADABLE, because that result marks the disk as failed.
+ * Wrong permissions also cause ST_IO, but they are not a fault of the disk.
+ */
 enum identity_result identity_check(int fd, const struct subvolume_home *home, const char *name,
                                     const char *expected, enum log_level level,
                                     char id[IDENTITY_SIZE + 1])

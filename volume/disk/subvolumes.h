@@ -1,6 +1,6 @@
 /*
- * The volume's directory, DIR, and the subvolumes in it. DIR itself is subvolume 0. It is opened
- * once at startup, and any thread may use it afterwards.
+ * Manages the volume's directory, DIR, and the subvolumes in it. DIR itself is subvolume 0. Call
+ * subvolumes_open() once at startup. Any thread may then use the struct that it returns.
  */
 #ifndef LARDER_VOLUME_SUBVOLUMES_H
 #define LARDER_VOLUME_SUBVOLUMES_H
@@ -25,12 +25,18 @@ struct subvolumes_options {
 };
 
 /*
- * Opens and locks the directory, and checks its identity and that it is writable. The subvolumes
- * count as missing until subvolumes_check(). Blocks.
+ * Opens and locks DIR, checks its identity, and checks that it is writable. The subvolumes count as
+ * missing until subvolumes_check() is called. Blocks.
  *
- * Returns ST_LOCKED if another process is using the directory, ST_FOREIGN if it is a subvolume or
- * has lost its identity, or the status of a failed system call. After a failure, nothing is left
- * open, and *error is a message that the caller frees, or NULL if memory ran out.
+ * Returns one of these errors on failure:
+ *
+ * - ST_LOCKED if another process is using DIR.
+ * - ST_FOREIGN if DIR is really an svXX directory of another volume, or if DIR/.larder/id is
+ *   corrupt or has been lost.
+ * - The status of a failed system call.
+ *
+ * After a failure, nothing is left open, and *error is a message that the caller frees, or NULL if
+ * memory ran out.
  */
 enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_options *options,
                             char **error) MUST_CHECK;

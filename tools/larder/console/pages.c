@@ -1,9 +1,11 @@
 /*
  * This file renders the console's pages as HTML.
  *
- * console.js fetches a page periodically and updates the elements that differ, matching them by tag
- * and id. An element that can appear or disappear next to a focusable one therefore needs an id.
- * Otherwise, an update could take the focus away.
+ * console.js fetches a page periodically and updates the elements that differ. It pairs old and new
+ * elements by tag and id.
+ *
+ * Give an id to any element that can appear or disappear next to a focusable element. Without one,
+ * console.js could pair the wrong elements and remove the element that has the focus.
  */
 #include "tools/larder/console/pages.h"
 

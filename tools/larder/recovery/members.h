@@ -16,8 +16,9 @@ struct option_list;
  * after the backup, and removes those that left it. Prints an error on failure. */
 enum status members_update(struct client *client, const struct option_list *without) MUST_CHECK;
 
-/* Makes inventory_probe() fail if a volume of the store is neither in the inventory nor excluded. A
- * volume that responds and holds no objects, such as a drained one, is not required. */
+/* Looks for volumes that are on the member list but not in the inventory. If there is one, a later
+ * inventory_probe() fails, unless the user has excluded that volume with --without. A volume that
+ * responds and holds no objects, such as a drained one, is not required. */
 enum status members_require(struct inventory *inventory) MUST_CHECK;
 
 #endif
