@@ -114,7 +114,7 @@ static const struct option_spec specs[] = {
     {"credentials", 0, OPTION_TEXT, &parsed.credentials, 0, 0, NULL, "FILE",
      "access keys and their permissions (default: open to everyone)"},
     {"secret", 0, OPTION_TEXT, &parsed.secret, 0, 0, NULL, "FILE",
-     "cluster secret, used to sign requests to volumes"},
+     "cluster secret, used to sign requests between servers"},
 };
 static const struct option_program program = {
     .name = "larder-master",
@@ -222,10 +222,13 @@ static bool read_etcd_address(char *text)
     return true;
 }
 
-/* Builds `fallback_url` from --fallback. The URL is stored separately because shards compare the
- * option as it was typed. A redirect appends the key to the URL, and keys start with a slash, so
- * trailing slashes are removed. If the URL has a query, they are part of that query and are
- * kept. */
+/*
+ * Builds `fallback_url` from --fallback. The option itself is kept too, because shards compare it
+ * as it was typed.
+ *
+ * Trailing slashes are removed, because a redirect appends the key, which starts with a slash. If
+ * the URL has a query, trailing slashes belong to the query and are kept.
+ */
 static bool read_fallback(struct config *config)
 {
     struct address address;

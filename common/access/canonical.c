@@ -1,7 +1,8 @@
 /*
  * Builds the canonical text of a request, which is what an S3 signature covers. Two requests that
- * mean different things to a handler must never have the same canonical text, or a signature for
- * one would be valid for the other.
+ * mean different things to a handler must not have the same canonical text, or a signature for one
+ * would be valid for the other. canonical_v2() makes an exception for an '&' in the value of a
+ * response- parameter.
  */
 #include "common/access/canonical.h"
 
@@ -45,8 +46,9 @@ bool canonical_list_has(const char *names, const char *name)
  * Writes a name or value with canonical percent-encoding, followed by a NUL. Returns the position
  * after the NUL, or NULL if an escape is invalid.
  *
- * An unnecessary escape in a name, such as %61 for 'a', counts as invalid too. The signature would
- * still match, but the handler would miss the parameter, because key_query() does not decode names.
+ * An unnecessary escape in a name, such as %61 for 'a', counts as invalid too. Otherwise, anyone
+ * could hide a signed parameter from the handler by escaping its name: key_query() does not decode
+ * names, but the signature would still match.
  */
 static char *recode(char *to, const char *from, const char *end, bool is_name)
 {
@@ -170,9 +172,9 @@ static void add_decoded(struct buf *out, const char *value)
         buf_add(out, bytes, (size_t)len);
 }
 
-/* Returns the x-amz- header whose name follows `after` in sorted order, or NULL if there is none.
- * `first` is the result of searching an earlier array, or NULL. It is returned unless `headers` has
- * a name that follows `after` and sorts before the name of `first`. */
+/* Returns the x-amz- header whose name is the next after `after` in sorted order, or NULL if there
+ * is none. The candidates are the entries of `headers`, and `first` unless it is NULL. `first` wins
+ * a tie. To search two arrays, pass the result for one as `first` for the other. */
 static const struct http_header *first_amz(const struct http_header *first,
                                            const struct http_header *headers, size_t count,
                                            const char *after)

@@ -13,8 +13,8 @@ struct buf;
  * Appends the canonical request of version 4. `names` lists the signed headers, separated by ';'.
  * If `as_sent` is set, the path and query are not normalized, which is how curl 7 signs them.
  *
- * Returns ST_BAD_REQUEST for an invalid escape, or for more than 100 parameters or names. May also
- * return ST_NO_MEMORY.
+ * Returns ST_BAD_REQUEST for an invalid escape, for more than 100 parameters or names, or if the
+ * signed headers make the text too long. May also return ST_NO_MEMORY.
  */
 enum status canonical_v4(struct buf *out, const struct http_head *head, const char *names,
                          const char *body_hash, bool as_sent) MUST_CHECK;

@@ -132,7 +132,7 @@ static enum status read_value(struct checksum_request *request, const char *name
     enum status st = read_algorithm(&value.algorithm, name, why);
     if (st)
         return st;
-    *why = "an x-amz-checksum- header is not a checksum of its algorithm in base64";
+    *why = "an x-amz-checksum- value is not base64, or has the wrong length for its algorithm";
     if (text && !checksum_parse(&value, value.algorithm, text, strlen(text)))
         return ST_CHECKSUM;
     *why = "the request has more than one x-amz-checksum- value; send only one";

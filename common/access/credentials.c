@@ -82,7 +82,7 @@ bool account_may_see(const struct account *a, const char *prefix, size_t len)
     return !a || has_prefix(a, prefix, len, true);
 }
 
-/* --- Parsing the file. Functions that return a const string return an error, or NULL. --- */
+/* --- Parsing the file. A `const char *` result is an error message, or NULL on success. --- */
 
 /* Returns the next word, terminated in place, and advances *at. Returns "" at the end of the
  * line. */

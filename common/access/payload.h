@@ -32,9 +32,9 @@ enum status payload_new(struct payload **out, struct http_request *req,
 struct http_source *payload_source(struct payload *p);
 /* Returns whether reading has started. */
 bool payload_has_started(const struct payload *p) MUST_CHECK;
-/* Returns the checksum of the body, which is valid as long as the payload. A checksum from a header
- * is available immediately, although it is not yet verified. Otherwise `base64` is empty until the
- * body has ended. */
+/* Returns the checksum of the body. The pointer can be used until the payload is freed. If the
+ * client sent the checksum in a header, it is available immediately, before it has been verified.
+ * Otherwise, its `base64` member is empty until the body has ended. */
 const struct checksum_value *payload_checksum(const struct payload *p);
 /* If the sink's `end` has received ST_CHECKSUM, this may return a static message for the client
  * that explains why. Otherwise it returns NULL. */

@@ -7,10 +7,13 @@
 #include "common/format/key.h"
 #include "common/http/allow_list.h"
 
-/* The parameters that belong to a signature, and never become headers. A Content-Type parameter
- * must not become a header, because a version 2 signature does not cover the parameter. Ignoring it
- * loses nothing. If a URL was signed with a content type, S3 requires a real Content-Type header,
- * so clients send that header too. */
+/*
+ * The parameters that never become headers: those of a signature, Content-Type and Content-Length.
+ *
+ * A Content-Type parameter must not become a header, because a version 2 signature does not cover
+ * the parameter. Ignoring the parameter loses nothing: if a URL was signed with a content type, S3
+ * requires a real Content-Type header, so clients send that header too.
+ */
 static const char signature_parameters[] =
     "X-Amz-Algorithm X-Amz-Credential X-Amz-Date X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature "
     "X-Amz-Security-Token AWSAccessKeyId Expires Signature Content-Type content-type "

@@ -20,8 +20,9 @@ struct http_head;
 
 enum { SECRET_WHY = 1024 };
 
-/* The kind of server that accepts a ticket. A ticket is limited to one kind, because a path on a
- * volume server could also be a key on a master. */
+/* The kind of server that accepts a ticket. A path on a volume server could also be a key on a
+ * master. A ticket is therefore limited to one kind, so that a ticket for a file cannot be used for
+ * the key of the same name. */
 enum ticket_for { TICKET_FOR_VOLUME, TICKET_FOR_MASTER };
 
 /* Reads the secret, and makes the HTTP client sign all later requests. Call it before starting any
@@ -29,9 +30,9 @@ enum ticket_for { TICKET_FOR_VOLUME, TICKET_FOR_MASTER };
  * `why`. */
 bool secret_setup(const char *path, char why[SECRET_WHY]) MUST_CHECK;
 bool secret_is_set(void) MUST_CHECK;
-/* Checks the file during a reload, which cannot change the secret. If the file no longer holds the
- * secret in use, logs the reason and appends it to `failures` as an indented line. `path` may be
- * NULL. This function blocks. */
+/* Checks that the file at `path` still holds the secret in use. Call it during a reload, because a
+ * reload cannot change the secret. If the file differs or cannot be read, logs the reason and
+ * appends it to `failures` as an indented line. `path` may be NULL. This function blocks. */
 void secret_check_file(const char *path, struct buf *failures);
 
 /* Appends a ticket to `url`, to which `request` is being redirected. Does nothing if there is no

@@ -228,8 +228,8 @@ static enum status check_v4_header(struct check *c, char *rest)
 {
     /* curl 7 sends no x-amz-content-sha256 header, and normally signs the hash of an empty body,
      * even for an upload. That hash is therefore assumed if the header is missing. With --data,
-     * curl signs the hash of the real body instead, so the check fails. It then returns
-     * ST_BODY_SIGNED, whose message explains the workaround. */
+     * curl signs the hash of the real body instead, so the signature does not match. This function
+     * then returns ST_BODY_SIGNED, whose message explains the workaround. */
     const char *hash = http_head_header(c->head, HASH_HEADER);
     struct claim claim = {.body_hash = hash ? hash : EMPTY_HASH};
     while (rest) {

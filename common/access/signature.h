@@ -17,11 +17,11 @@
 /* The authenticated sender of a request. The struct is zero if the store has no credentials. */
 struct signer {
     struct account *account; /* The sender's account, which the caller must release. */
-    /* The signature is version 2. It covers only S3's own query parameters, so other APIs must not
-     * accept it. */
+    /* The signature is version 2, which covers only S3's own query parameters. Only the S3 endpoint
+     * may accept it. */
     bool version2;
-    /* The request uses a presigned URL. That authorizes only an S3 operation, so other APIs must
-     * not accept it. */
+    /* The request uses a presigned URL, which authorizes only an S3 operation. Only the S3 endpoint
+     * may accept it. */
     bool in_url;
     bool has_key; /* The signature is version 4, and the members below are set. */
     unsigned char key[SHA256_SIZE];

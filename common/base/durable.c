@@ -179,9 +179,9 @@ enum status swap_sync_parent(const char *path)
     return st;
 }
 
-/* Some file systems do not support RENAME_EXCHANGE. The fallback uses two renames, and `dir` does
- * not exist between them. A crash at that point leaves the directories under the names `old` and
- * `path`. */
+/* Some file systems do not support RENAME_EXCHANGE, so the fallback uses two renames. A crash
+ * between the two leaves the old directory at `old`, the new one at `path`, and nothing at
+ * `dir`. */
 bool swap_exchange(const char *dir, const char *path, const char *old)
 {
     bool exchanged = renameat2(AT_FDCWD, path, AT_FDCWD, dir, RENAME_EXCHANGE) == 0;

@@ -88,8 +88,8 @@ static bool explain_read_only(const struct diagnosis *d, const char *path)
     return true;
 }
 
-/* Explains why stat() of the directory has failed with errno `err`. `visible` is the longest
- * leading part of the path that can be examined. */
+/* Explains why stat() of the directory has failed with errno `err`. It looks for the cause in the
+ * longest leading part of the path for which stat() succeeds. */
 static bool explain_absent(const struct diagnosis *d, int err)
 {
     char visible[PATH_MAX], copy[PATH_MAX], user[USER_SIZE];

@@ -12,9 +12,11 @@
  * The callback rule applies to all of larder: a function that takes a completion callback never
  * calls it before returning. Even an immediate result goes through the loop, for example with
  * loop_post(). The caller can therefore keep using its state after the call, and callbacks do not
- * nest. The only exceptions are functions on hot paths whose names end in `_eager`. They may call
- * the callback before they return. A few functions in master/shards also do so if they cannot
- * allocate their own state, and their comments say that.
+ * nest. Two kinds of functions may call the callback before they return:
+ *
+ * - Functions on hot paths whose names end in `_eager`.
+ * - A few functions in master/shards, if they cannot allocate their own state. Their comments say
+ *   so.
  */
 #ifndef LARDER_COMMON_LOOP_H
 #define LARDER_COMMON_LOOP_H

@@ -110,8 +110,9 @@ enum status md5_finish(struct md5 *md5, unsigned char digest[MD5_SIZE])
 
 /* --- Digests in one call --- */
 
-/* Placement computes several short digests per request. A new context for each would be slower, and
- * all threads would contend for the algorithm's reference count, so each thread reuses one. */
+/* Each thread reuses one OpenSSL context, because choosing the volumes for a key (placement.c)
+ * takes several short digests. A new context for each digest would be slower, and all threads would
+ * contend for the algorithm's reference count. */
 static pthread_key_t context_key;
 static bool has_context_key;
 

@@ -7,7 +7,8 @@
  * quoted. The file may be UTF-8 or UTF-16, with any kind of line ending.
  *
  * A '#' starts a comment at the beginning of a line, or after a value and white space. To put a
- * comment after a directory name, quote the name. Otherwise the '#' counts as part of the name.
+ * comment after a directory name, quote the name. Otherwise the comment counts as part of the name,
+ * and the line is refused unless a directory of that name exists.
  *
  * The parser keeps global state, so use it only at startup, before other threads exist.
  */

@@ -52,8 +52,9 @@ static bool start_thread(struct pool *pool)
     return true;
 }
 
-/* Releases the lock, and wakes or starts a thread if a job is waiting and `waking` is not set.
- * The signal is sent after the unlock, because the woken thread would only block on the lock. */
+/* Releases the lock, and wakes or starts a thread if a job is waiting and `waking` is not set. The
+ * signal is sent after the unlock, because the woken thread would otherwise block on the lock at
+ * once. */
 static void unlock_and_wake(struct pool *pool)
 {
     bool needed = pool->first && !pool->waking;

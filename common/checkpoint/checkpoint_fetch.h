@@ -44,8 +44,8 @@ struct checkpoint_fetch {
  * - ST_NO_MEMORY.
  * - An error from the reader's sink or from the `restart` callback.
  *
- * Except for an error from the sink, a message is appended to `why`, which may be NULL. Nothing is
- * logged.
+ * On failure, a message is appended to `why`, which may be NULL. If the sink failed or the reader
+ * ran out of memory, the caller must supply the message instead. Nothing is logged.
  */
 enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *why) MUST_CHECK;
 

@@ -224,7 +224,8 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
     if (load->kind == CHECKPOINT_LOAD_RESTORE && is_dropped_by_restore(key, key_len))
         return ST_OK;
     if (key_len == strlen(INDEX_STORE) && memcmp(key, INDEX_STORE, key_len) == 0)
-        /* The backup has the store's ID, so put_restore_entries() must not write one. */
+        /* The backup has an INDEX_STORE entry. Clearing this field keeps put_restore_entries() from
+         * overwriting that entry. */
         load->head.store[0] = '\0';
     return put(load, key, key_len, value, value_len);
 }
@@ -296,9 +297,9 @@ static enum status verify(struct checkpoint_load *load, struct buf *why)
     return st;
 }
 
-/* Once the new index has been verified, checkpoint_load_free() keeps it even if a later step fails,
- * because it may have taken hours to build. The next load or the next start of a master still
- * removes it. */
+/* If the sync or the swap fails, checkpoint_load_free() does not remove the new index, which is
+ * verified and may have taken hours to build. The directory stays until the next load or the next
+ * start of a master. */
 enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why)
 {
     enum status st = load->kind == CHECKPOINT_LOAD_RESTORE ? put_restore_entries(load) : ST_OK;
@@ -386,7 +387,8 @@ static bool is_locked(const char *dir)
  * another process has locked DIR, a load may still be running, so the function changes nothing and
  * returns ST_LOCKED. Otherwise there are three cases:
  *
- * - If `fresh` exists without `old`, a load was killed. `fresh` is removed.
+ * - If `fresh` exists without `old`, it is removed. It is either an unused new index, or the old
+ *   index after a swap was interrupted just after exchanging the two names.
  * - If `old` and DIR both exist, a swap was completed. `old` is removed.
  * - If `old` exists without DIR, a swap was interrupted. `old` is moved back to DIR, and `fresh` is
  *   removed because it cannot be assumed to be complete.

@@ -4,7 +4,8 @@
  * verified and synced, it replaces DIR. A crash at any point leaves either the old or the new index
  * intact.
  *
- * All functions block. On failure, those that take `why` store a message in it, unless it is NULL.
+ * All functions block. On failure, those that take `why` store a message in it, unless `why` is
+ * NULL. There may be no message for ST_NO_MEMORY.
  */
 #ifndef LARDER_COMMON_CHECKPOINT_LOAD_H
 #define LARDER_COMMON_CHECKPOINT_LOAD_H
@@ -22,8 +23,9 @@ struct checkpoint_load;
 enum checkpoint_load_kind {
     /* Copies every entry unchanged, so that a master can continue from the state of another. */
     CHECKPOINT_LOAD_COPY,
-    /* Restores a backup, so later changes are lost. The index gets a new ID and is marked as
-     * restored (INDEX_RESTORED). Its sequence numbers start above any that were used before. */
+    /* Restores a backup. Changes made after the backup are lost. The index gets a new ID and is
+     * marked as restored (INDEX_RESTORED). Its sequence numbers start above any that were used
+     * before. */
     CHECKPOINT_LOAD_RESTORE
 };
 

@@ -25,8 +25,10 @@ enum {
 
 /* Without flags, an address has the form "[SCHEME://]HOST[:PORT][/]". */
 enum address_flags {
-    ADDRESS_PATH = 1,       /* Allows a path. */
-    ADDRESS_ANY_SCHEME = 2, /* Allows any scheme, instead of only that of url_scheme(). */
+    ADDRESS_PATH = 1, /* Allows a path. */
+    /* Allows any scheme. Without this flag, a scheme must be https if the process uses TLS, and
+     * http otherwise. */
+    ADDRESS_ANY_SCHEME = 2,
     ADDRESS_EXTRAS = 4,     /* Allows a user name, a password, a query and a fragment. */
     ADDRESS_STRICT_HOST = 8 /* Rejects hosts that the resolver accepts but libcurl does not. */
 };

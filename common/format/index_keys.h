@@ -32,13 +32,15 @@
 #define INDEX_OWNING   "!mowning"   /* When the first epoch began, in Unix milliseconds. */
 /* The --volumes list, saved when larder first opened an index from minikeyvalue or from an early
  * release. Those indexes do not record their volumes; see index_listed(). */
-#define INDEX_LISTED   "!mlisted"
-#define INDEX_CLUSTER  "!mcluster"  /* Present if the index has followed a cluster's log. */
-#define INDEX_SYNCED   "!msynced"   /* In a cluster, the last sequence number that is on disk. */
-#define INDEX_RESTORED "!mrestored" /* Present until the index is reconciled with the volumes. */
+#define INDEX_LISTED  "!mlisted"
+#define INDEX_CLUSTER "!mcluster" /* Present if the index has followed a cluster's log. */
+#define INDEX_SYNCED  "!msynced"  /* In a cluster, the last sequence number that is on disk. */
+/* Present if the index may not match the volumes, for example after a restore. It is removed once
+ * they are reconciled. */
+#define INDEX_RESTORED "!mrestored"
 
-/* The value of INDEX_RESTORED if the index turned out to be an outdated copy. An index that was
- * restored from a backup has the backup's details there instead. */
+/* The value of INDEX_RESTORED if the index turned out to be an outdated copy. larder-files(5),
+ * 'Index', lists the other values. */
 #define INDEX_OUTDATED "{}"
 
 /* An empty entry that sorts after all internal entries and before the keys of objects. It gives a

@@ -108,7 +108,8 @@ static void set_limits(void)
 
 /* Converts an error message to a status, because LevelDB's C interface reports errors only as text.
  * The text comes from LevelDB's util/status.cc and from strerror(). A full disk is tested first,
- * because its message starts with "IO error" and could also match one of the later tests. */
+ * because a message such as "IO error: lock PATH: No space left on device" would also match a later
+ * test. */
 static enum status status_of_text(const char *text)
 {
     if (strstr(text, "No space left") || strstr(text, "Disk quota"))
@@ -327,8 +328,8 @@ void ldb_batch_delete(struct ldb_batch *batch, const void *key, size_t key_len)
 enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char **error)
 {
     char *text = NULL;
-    /* A deliberate bug for the fault tests (planted.h) omits the sync. It is here because every
-     * change of the index passes through this function. */
+    /* The fault tests can turn on a deliberate bug that omits the sync (planted.h). The bug is in
+     * this function because every change of the index passes through it. */
     bool synced = sync && !planted("skip-index-sync");
     leveldb_write(db->db, synced ? db->write_sync : db->write, unwrap_batch(batch), &text);
     return convert_error(text, error);

@@ -24,7 +24,8 @@ enum { META_TYPE_MAX = 255, META_ETAG = 44 };
 struct meta {
     uint64_t size;
     uint64_t time_ms; /* When the object was stored, in Unix milliseconds. */
-    /* "Name: value" lines for the type, stored headers and checksum. Never NULL. */
+    /* The Content-Type, the other stored headers and the S3 checksum, as "Name: value" lines. Never
+     * NULL. */
     const char *headers;
 };
 

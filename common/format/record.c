@@ -14,10 +14,14 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 
-/* A transition that is not in the table is a bug, and continuing would write it to the index. Every
- * state except ABSENT can lead to itself, when a version is replaced or only the work changes. A
- * key that has a version never becomes PENDING, because readers see the old version until the new
- * one is complete. */
+/*
+ * A transition that is not in the table is a bug. The assertion stops the process before the wrong
+ * state reaches the index.
+ *
+ * Every state except ABSENT can lead to itself, when a version is replaced or only the work
+ * changes. A key that has a version never becomes PENDING, because readers see the old version
+ * until the new one is complete.
+ */
 void record_move(struct record *rec, enum key_state to)
 {
     static const bool moves[5][5] = {
@@ -289,7 +293,8 @@ enum status record_mark_deleted(struct record *rec)
     rec->under_replicated = rec->suspect = false;
     rec->since = 0;
     for (size_t i = 0; i < rec->garbage.count; i++)
-        rec->garbage.list[i].due = 0; /* Deleted objects get no grace period. */
+        /* The files of a deleted key are not kept for readers (--grace). */
+        rec->garbage.list[i].due = 0;
     return st;
 }
 

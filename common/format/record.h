@@ -1,6 +1,6 @@
 /*
- * A record is what the index stores about one key. It consists of two entries (larder-files(5),
- * 'Records'):
+ * A record is what the index stores about one key. It consists of up to two entries
+ * (larder-files(5), 'Records'). KEY stands for the key itself, such as "/a.jpg".
  *
  * - The entry KEY describes the current version of the object. It uses minikeyvalue's format (the
  *   first line below) if possible, and otherwise larder's own:
@@ -8,9 +8,9 @@
  *     [DELETED][HASH<32 hex digits>]place,place,...
  *     L1 STATE GENERATION NAMING MD5 place,place,...
  *
- * - The entry "!w" KEY describes the key's "work": garbage to remove, a tombstone, or replicas to
- *   repair. It exists only while there is work, so the janitor can find all work by scanning that
- *   prefix.
+ * - The entry "!w" KEY, such as "!w/a.jpg", describes the key's "work": garbage to remove, a
+ *   tombstone, or replicas to repair. It exists only while there is work, so the janitor can find
+ *   all work by scanning the prefix "!w".
  *
  * A "place" is a replica location: a volume server and one of its disks. A "generation" is the
  * number of a version. A "tombstone" records that all generations up to a given one are deleted.
@@ -80,7 +80,9 @@ struct bad_replicas {
     /* The file is absent. A file for which the volume reports a different MD5 is not this version,
      * and also counts as missing. */
     uint64_t missing;
-    uint64_t corrupt; /* The file has the wrong size or content, but may still be served. */
+    /* The file has the wrong size or content. Readers are sent to it only if no other replica is
+     * available. */
+    uint64_t corrupt;
 };
 
 struct record {
@@ -97,8 +99,8 @@ struct record {
     bool has_tombstone;
     char **holders; /* The locations that have an up-to-date tombstone file. */
     size_t holder_count;
-    /* The locations that may have a tombstone file, possibly an outdated one. They are asked to
-     * remove it before the record is deleted. */
+    /* The locations that may have a tombstone file, possibly an outdated one. Once all garbage is
+     * gone, the master asks these locations and the holders to remove the file. */
     char **maybes;
     size_t maybe_count;
     bool under_replicated; /* The object is under-replicated and needs repair. */
@@ -184,12 +186,12 @@ enum status record_set_places(struct record *rec, const char *const *places,
 /* Appends a copy of `place` to the replica locations, without checking for duplicates. On
  * ST_NO_MEMORY the list is unchanged. */
 enum status record_add_place(struct record *rec, const char *place) MUST_CHECK;
-/* Adds a file that can be removed at once to the garbage list. If the list already has this
- * generation at this location, it is unchanged. */
+/* Adds a file to the garbage list, for immediate removal. Does nothing if the list already has this
+ * generation at this location, even with a different naming. */
 enum status record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
                                const char *place) MUST_CHECK;
-/* Adds a file that must not be removed before `due` to the garbage list. If the list already has
- * this generation at this location, the later of the two times applies. */
+/* Adds a file to the garbage list, to be kept until `due`. If the list already has this generation
+ * at this location, the later of the two times applies. */
 enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
                                     const char *place, uint64_t due) MUST_CHECK;
 /*
@@ -213,7 +215,8 @@ void record_drop_holder(struct record *rec, const char *place);
  * maybe. */
 enum status record_add_maybe(struct record *rec, const char *place) MUST_CHECK;
 
-/* Returns the bit that stands for `place` in struct bad_replicas, or 0 if the record lacks it. */
+/* Returns the bit that stands for `place` in struct bad_replicas, or 0 if the record has no replica
+ * there. */
 uint64_t record_place_bit(const struct record *rec, const char *place);
 /* Returns the bits of all replicas that are missing or corrupt. */
 uint64_t record_bad_bits(const struct record *rec);

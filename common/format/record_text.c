@@ -6,8 +6,8 @@
  * the next write of that record would lose a replica or some work for good.
  *
  * Encoding uses minikeyvalue's format whenever possible, so that minikeyvalue can take over the
- * index. A record always has the same encoding, because the masters of a cluster compare their
- * indexes byte by byte.
+ * index. Equal records must always produce the same bytes, because the masters of a cluster compare
+ * their indexes byte by byte.
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -126,7 +126,7 @@ static const char *naming_text(enum naming naming)
 }
 
 /* Returns true if minikeyvalue's format can express the version. The first place must not start
- * with one of that format's markers, or it would be misread. */
+ * with "DELETED" or "HASH", which would be misread as that format's prefixes. */
 static bool fits_mkv(const struct record *rec, const struct key *key)
 {
     if (rec->generation || (rec->naming != NAMING_MKV && !name_is_same_in_both(key)))

@@ -66,8 +66,8 @@ void shard_map_begin(struct shard_map *map, uint64_t number, unsigned joins, uns
         map->shards[i].taken[0] = 0;
 }
 
-/* Shards that are in both lists keep their current entries, because only a shard's own reports may
- * update its entry. */
+/* Shards that are in both lists keep their ID, incarnation and addresses. Those are updated from
+ * each shard's own reports, and not from another shard's list. */
 void shard_map_adopt(struct shard_map *map, const struct shard_map *newer)
 {
     size_t kept = 0;
@@ -204,15 +204,16 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
 /*
  * The positions are recovered from the other shards' reports:
  *
- * - A destination sets its `taken` for each source to that source's `sent`. The batch in flight
- *   thus counts as received. The destination may have received that batch and changed its keys
- *   before it lost its index, so the source's records of those keys may be outdated.
+ * - A destination sets its `taken` for each source to that source's `sent`, so the batch in flight
+ *   counts as received. That batch must not be accepted again, because the source's records in it
+ *   may be outdated: before the destination lost its index, it may have received the batch and then
+ *   changed those keys.
  * - A source sets `given` to the lowest and `sent` to the highest `taken` of its destinations. The
  *   keys between the two, which only some destinations have received, are in flight. Destinations
  *   that are stale are ignored.
- * - If a source and all its destinations have lost their indexes, the source recovers first, and
- *   keeps the `given` from its restored index. The destinations wait until the source is no longer
- *   stale. The source thus keeps the keys that its restored index had not yet handed over.
+ * - If a source and all its destinations have lost their indexes, the source recovers first. It
+ *   uses the `given` in its restored index, so it keeps all keys from that position on. The
+ *   destinations wait until the source is no longer stale.
  */
 unsigned shard_map_recover_positions(struct shard_map *map, const struct peer_status *news)
 {

@@ -47,8 +47,8 @@ struct shard {
     char id[IDENTITY_SIZE + 1];  /* the ID of the shard's index */
     uint64_t incarnation;        /* increases when the shard's index is replaced */
     char masters[SHARD_MASTERS]; /* comma-separated addresses of the shard's masters */
-    /* How far the current move has got from the shard in this entry to the map's own shard
-     * (`self`). `self` has received the keys before this position. */
+    /* The position up to which the map's own shard (`self`) has received keys from the shard in
+     * this entry, in the current move. */
     char taken[SHARD_POSITION];
 };
 
@@ -69,9 +69,9 @@ struct shard_map {
     unsigned last;   /* the highest shard name assigned so far */
     /* The shard that is joining or leaving. One is set during a move; otherwise both are 0. */
     unsigned joins, leaves;
-    /* A time in Unix milliseconds. A file that no record refers to (an orphan) is never removed if
-     * it was created before this time, because it may belong to another store; see
-     * index_owning_ms(). */
+    /* A time in Unix milliseconds. Files that were created on the volumes before this time may
+     * belong to another store. They are therefore never removed as orphans (files that no record
+     * refers to); see index_owning_ms(). */
     uint64_t since_ms;
 
     /* The name of this shard, or 0 before it has joined. After the shard has left, `shards` no
@@ -209,9 +209,13 @@ struct peer_status {
 void peer_status_from_report(struct peer_status *news, const struct shard_report *report,
                              unsigned self);
 
-/* Recovers the positions of a shard whose index was lost. news[i] is the status of map->shards[i].
- * Returns 0 on success. Otherwise returns the name of a shard whose report is still needed; that
- * report must show the current list and this shard's new incarnation. */
+/*
+ * Recovers the positions of a shard whose index was lost. news[i] is the status of map->shards[i].
+ *
+ * Returns 0 on success. Otherwise returns the name of a shard from which a newer report is needed.
+ * Every other shard must report the current shard list and this shard's new incarnation. A shard
+ * that sends keys to this one must also not be stale.
+ */
 unsigned shard_map_recover_positions(struct shard_map *map,
                                      const struct peer_status *news) MUST_CHECK;
 

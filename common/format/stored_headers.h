@@ -44,8 +44,8 @@ bool stored_headers_is_internal(const char *name);
  * appends nothing, if the line would exceed a limit. Use buf_ok() to detect a failed allocation. */
 enum status stored_headers_add(struct buf *lines, const char *name, const char *value);
 /* Calls stored_headers_add() as a callback for http_call_each_header(). Headers that exceed a limit
- * are dropped without an error. A volume that is a plain WebDAV server, such as nginx, may send
- * more headers than larder can store. */
+ * are dropped without an error, because a plain WebDAV volume, such as nginx, may send more headers
+ * than larder can store. */
 void stored_headers_collect(void *lines, const char *name, const char *value);
 
 /* Returns the value of the first line with exactly this name, and sets *len to its length. Returns

@@ -12,8 +12,10 @@
  *   all its events have been delivered.
  * - If its number is higher, none of its events have been delivered.
  *
- * If the shard with the highest number has left, the ID ends in an item such as "4.left". An ID
- * that is just a number, such as "120", is short for "1.120".
+ * If the shard with the highest number has left, omitting it would mean that none of its events
+ * have been delivered. So the ID then ends in an item such as "4.left".
+ *
+ * An ID that is just a number, such as "120", is short for "1.120".
  *
  * These functions keep no state, and may be called from any thread.
  */

@@ -34,11 +34,15 @@ bool allow_parameter(const char *list, const struct parameter *parameter) MUST_C
  * every request. Names are not case-sensitive. */
 bool allow_header(const char *list, const struct http_header *header) MUST_CHECK;
 
-/* Checks the parameters and headers that select or restrict a change, such as versionId and
- * If-Match. Some of them must not be empty, and some must not be sent with two different values.
- * Returns the name of one that breaks its rule, or NULL if there is none. An empty value usually
- * comes from a variable that was not set, and ignoring it would change more than the client
- * intended. */
+/*
+ * Checks the parameters and headers that say what a request changes, or under which condition, such
+ * as versionId and If-Match. Returns the name of one that is ambiguous, or NULL if there is none.
+ * There are two rules, and each applies only to certain names:
+ *
+ * - The value must not be empty. An empty value usually comes from a variable that was not set, and
+ *   ignoring it would change more than the client intended.
+ * - The name must not be sent with two different values.
+ */
 const char *allow_find_ambiguous(const struct http_head *head) MUST_CHECK;
 #define ALLOW_AMBIGUOUS                                                                            \
     "'%.*s' is empty or has two different values, so nothing was changed. Send it once with a "    \

@@ -25,9 +25,9 @@ struct conditions conditions_of(const struct http_head *head);
  * Returns the status of the response: 200, 206, 304, 412 or 416. For 206, it stores the range to
  * send in *offset and *length. `etag` is the object's tag, including its quotes.
  *
- * A malformed date or range is not an error. The header is ignored, except that a malformed
- * If-Range counts as a mismatch. The client may then get the whole object although it did not need
- * it.
+ * A header with a malformed date or range is ignored, and is not an error. The exception is a
+ * malformed If-Range, which counts as a mismatch. In both cases, the client may get the whole
+ * object instead of a range or a 304.
  */
 int conditions_status(const struct conditions *conditions, const char *etag, time_t modified,
                       uint64_t size, uint64_t *offset, uint64_t *length) MUST_CHECK;

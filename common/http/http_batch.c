@@ -127,10 +127,11 @@ static void review_in(struct http_batch *batch, unsigned ms)
 }
 
 /*
- * A cancelled write must not reach the server much later, after the master has undone it. Aborting
- * the carrier resets its connection and so prevents that, but it also fails the other calls in the
- * batch. So the carrier gets GRACE_MS, and is aborted only if the server's machine has still not
- * acknowledged all of its bytes (in TCP). If no other calls remain, the carrier is aborted at once.
+ * A write that was cancelled must not reach the server much later, because the master may have
+ * undone the write by then. Aborting the carrier prevents a late arrival by resetting the
+ * connection, but it also fails the other calls in the batch. So the carrier first gets GRACE_MS to
+ * reach the server. It is then aborted only if the server's machine has not acknowledged all of its
+ * bytes (in TCP). If no other calls remain, the carrier is aborted at once.
  *
  * The carrier is also marked as not repeatable, so that the cancelled write is not resent if the
  * connection closes.

@@ -87,7 +87,7 @@ static void end_embedding(struct http_conn *conn, bool complete)
     if (!done)
         return;
     embedding->done = NULL;
-    conn->len = 0; /* `done` may free the input. */
+    conn->len = 0; /* Forget the input, because `done` may free it. */
     done(embedding->arg, embedding->response.data, complete ? embedding->response.len : 0);
 }
 
@@ -96,7 +96,7 @@ static void end_embedding(struct http_conn *conn, bool complete)
  * which may take a long time to respond.
  *
  * If a response is incomplete, the connection ends with a TCP reset (SO_LINGER with a time of 0).
- * Otherwise, an HTTP/1.0 client would mistake the end of the connection for the end of the object.
+ * An HTTP/1.0 client would mistake a normal close for the end of the object.
  */
 static void close_socket(struct http_conn *conn)
 {

@@ -71,7 +71,7 @@ struct http_output {
 };
 
 /* A request is part of its connection, and the struct is reused for the next request. The handler
- * may use it until the response is complete. */
+ * may use it until it has responded; see http_request.h. */
 struct http_request {
     struct http_conn *conn;
     struct buf bytes;      /* A copy of the head, which the parser modifies. */
@@ -121,8 +121,9 @@ struct http_conn {
     bool blocked; /* Sending must wait until `writable` fires. */
     bool reserve; /* Accepted beyond max_connections; see is_over_limit(). */
 
-    /* The unconsumed input. It is in `backlog`, except while a body is passed on directly from the
-     * server's buffer, or if the request is embedded. */
+    /* The unconsumed input. It points into `backlog`, with two exceptions. While a body is being
+     * passed directly to the sink, it points into the server's read buffer. In an embedded request,
+     * it points into the caller's bytes. */
     const char *input;
     size_t len;         /* The length of `input`. */
     size_t scanned;     /* How much of `input` has been searched for the end of the head. */

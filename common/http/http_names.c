@@ -2,8 +2,9 @@
  * Caches the addresses of host names, and resolves them in the background.
  *
  * An entry is fresh for a minute. The next use after that starts a new lookup, and returns the old
- * addresses meanwhile. If the name server fails, the old addresses stay in use, so that a DNS
- * outage does not stop a healthy store. They are dropped only if the name no longer exists.
+ * addresses meanwhile, unless they expired more than STALE_MS ago. If the name server fails, the
+ * old addresses stay in use, so that a DNS outage does not stop a healthy store. A lookup drops
+ * them only if the name no longer exists.
  *
  * Each lookup has its own thread, so one slow lookup does not delay the others. The threads are
  * detached, so that the process can exit without waiting for a name server.

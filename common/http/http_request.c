@@ -113,9 +113,9 @@ void http_body_begin(struct http_request *req)
     http_chunk_init(&req->chunk);
     req->dropped = 0;
     req->pause_ms = req->conn->server->options.body_timeout_ms;
-    /* A client that has begun to send the body is not waiting for 100 Continue. Otherwise, a client
-     * that asked for the 100 counts as waiting even if its body is empty. botocore does wait in
-     * that case, and without the 100 it misreads the next response on the connection. */
+    /* A client that asked for 100 Continue counts as waiting for it, unless it has begun to send
+     * the body. This holds even if the body is empty, because botocore waits in that case too. If
+     * botocore gets no 100, it misreads the next response on the connection. */
     req->awaits_continue = req->head.expects_continue && !req->conn->len;
 }
 

@@ -4,7 +4,8 @@
  * The handler receives a request as soon as its head (the request line and headers) has arrived.
  * The handler, or code that it starts, must respond exactly once, with http_reply(),
  * http_reply_status(), http_reply_file_eager(), http_reply_block_eager() or http_reply_end(). It
- * may do so before, while or after it reads the body. The request must not be used afterwards.
+ * may do so before, while or after it reads the body. That call makes the response "complete", even
+ * if it has not been sent yet. The request must not be used afterwards.
  *
  * All of these functions must be called on the thread of the request's event loop.
  */

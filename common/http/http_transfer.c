@@ -174,8 +174,9 @@ static void leave_libcurl(struct http_transfer *transfer)
     transfer->now.fd = -1;
 }
 
-/* Makes the connection end with a TCP reset. After a normal close, the kernel would keep sending
- * the request for minutes, and it could take effect long after the master has undone it. */
+/* Makes the connection end with a TCP reset, which discards unsent data. After a normal close, the
+ * kernel would keep sending the request for minutes. A failed write could then reach a volume
+ * server long after the master has cleaned up after it. */
 static void reset_on_close(const struct http_transfer *transfer)
 {
     const struct linger reset = {.l_onoff = 1, .l_linger = 0};
@@ -705,7 +706,7 @@ static void try_next_address(struct http_transfer *transfer)
 }
 
 /* Looks up the host and then connects, or polls again later. With a proxy, the lookup is left to
- * libcurl and the proxy, because only the proxy may be able to resolve the name. */
+ * libcurl and the proxy, because the name may be unknown on this machine. */
 static void resolve(struct http_transfer *transfer)
 {
     struct progress *now = &transfer->now;

@@ -313,10 +313,16 @@ static void move(struct join *join)
         submit(join, join->name, "moved", decide_moved);
 }
 
-/* Handles the probe of the old address. The volume has left if another identity responds there, if
- * the connection fails, or if health checks have marked it down. If the same identity responds,
- * join_probed_again() decides. A timeout or an error response proves nothing, so the request then
- * fails with 503 and the volume retries. */
+/*
+ * Handles the probe of the old address:
+ *
+ * - If another identity responds, the volume has left.
+ * - If the same identity responds, join_probed_again() decides.
+ * - If the connection fails, the volume has left.
+ * - A response timeout or a 5xx status proves nothing. The volume then counts as having left only
+ *   if health checks have marked it down. Otherwise the request fails with 503, and the volume
+ *   retries.
+ */
 static void join_probed_old(struct join *join, const struct volume_report *report, enum status st)
 {
     bool gone = st == ST_UNAVAILABLE ||

@@ -5,9 +5,11 @@
  * after a disconnection.
  *
  * Only one block is in memory at a time, so the client sets the pace. After each block, the master
- * pauses for as long as that block took, which leaves CPU time for other clients. The snapshot's
- * age is checked only between blocks, so a client that takes longer than BLOCK_MS for one block is
- * disconnected. Otherwise it could hold the snapshot forever.
+ * pauses for as long as that block took, which leaves CPU time for other clients.
+ *
+ * A snapshot has a maximum age (snapshots.h), which is checked only between blocks. A client that
+ * stalls within a block could therefore hold the snapshot forever. To prevent that, the master
+ * disconnects a client that takes longer than BLOCK_MS for one block.
  *
  * The steps are:
  *

@@ -53,9 +53,9 @@ static void add_encoded(struct buf *out, const char *key, size_t len)
     buf_addc(out, '"');
 }
 
-/* Appends an array of replica locations, without JSON escaping. That relies on
- * address_volume_name(), which rejects quotes and backslashes in volume names. The record decoder
- * does not check for them. */
+/* Appends an array of replica locations. They need no JSON escaping, because address_volume_name()
+ * rejects volume names with double quotes or backslashes. That is the only check: the record
+ * decoder accepts those characters. */
 static void add_strings(struct buf *out, const char *name, char *const *list, size_t count)
 {
     buf_addf(out, ",\"%s\":[", name);
@@ -284,7 +284,8 @@ void keys_start(struct worker *worker, struct http_request *req)
     else if (!keys->pager.local || !http_request_has(req, "restored"))
         pager_start(&keys->pager);
     /* With ?own&restored, the caller reads a restored index in order to repair it. Submit the job
-     * directly, because pager_start() would wait for the index to be trusted. */
+     * directly, because on a shard, pager_start() does not read an index that is marked as
+     * restored. */
     else if (!pool_submit(worker->master->pool, pager_job(&keys->pager)))
         keys_send(keys, ST_BUSY, NULL);
 }

@@ -106,7 +106,7 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
         return ST_CONFLICT;
     facts->draining = member->action == ACTION_DRAIN;
     facts->removed = member->action == ACTION_REMOVE || member->action == ACTION_REMOVE_LOST;
-    if (facts->removed) /* Release the address for use by another volume. */
+    if (facts->removed) /* If the volume has moved, forget its new address. */
         memcpy(facts->address, member->name, sizeof facts->address);
     return ST_OK;
 }
@@ -461,8 +461,9 @@ static void member_recorded(void *arg, enum status st)
         health_of_draining(master->volumes, master->config->replicas, &health);
     if (member->disk && volumes_keeping(master->volumes) <= master->config->replicas)
         member_finish(member, ST_OK,
-                      "the disk is given up, but every other volume already has a replica of its "
-                      "objects. Replace the disk as larder-runbooks(7) describes, or add a volume");
+                      "the disk is given up, but its objects cannot be re-replicated: every other "
+                      "volume already has a replica. Replace the disk as larder-runbooks(7) "
+                      "describes, or add a volume");
     else if (health.count)
         member_finish(member, ST_OK, "%s\nBut %s. %s", done[member->action].text,
                       health.list[0].what, health.list[0].advice);

@@ -65,9 +65,9 @@ static void reconcile_finish(struct reconcile *reconcile, enum status st, const 
 /*
  * --- The lease ---
  *
- * Only one repair may run at a time. A second repair would mistake the records that the first one
- * has stored for errors. Clients can write again after the first repair's ?end, and the second
- * repair would mistake their writes for errors too.
+ * Only one repair may run at a time. A second repair would see the first one's changes to the
+ * records, and would treat them as errors. Clients can write again after the first repair's ?end,
+ * and the second repair would treat their writes as errors too.
  *
  * A repair identifies itself in the Larder-Repair header, and holds the lease until ?end, ?leave or
  * a timeout. The lease is kept in memory only, so after a restart it goes to the first repair that
@@ -150,9 +150,10 @@ static void note_busy(void *arg, const char *volume, const struct epoch *owner U
         (void)snprintf(reconcile->busy, sizeof reconcile->busy, "%s", volume);
 }
 
-/* Collects the epochs that last owned the disks. ?begin records that the index has all changes of
- * those epochs, which allows this master to claim their disks later. That is true once the repair
- * ends, because the repair reads the files only after the epochs were collected. */
+/* Collects the epochs that last owned the disks. This master may claim a disk only if its index has
+ * all changes that the disk's owner made. So ?begin records in the index that it has all changes of
+ * the collected epochs. The repair makes that statement true by the time it ends, because it reads
+ * the volumes' files after the epochs were collected. */
 static void note_owner(void *arg, const char *volume UNUSED, const struct epoch *owner,
                        bool active UNUSED)
 {
@@ -313,7 +314,7 @@ static void reconcile_committed(void *arg, enum status st)
     struct reconcile *reconcile = arg;
     const struct master *master = reconcile->worker->master;
     /* The repair has ended. Restored records may refer to volumes that have since been drained or
-     * lost, so a sweep is needed. */
+     * lost, so start a scan of the index that finds those records (sweep.h). */
     if (!st && !index_restored(master->index)) {
         volumes_will_be_claimed(master->volumes); /* Writes wait until the disks are claimed. */
         janitor_request_sweep(master->janitor);

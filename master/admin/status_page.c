@@ -44,8 +44,9 @@ static struct http_server_stats sum_http_stats(const struct master *master)
 
 /* --- Capacity and the total size of objects --- */
 
-/* The mean object size is reliable if the sample has at least SAMPLE objects, or at least
- * 1/SAMPLE_PART of all replicas. At most DEVICES file systems are checked for duplicates. */
+/* measure_capacity() estimates the mean object size from a sample. The sample must have at least
+ * SAMPLE objects, or at least 1/SAMPLE_PART of all replicas. is_counted() remembers at most DEVICES
+ * file systems. */
 enum { SAMPLE = 10000, SAMPLE_PART = 10, DEVICES = 4096 };
 
 struct capacity {

@@ -91,8 +91,8 @@ static void copy_object_found(void *arg, enum status st)
                                      .failure = &copy->failure};
     if (st == ST_UNAVAILABLE)
         copy->failure = READER_UNAVAILABLE;
-    /* Some clients send the MD5 of every request body. The body of a copy is empty, so that MD5 is
-     * ignored. */
+    /* Some clients send a Content-MD5 with every request. The body of a copy request is empty, so
+     * ignore the MD5 of an empty body, and expect the original's MD5 instead. */
     if (!copy->put.md5[0] || !strcmp(copy->put.md5, MD5_OF_EMPTY))
         memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
     copy->put.original = &copy->original;

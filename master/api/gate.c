@@ -70,8 +70,8 @@ static bool read_sequence(const struct master *master, const char *text, uint64_
     return valid;
 }
 
-/* Does nothing for a read, whose header read_now() added before the read ran. A sequence number
- * taken now could be newer than the data that the read returned. */
+/* Does nothing for a read, because read_now() adds the header before the read runs. A sequence
+ * number taken now could be newer than the data that the read returned. */
 void gate_responding(const struct master *master, struct http_request *req)
 {
     if (master->cluster && !is_read(req))

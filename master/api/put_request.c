@@ -142,7 +142,8 @@ static enum status verify_body(struct put_request *put)
     return digests_check(put->digests);
 }
 
-/* The HTTP server reports ST_CHECKSUM if the body has a digest in a trailer. */
+/* `received` is ST_CHECKSUM if the HTTP server refused the body because its digest came in a
+ * trailer, too late to be verified. */
 static void body_ended(void *arg, enum status received)
 {
     struct put_request *put = arg;

@@ -7,7 +7,7 @@
  * - PUT creates an empty object under an internal key.
  * - POST flags the key as suspect, so that its replicas are checked.
  *
- * A request for a key that this shard does not have is redirected.
+ * A request for a key that belongs to another shard is redirected.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -57,9 +57,9 @@ static void rpc_end(void *arg, enum status st, const char *text, const char *md5
  *
  * An open multipart upload is recorded under an internal key. If the response says that this key
  * does not exist, the requesting shard removes the upload's parts. But this index may be an old
- * copy that merely lacks the key. That is ruled out only when a volume has accepted the index
- * (`index_accepted`). Until then, a missing upload is reported as "unavailable" instead of "not
- * found".
+ * copy that merely lacks the key. A missing upload is therefore reported as "unavailable" instead
+ * of "not found" until a health check of a volume has confirmed that the index is current
+ * (`index_accepted`).
  */
 static void found(void *arg, enum status st)
 {

@@ -259,10 +259,14 @@ static void watch_pump(struct watch *watch)
      * below is then certain to see its last event. */
     bool left = feeds && has_left(watch->worker->master->shards);
     enum status st = changes_read(changes, &watch->watcher, add_item, watch, &more);
-    /* If a shard has just joined the store, this watch must become a merged watch. A merged watch
-     * needs the markers that are added to the ring when keys move between shards (merged_watch.h),
-     * but the read above skips them. A shard may have joined just before that read, so check only
-     * now, and start the merged watch from the position before the read. */
+    /*
+     * If a shard has just joined the store, this watch must become a merged watch. Check that after
+     * the read, because a shard can join at any moment before it.
+     *
+     * The read may then have skipped markers, which record that keys moved between shards
+     * (merged_watch.h). A merged watch needs those markers, so it starts from the position before
+     * the read.
+     */
     if (needs_merge(watch)) {
         const struct watch_id since = {.last = 1, .count = 1, .positions = {{1, seen}}};
         merged_watch_start(watch->worker, watch->req, &watch->prefix, &since, true);

@@ -52,6 +52,8 @@ bool etcd_is_emptied(void);
  *   ST_PEER             It was not executed: etcd rejected it for another reason.
  *
  * A change is sent to another endpoint only if the previous one certainly did not execute it.
+ * Keepalives, revocations and compactions are safe to repeat, so they are retried like reads. They
+ * may have been executed even if the status is ST_UNAVAILABLE.
  */
 
 /* Returns the response to the last request. It is valid until the next request. If the request

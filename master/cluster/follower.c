@@ -2,7 +2,7 @@
  * The follower thread keeps this master's index up to date with the log in etcd. It first attaches
  * the index, which means checking that the index belongs to the log. It then fetches and applies
  * entries, and pauses when there are none. If entries that it needs have been deleted from the log,
- * it replaces the index with a checkpoint from another master.
+ * it replaces the index with a checkpoint, which is a copy of another master's index.
  *
  * The thread polls instead of using etcd's watch. A watch that hangs looks the same as one that has
  * no events, so polling would be needed anyway, and polling alone is cheaper.

@@ -164,9 +164,13 @@ static void delete_entries(struct log_gc *gc, uint64_t last)
         compact(gc, etcd_last(gc->etcd)->revision);
 }
 
-/* Deletes the entries up to the lowest position of any master. If that master is more than
- * --log-retain behind, its position is dropped and it will need a checkpoint. At most one position
- * is dropped per call. */
+/*
+ * Deletes the entries up to the lowest position of any master.
+ *
+ * If the master with that position is more than --log-retain behind, its position is dropped, and
+ * it will need a checkpoint. Entries are then deleted up to the start of the last --log-retain
+ * bytes of the log. At most one position is dropped per call.
+ */
 static void collect(struct log_gc *gc)
 {
     struct cluster *cluster = gc->cluster;
@@ -175,7 +179,7 @@ static void collect(struct log_gc *gc)
     if (etcd_range(gc->etcd, &range, REQUEST_MS))
         return;
     (void)pthread_mutex_lock(&cluster->lock);
-    /* 0 if the log is still shorter than --log-retain */
+    /* 0 until this master has applied about --log-retain bytes since it started */
     uint64_t retain_from = cluster->marks[cluster->oldest_mark];
     (void)pthread_mutex_unlock(&cluster->lock);
     uint64_t synced = cluster->synced;

@@ -41,9 +41,9 @@ void oplog_entry_key(const struct oplog_keys *keys, uint64_t first, char key[OPL
 enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t revision,
                        unsigned ms, uint64_t *head) MUST_CHECK;
 
-/* The leader and the head at a single moment. oplog_read_view() reads them linearizably, so if the
- * view names this master as the leader, no other master can have advanced the head during that
- * term. oplog_read_view() returns the same errors as oplog_head(). */
+/* The leader and the head at a single moment. If the view names this master as the leader, its head
+ * includes every entry of earlier leaders, because they can no longer append. oplog_read_view()
+ * reads the view linearizably, and returns the same errors as oplog_head(). */
 struct oplog_view {
     char leader[CLUSTER_ADDRESS_MAX]; /* the leader's address; "" if there is no leader */
     int64_t term;                     /* the create revision of PREFIX/writer */
@@ -62,8 +62,9 @@ struct oplog_claim {
     void *arg;
 };
 
-/* Appends an entry after the head `entry->first - 1`, and sets the entry's token and term. If a
- * response is lost, retries for a few seconds while the claim holds. Returns:
+/* Appends an entry, provided that the head is still `entry->first - 1`. Fills in `entry->term`, and
+ * `entry->token` with random bytes that identify this append. If a response is lost, retries for a
+ * few seconds while the claim holds. Returns:
  *   ST_OK               The entry is in the log.
  *   ST_NOT_LEADER       It never will be: the claim has ended, or the head has moved.
  *   ST_NO_SPACE         It never will be: etcd is out of space.

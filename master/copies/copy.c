@@ -4,10 +4,15 @@
  * Normally each target fetches the object directly from the first source: start_fetch() sends the
  * requests, and copy_fetched() handles the responses.
  *
- * The bytes pass through the master instead if the object is small, if a WebDAV volume is involved,
- * if the MD5 is unknown, or if every direct fetch has failed. call_source() sends a GET,
- * copy_arrived() passes the bytes to replicate.c, and copy_replicated() finishes the job. If a
- * source fails or has the wrong MD5, copy_from_next() tries the next one.
+ * The bytes pass through the master instead in these cases:
+ *
+ * - The object is small, or its MD5 is unknown.
+ * - A target or the first source is a WebDAV server instead of a larder-volume.
+ * - Every direct fetch has failed.
+ *
+ * call_source() then sends a GET, copy_arrived() passes the bytes to replicate.c, and
+ * copy_replicated() finishes the job. If a source fails or has the wrong MD5, copy_from_next()
+ * tries the next one.
  */
 #include "master/copies/copy.h"
 
@@ -32,9 +37,9 @@ enum {
      * source. */
     SMALL_OBJECT = 64 * 1024,
     STALL_MS = 3000, /* A source that sends nothing for this long is abandoned. */
-    /* The timeout of a direct fetch is FETCH_MS plus one millisecond per KiB. The volume server
-     * itself gives up after 30 seconds plus one millisecond per KiB, and may need some time to
-     * finish. */
+    /* The master waits for a direct fetch for FETCH_MS plus one millisecond per KiB. That is 30
+     * seconds longer than the target allows for the transfer (volume/requests/pull.c), so the
+     * target has time to finish and respond. */
     FETCH_MS = 60000,
     FETCH_MAX_MS = 1 << 30,
     BYTES_PER_MS = 1024

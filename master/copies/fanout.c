@@ -82,7 +82,7 @@ static void log_failure(const struct fanout_call *slot, struct http_call *call, 
 
 /* Records a response. A volume that refused the connection or timed out is marked as down at once,
  * so that the next request does not wait for it too. A dropped connection is not enough evidence
- * for that. */
+ * that the volume is down. Nor is the timeout of a fetch, which may be the source's fault. */
 static void call_done(void *arg, struct http_call *call, enum status st)
 {
     struct fanout_call *slot = arg;

@@ -177,8 +177,9 @@ static bool apply_responses(struct place_copies *job, const struct fanout_respon
         loc->checked = !response->st && (response->http == 200 || response->http == 404);
         if (loc->seen && response->length > 0)
             job->length = (uint64_t)response->length;
-        /* A HEAD cannot detect corrupt content, so `corrupt` stays set unless the replica now
-         * counts as missing. */
+        /* A HEAD does not read the content, so it cannot show that a corrupt replica is good again.
+         * `corrupt` is cleared only if the replica now counts as missing: the response was a 404,
+         * or named a different MD5. */
         if (loc->checked) {
             loc->missing = !loc->seen;
             loc->corrupt = loc->corrupt && loc->seen;
@@ -192,7 +193,7 @@ static bool apply_responses(struct place_copies *job, const struct fanout_respon
 }
 
 /* Returns true if the location is known or assumed to have a replica. A replica that could not be
- * checked is assumed to exist until its volume counts as lost. */
+ * checked is assumed to exist as long as it counts towards --replicas (volumes_keeps()). */
 static bool has_replica(const struct location *loc)
 {
     return loc->stored || loc->seen || (loc->recorded && !loc->checked && loc->keeps);
@@ -261,14 +262,17 @@ static enum status move_places(struct record *rec, const char *const *list, size
 }
 
 /*
- * Updates the record with the results. If every wanted location has a confirmed replica, all other
- * replicas become garbage. Otherwise the record keeps every replica that may exist, including those
- * on offline volumes. An unconfirmed replica therefore never causes a confirmed one to be removed.
+ * Updates the record with the results. If there are --replicas wanted locations and each has a
+ * confirmed replica, all other replicas become garbage. Otherwise the record keeps every replica
+ * that may exist, including those on offline volumes. An unconfirmed replica therefore never causes
+ * a confirmed one to be removed.
  *
  * `under_replicated` is set if there are too few replicas. It is also set if one of them does not
- * count towards --replicas, because that one has to be moved. A suspect key stays suspect until all
- * its replicas are confirmed. A key with surplus replicas becomes suspect if some are unconfirmed,
- * because it is not yet clear which ones to remove.
+ * count towards --replicas, because that one has to be moved.
+ *
+ * `suspect` makes the janitor check all replicas again. It stays set until all are confirmed. It is
+ * also set if the key has surplus replicas and some replicas are unconfirmed, because it is not yet
+ * clear which ones to remove.
  */
 static enum status update_record(struct place_copies *job)
 {

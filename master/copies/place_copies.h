@@ -33,8 +33,14 @@ enum status place_copies_start(struct worker *worker, const char *request, const
                                void (*done)(void *arg, enum status st, uint64_t moved),
                                void *arg) MUST_CHECK;
 
-/* Returns true if some location can accept another replica of the key now, or if the record already
- * lists --replicas locations. Sends no requests. */
+/*
+ * Returns true if place_copies_start() is worth calling for a key that is flagged as
+ * under-replicated. Sends no requests. The call is worthwhile in either of these cases:
+ *
+ * - Some location can accept another replica now.
+ * - The record already lists at least --replicas locations, so the flag may only need to be
+ *   cleared.
+ */
 bool place_copies_would_help(struct worker *worker, const struct key *key,
                              const struct record *rec) MUST_CHECK;
 

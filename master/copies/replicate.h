@@ -43,8 +43,9 @@ struct replicate_spec {
     /* If set, the volumes check `expected_md5`, and the master does not. All candidates must be
      * larder-volumes. */
     bool volumes_verify;
-    /* The caller may still reject the object before replicate_end(), so the last byte is held
-     * back. */
+    /* Set this if the caller may still reject the object after supplying all its bytes. The last
+     * byte is then held back until replicate_end(), so that no volume can complete a rejected
+     * object. */
     bool checked_late;
     bool drop_stalled; /* A stalled volume is dropped even if it is needed to reach `minimum`. */
     /* If this is not NULL, each candidate builds the object by joining parts that it already has,

@@ -14,9 +14,10 @@ struct http_request;
 
 /* Returns the request's Origin header if --cors allows that origin, and NULL otherwise. */
 const char *cors_origin(const struct config *config, const struct http_request *req);
-/* Lets a page from an origin that --cors names read the response header `name`. This is for headers
- * whose names are not known in advance, such as user metadata. The wildcard "*" does not expose
- * them to a page that sends credentials. */
+/* Lets a page read the response header `name`, if --cors lists the page's origin by name. This is
+ * for headers whose names are not known in advance, such as user metadata.
+ * "Access-Control-Expose-Headers: *" is not enough, because browsers do not treat it as a wildcard
+ * if the page sends credentials. */
 void cors_expose(const struct config *config, struct http_request *req, const char *name);
 /* Adds the CORS headers to the future response. If the request is a preflight (OPTIONS), this also
  * responds to it and returns true. */

@@ -64,16 +64,16 @@ void sandbox_response(const struct master *master, struct http_request *req, con
     if (!master->credentials || !(asks || has_password(req)))
         return;
     http_reply_header(req, "X-Content-Type-Options", "nosniff");
-    /* `asks` is false for S3. An S3 request can override the stored type, so even a passive type is
-     * sandboxed there. */
+    /* An S3 request can override the stored type, so even a passive type is sandboxed there. `asks`
+     * is always false for S3. */
     if (!asks || !is_passive(lines))
         http_reply_header(req, "Content-Security-Policy", POLICY);
     if (asks)
         allow_public_read(master, req);
 }
 
-/* Only POST is checked, because a browser sends a CORS preflight before any other method that
- * changes something. */
+/* Only POST is checked. For any other method that changes something, a browser first sends a CORS
+ * preflight, and does not send the request unless cors_respond() allows it. */
 bool sandbox_is_forged(const struct master *master, const struct http_request *req)
 {
     const char *origin = http_request_header(req, "Origin");

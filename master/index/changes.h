@@ -54,8 +54,8 @@ void changes_stage(struct changes *changes, const char *key, size_t key_len, con
  * the group's last change.
  *
  * The events get consecutive numbers that end at `sequence`, and these are the same on all masters.
- * A change has at most one event, so an event's number is never lower than the number of its
- * change.
+ * A change has at most one event, and may have none. An event's number can therefore be higher than
+ * the number of its change, but never lower.
  */
 void changes_publish(struct changes *changes, uint64_t sequence);
 /* Drops all events, including staged ones, and continues at `sequence`. Watchers that have not

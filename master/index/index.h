@@ -83,8 +83,8 @@ enum status index_get(struct index *index, const struct key *key, struct record 
  * the caller's buffer `text`. `ticket` is filled in for index_cache_view(). */
 enum status index_get_view(struct index *index, const struct key *key, struct buf *text,
                            struct record_view *view, struct record_cache_ticket *ticket) MUST_CHECK;
-/* Caches the unmodified view that index_get_view() returned, together with ticket->stamp
- * (record_cache.h). */
+/* Caches the view that index_get_view() returned, which the caller must not have modified.
+ * ticket->stamp is cached with it; struct record_cache_ticket explains that value. */
 void index_cache_view(struct index *index, const struct key *key, const struct record_view *view,
                       const struct record_cache_ticket *ticket);
 /* Reads a key's version and its work. If neither exists, returns ST_OK and a KEY_ABSENT record. */
@@ -116,7 +116,7 @@ void index_warm(struct index *index,
  * the call of `committed`. */
 struct index_change {
     struct buf ops; /* The operations, which the index_change_*() functions add. */
-    bool lazy; /* The change needs no sync, because it would be redone after a power failure. */
+    bool lazy; /* The change needs no sync, because losing it in a power failure is harmless. */
     void (*committed)(void *arg,
                       /* Runs on `loop`. ST_OK means that the change is durable and visible. */
                       enum status st);
@@ -154,12 +154,16 @@ void index_change_volume(struct index_change *change, const char *name, const ch
  * NULL for CHANGES_RESET. */
 void index_change_event(struct index_change *change, enum changes_event event,
                         const struct key *key, uint64_t size, const char *md5);
-/* If `restored` is true, sets the mark that index_restored() reports, with the reason that the
- * index is an outdated copy (index_outdated()). An existing mark is kept, because it may hold the
- * details of a backup. If `restored` is false, removes the mark, whatever its reason. */
+/*
+ * Sets or removes the mark that index_restored() reports:
+ *
+ * - If `restored` is true, marks the index as an outdated copy (index_outdated()). An existing mark
+ *   is kept instead, because it may hold the details of a backup.
+ * - If `restored` is false, removes the mark, however it was set.
+ */
 void index_change_restored(struct index_change *change, bool restored);
-/* Marks the index as restored at an operator's request, in which case index_outdated() returns
- * false. An existing mark is not overwritten. */
+/* Marks the index as restored (index_restored()) because an operator has asked to reconcile it with
+ * the volumes. index_outdated() returns false for this mark. An existing mark is kept instead. */
 void index_change_reconciling(struct index_change *change);
 /* Sets the shard map, which is JSON. */
 void index_change_shards(struct index_change *change, const char *map);
@@ -180,9 +184,9 @@ void index_commit(struct index *index, struct index_change *change);
 
 /* Returns the term in which this master is the leader, or 0 if it is not the leader. */
 uint64_t index_term(struct index *index);
-/* Returns the term for a change that depends on data that is about to be read. Call this before
- * reading. On a follower, the result is a term in which no change can be committed. For a single
- * master, it is 0. */
+/* Returns the value for a change's `term`. Call this before reading the data on which the change
+ * depends, so that the change fails if the term ends in the meantime. On a follower, the result is
+ * a term in which no change can be committed. For a single master, it is 0. */
 uint64_t index_reading_term(struct index *index);
 /* Starts accepting changes that belong to `term`. The entire log must have been applied. */
 void index_begin_term(struct index *index, uint64_t term);
@@ -203,7 +207,8 @@ bool index_is_blank(struct index *index);
  * index_note_log() records that it does so from now on. */
 bool index_follows_log(struct index *index);
 enum status index_note_log(struct index *index) MUST_CHECK;
-/* Gives a blank index the ID and creation time of a store that has had no changes yet. */
+/* Gives a blank index the ID and creation time of the cluster's store, and records that the index
+ * follows the log. The store must have had no changes yet. */
 enum status index_adopt(struct index *index, const char *id, uint64_t born_ms) MUST_CHECK;
 /* Returns the last sequence number that was stored when the index was opened. In a cluster,
  * index_sequence() may start lower, at the last number that is known to be durable. */
@@ -230,7 +235,8 @@ void index_store(struct index *index, char id[IDENTITY_SIZE + 1]);
  * minikeyvalue and early releases of larder named a store's volumes only on the command line.
  *
  * The first call in the life of an index saves the list, which never changes afterwards. If the
- * index already has data at that time, the list is `volumes`. Otherwise the list is empty.
+ * index already has data at that time, the list is the argument `volumes`, which comes from
+ * --volumes. Otherwise the list is empty.
  */
 enum status index_listed(struct index *index, const char *volumes, struct buf *out) MUST_CHECK;
 /* Saves what this master last saw of a volume's disks (INDEX_DISKS), unless the index already has
@@ -254,8 +260,9 @@ bool index_knows_epoch(struct index *index, const struct epoch *epoch) MUST_CHEC
  * the disk. */
 void index_change_known_epoch(struct index *index, struct index_change *change,
                               const struct epoch *epoch);
-/* Returns a time, in Unix milliseconds. Files that were created on the volumes since then are known
- * to belong to this store, whereas older ones may belong to another. */
+/* Returns the time from which this store has owned its volumes, in Unix milliseconds. Files that
+ * were created on them since then are known to belong to this store, whereas older ones may belong
+ * to another. */
 uint64_t index_owning_ms(const struct index *index);
 
 /* --- Scans. These block, so they must run on the thread pool. --- */

@@ -560,16 +560,20 @@ static void init_locks(struct index *index)
     (void)pthread_cond_init(&index->queued, NULL);
 }
 
-/* Creates a key filter with space for about four times the current number of keys. A short key
- * takes about 36 bytes on disk and needs 10 bits in the filter. Returns NULL if the index is too
- * large for a filter of the maximum size to be useful. Lookups then work without one, but are
- * slower. */
+/*
+ * Creates a key filter with space for about four times the current number of keys. The size is
+ * estimated from the disk space that the keys take. A short key takes about 36 bytes on disk, so it
+ * gets 36 bits in the filter, and it needs only 10.
+ *
+ * Returns NULL if the index is too large for a filter of the maximum size to be useful. Lookups
+ * then work without one, but are slower.
+ */
 static struct key_filter *make_filter(const struct index *index)
 {
     enum { DISK_BYTES_PER_BYTE = 8, OVERLOAD_MAX = 4 };
     size_t max_bytes = index->options.key_filter_bytes;
     size_t min_bytes = max_bytes / 4;
-    /* '0' is the character after '/'. */
+    /* All keys of objects start with '/', and '0' is the next character. */
     uint64_t wanted = ldb_size(index->db, "/", "0") / DISK_BYTES_PER_BYTE;
     if (!max_bytes || wanted / OVERLOAD_MAX > max_bytes)
         return NULL;
@@ -610,8 +614,8 @@ enum status index_open(struct index **to, const struct index_options *options)
     return ST_OK;
 }
 
-/* Moves the content of LevelDB's log into tables at shutdown. minikeyvalue needs this, because it
- * ignores some entries in the log. */
+/* Moves the content of LevelDB's log into tables at shutdown. minikeyvalue may open the index next,
+ * and could miss data that is only in the log (see ldb_flush()). */
 static void flush_tables(struct index *index)
 {
     (void)pthread_rwlock_rdlock(&index->db_lock);

@@ -172,8 +172,8 @@ enum status index_load(struct index *index)
     index->restored_made_ms = index->restored ? made_ms(&text) : 0;
     /* INDEX_CLOSED must be removed in a cluster too. Log entries are applied without a sync, so a
      * power failure could take the index back to exactly the sequence number in INDEX_CLOSED. If a
-     * single master then opened the index, it would see a clean shutdown, and reuse the log's
-     * sequence numbers. */
+     * single master then opened the index, it would assume a clean shutdown and not skip ahead. It
+     * would thus reuse the sequence numbers of the lost entries. */
     uint64_t closed = load_number(index, INDEX_CLOSED, &text, &st);
     if (text.len)
         remove_value(index, INDEX_CLOSED);
@@ -257,7 +257,8 @@ enum status index_listed(struct index *index, const char *volumes, struct buf *o
 }
 
 /* After a failed write, this function leaves it to the next commit to reopen the database. It
- * writes nothing after index_stop(), so that LevelDB's log stays empty. */
+ * writes nothing after index_stop(), which has emptied LevelDB's log in case minikeyvalue opens the
+ * index next. */
 enum status index_save_disks(struct index *index, const char *volume, const char *value)
 {
     char key[sizeof INDEX_DISKS + VOLUME_NAME_MAX];

@@ -122,8 +122,8 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
     const struct index_log *log = index->options.log;
     struct buf *ops = &index->ops;
     /* The group's changes are based on records that were read during `term`. If that term has
-     * ended, another master may have changed those records. etcd ensures that no other master
-     * appends between this check and the append. */
+     * ended, another master may have changed those records. If the term ends after this check, etcd
+     * refuses the append. */
     if (term == 0 || term != index->term)
         return ST_NOT_LEADER;
     buf_clear(ops);
@@ -216,8 +216,9 @@ bool index_follows_log(struct index *index)
 enum status index_note_log(struct index *index)
 {
     uint64_t synced;
-    /* After an unclean shutdown, the sequence number was set back so that the log would be applied
-     * again. A new log has nothing to apply, because it starts from the index's current content. */
+    /* After an unclean shutdown, load_log() set the sequence number back so that the log would be
+     * applied again. Undo that here. The caller is creating a new log, which starts from the
+     * index's current content and so has nothing to apply. */
     if (index->sequence < index->recorded)
         index->sequence = index->recorded;
     /* This also makes the lazy changes of a single master durable. */
@@ -238,9 +239,10 @@ enum status index_adopt(struct index *index, const char *id, uint64_t born_ms)
     (void)pthread_mutex_lock(&index->write_lock);
     index_put_text(index, INDEX_ID, id);
     index_put_number(index, INDEX_BORN, born_ms);
-    /* This also writes INDEX_SYNCED, from which the next start applies the log again. Without that
-     * entry, the next start would trust the stored sequence number, although a power failure before
-     * the first flush can lose changes below that number. */
+    /* This also writes INDEX_SYNCED, the sequence number from which the next start applies the log
+     * again. Without that entry, the next start would trust INDEX_SEQUENCE. That is unsafe before
+     * the first flush, because a power failure can lose earlier writes and keep later ones (see
+     * ldb_flush()). */
     enum status st = note_following(index, index->sequence);
     if (!st) {
         (void)pthread_mutex_lock(&index->lock);

@@ -26,7 +26,9 @@ struct index {
     _Atomic uint64_t owning_ms;
     _Atomic uint64_t restored_made_ms; /* When the restored backup was made, or 0 if unknown. */
     _Atomic bool restored;
-    _Atomic bool requested; /* An operator asked for the restored state; see index_outdated(). */
+    /* The index is marked as restored because an operator restored a backup or asked for a
+     * reconciliation; see index_outdated(). */
+    _Atomic bool requested;
 
     /* `suspicions` is incremented when the database is opened, and after a write that makes a key
      * suspect or marks a replica as bad. A scan that finds no such key copies `suspicions` to
@@ -43,8 +45,8 @@ struct index {
     pthread_mutex_t snapshots_lock; /* Protects `snapshots`. Taken after db_lock. */
     struct index_snapshot *snapshots;
 
-    /* The hashes of the keys whose records could not be parsed. This lock may be taken while any
-     * other is held. */
+    /* Protects `corrupt_keys`, the hashes of the keys whose records could not be parsed, and their
+     * count. May be taken while any other lock is held. */
     pthread_mutex_t corrupt_lock;
     uint64_t corrupt_keys[INDEX_CORRUPT_MAX];
     size_t corrupt_count;

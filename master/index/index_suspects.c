@@ -1,7 +1,8 @@
 /*
- * This file tracks which keys may be suspect, or may have replicas that are marked as missing or
- * corrupt. A key is "suspect" if all its replicas must be checked, because one of them may be
- * missing or corrupt.
+ * This file tracks two kinds of keys:
+ *
+ * - "Suspect" keys, all of whose replicas must be checked, because one may be missing or corrupt.
+ * - Keys with a replica that is already marked as missing or corrupt.
  *
  * That information is stored in a key's work, which an ordinary GET should not have to read. A
  * bitmap therefore has a bit set for the hash of each affected key. If a key's bit is clear, its

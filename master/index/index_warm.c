@@ -80,7 +80,7 @@ void index_warm(struct index *index,
 {
     /* In a cluster, the database may be in the middle of being replaced. */
     (void)pthread_rwlock_rdlock(&index->db_lock);
-    /* '0' is the character after '/'. */
+    /* All keys of objects start with '/', and '0' is the next character. */
     uint64_t size = index->db ? ldb_size(index->db, "/", "0") : 0;
     (void)pthread_rwlock_unlock(&index->db_lock);
     index->fills_cache = index->record_cache && size <= index->options.record_cache_bytes / GROWTH;

@@ -86,8 +86,8 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
     memcpy(held->bytes, key->bytes, key->len);
     struct held **link = lock_and_find(locks, key);
     /* Call closed() under the table's lock. Another thread may make closed() refuse some keys, and
-     * then call keylock_each() to find those that are still locked. That thread is thus sure to see
-     * every lock that was granted. */
+     * then call keylock_each() to find those that are still locked. If closed() were called
+     * earlier, a key could pass the check first and be locked only after that search. */
     bool taken = !*link && !(locks->closed && locks->closed(locks->closed_arg, key));
     if (taken) {
         *link = held;

@@ -9,8 +9,8 @@
  * 2. Change the index.
  * 3. Call record_cache_changed(), and only then report the change to clients.
  *
- * During the change, all readers therefore use the index. A reader that read the index before step
- * 3 cannot cache its result later, because its ticket is too old.
+ * During the change, all readers therefore use the index. Each reader carries a ticket that records
+ * when its read began. If that was before step 3, the cache refuses to store what it read.
  */
 #ifndef LARDER_MASTER_RECORD_CACHE_H
 #define LARDER_MASTER_RECORD_CACHE_H

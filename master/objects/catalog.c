@@ -240,7 +240,8 @@ static void lookups_done(void *arg, enum status st)
         const struct catalog_entry *entry = &page->entries[page->lookups.failed];
         buf_adds(&page->why, "cannot determine the size of ");
         key_encode(&page->why, entry->key, entry->len);
-        buf_adds(&page->why, ": it is not in the index, and no volume server reported it. Check "
+        buf_adds(&page->why, ": the index does not record the size, and no volume "
+                             "server reported it. Check "
                              "'larder status', or delete the key");
     }
     page->done(page->arg, st);

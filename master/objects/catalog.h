@@ -45,7 +45,7 @@ struct catalog {
     size_t tail;
     size_t limit;    /* The maximum number of entries. */
     bool names_only; /* Omits sizes, times and ETags. */
-    bool internal;   /* Includes internal keys. */
+    bool internal;   /* Includes internal keys (KEY_INTERNAL). */
     bool local;      /* Lists only the keys of the local shard. */
     /* These members hold the result. Entries are sorted bytewise. */
     struct catalog_entry *entries;

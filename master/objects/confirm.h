@@ -15,8 +15,9 @@ struct key;
 struct worker;
 
 /* Receives the result. Bit N of `replicas` is set if the object was found at the record's replica
- * location N. The status is ST_LAGGING if the object has changed, and ST_UNAVAILABLE if no replica
- * could be confirmed. */
+ * location N. The status is ST_LAGGING if the object has changed or may have changed, or if the
+ * index has no visible object for the key. Otherwise it is ST_UNAVAILABLE if no replica could be
+ * confirmed. */
 typedef void confirm_done(void *arg, enum status st, uint64_t replicas);
 
 /*
