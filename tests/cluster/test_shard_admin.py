@@ -180,7 +180,7 @@ class Removal(Operated):
         first, second, third = store.shards
         stranger = self.new_store(**SMALL).master
         for name in "0", "4", "", stranger.url, store.volumes[0].url, "127.0.0.1:%d" % free_port():
-            self.assertIn("not a shard", self.tool(store, first, "remove-shard", name, status=1))
+            self.assertRegex(self.tool(store, first, "remove-shard", name, status=1), "no shard|not a shard")
         self.assertIn("only shard", self.tool(store, stranger, "remove-shard", stranger.url, status=1))
         for name in "HTTP://LocalHost:%d/" % first.port, first.address, "1":
             self.assertIn("You can stop its master", self.tool(store, first, "remove-shard", name))

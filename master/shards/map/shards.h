@@ -66,7 +66,7 @@ void shards_note_unknown(struct shards *shards);
 bool shards_are_unknown(struct shards *shards) MUST_CHECK;
 #define SHARDS_UNKNOWN "the store has shards, but this index has no record of them"
 #define SHARDS_UNKNOWN_ADVICE                                                                      \
-    "Start this master with --join and the URL of a shard. If all their indexes are lost, run "    \
+    "Start this master with --join URL, naming any shard. If all their indexes are lost, run "     \
     "'larder rebuild'"
 
 /* Returns true if this is the first shard, which maintains the volume list for all shards. */
