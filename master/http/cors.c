@@ -24,8 +24,7 @@ static bool is_listed(const struct config *config, const char *origin)
     return false;
 }
 
-/* Returns whether --cors names the origin, as opposed to allowing it with "*". */
-static bool is_named(const struct config *config, const char *origin)
+bool cors_is_named(const struct config *config, const char *origin)
 {
     char normal[ORIGIN_SIZE];
     return !origin_normalize(origin, normal) && is_listed(config, normal);
@@ -34,13 +33,13 @@ static bool is_named(const struct config *config, const char *origin)
 const char *cors_origin(const struct config *config, const struct http_request *req)
 {
     const char *origin = config->cors.count ? http_request_header(req, "Origin") : NULL;
-    return origin && (is_listed(config, "*") || is_named(config, origin)) ? origin : NULL;
+    return origin && (is_listed(config, "*") || cors_is_named(config, origin)) ? origin : NULL;
 }
 
 void cors_expose(const struct config *config, struct http_request *req, const char *name)
 {
     const char *origin = config->cors.count ? http_request_header(req, "Origin") : NULL;
-    if (origin && is_named(config, origin))
+    if (origin && cors_is_named(config, origin))
         http_reply_header(req, "Access-Control-Expose-Headers", name);
 }
 
@@ -53,7 +52,7 @@ bool cors_respond(const struct config *config, struct http_request *req)
     http_reply_header(req, "Vary", "Origin");
     if (origin) {
         http_reply_header(req, "Access-Control-Allow-Origin", origin);
-        bool named = is_named(config, origin);
+        bool named = cors_is_named(config, origin);
         http_reply_header(req, "Access-Control-Expose-Headers", named ? EXPOSED : "*");
         /* Credentials are allowed only for an origin that --cors names. If "*" allowed them too,
          * any site could act with the credentials that a browser has remembered. */

@@ -14,6 +14,8 @@ struct http_request;
 
 /* Returns the request's Origin header if --cors allows that origin, and NULL otherwise. */
 const char *cors_origin(const struct config *config, const struct http_request *req);
+/* Returns true if --cors lists the origin by name, and not only through "*". */
+bool cors_is_named(const struct config *config, const char *origin) MUST_CHECK;
 /* Lets a page read the response header `name`, if --cors lists the page's origin by name. This is
  * for headers whose names are not known in advance, such as user metadata.
  * "Access-Control-Expose-Headers: *" is not enough, because browsers do not treat it as a wildcard

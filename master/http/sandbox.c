@@ -86,5 +86,5 @@ bool sandbox_is_forged(const struct master *master, const struct http_request *r
     const char *authority = strstr(origin, "://");
     if (!authority)
         return true;
-    return !cors_origin(master->config, req) && !(host && !strcasecmp(authority + 3, host));
+    return !cors_is_named(master->config, origin) && !(host && !strcasecmp(authority + 3, host));
 }

@@ -100,6 +100,11 @@ class StoreTest(ClusterTest):
         for query in ("list&start=/", "list&start=/other", "list&sizes&start=/o"):
             self.assertNotIn(b"/other", ask(self.cluster, "app", "GET", "/app/?" + query).body)
 
+    def test_cors_for_all_origins_does_not_lend_them_a_password(self):
+        post = ("/admin/repair", "-X", "POST", "-u", "root:pw")
+        self.expect(self.cluster.curl(*post), 204)
+        self.expect(self.cluster.curl(*post, "-H", "Origin: http://other.test"), 403)
+
     def test_curl(self):
         c = self.cluster
         for how in ([], SIGV4):
