@@ -212,8 +212,8 @@ static void dispatch_key(struct worker *worker, struct http_request *req, const 
     else if (!supported_on_key(req, route->parameters))
         return;
     else if (route->on_key == get_start && relay_is_wanted(worker->master->config, req))
-        /* A client that needs a relayed read cannot follow redirects, so it is not redirected to
-         * the key's shard either. */
+        /* In a relayed read, the master sends the object itself, for a client that does not follow
+         * redirects (relay.h). That client cannot be redirected to the key's shard either. */
         get_relayed(worker, req, &key);
     else
         route_by_key(worker, req, &key, route->on_key);

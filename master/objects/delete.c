@@ -2,8 +2,9 @@
  * The edit that deletes an object. After edit.c has locked the key, it has these steps:
  *
  * 1. delete_begin() commits a tombstone to the index. From then on, the key is not found.
- * 2. delete_recorded() removes the replicas. If a volume is offline, other volumes store the
- *    tombstone.
+ * 2. delete_recorded() removes the replicas. If a replica remains, for example on an offline
+ *    volume, the tombstone is also written to the available volumes. A rebuild of the index then
+ *    does not bring the object back.
  * 3. delete_purged() removes the record, or keeps the unfinished work in it for the janitor.
  * 4. delete_finished() reports the result.
  *

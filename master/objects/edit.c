@@ -251,8 +251,9 @@ static void edit_check_conditions(struct edit *edit)
     edit_begin(edit, st);
 }
 
-/* Evaluates the replicas' responses to one condition. If `excluded` is set (If-None-Match), a
- * failure on any replica fails the condition. Otherwise, success on any replica satisfies it. */
+/* Evaluates the replicas' responses to one condition. If `excluded` is set (If-None-Match), the
+ * condition must hold for every replica. Otherwise it must hold for at least one. Replicas that
+ * respond with an error, or not at all, are ignored. Returns ST_UNAVAILABLE if all are ignored. */
 static enum status evaluate(const struct fanout_response *responses, size_t count, bool excluded)
 {
     size_t holds = 0;

@@ -126,8 +126,8 @@ void health_merge_shard(struct health *health, const struct json *problems, unsi
 
 /* --- Shards --- */
 
-/* A move is reported after this long without a batch of keys: AWAITED_MS if it is waiting for
- * another shard, and STILL_MS otherwise. */
+/* A move of keys between shards is reported as a problem if it has made no progress for this long.
+ * AWAITED_MS applies if the move is waiting for another shard, and STILL_MS otherwise. */
 enum { AWAITED_MS = 3000, STILL_MS = 60 * 1000 };
 
 static void check_shard(struct master *master, const struct shard_view *view, struct health *health)
@@ -142,7 +142,8 @@ static void check_shard(struct master *master, const struct shard_view *view, st
                    "this master has no keys: its shard %u was removed", view->name);
     if (view->low_on_space)
         health_add(health, HEALTH_WARNING, "Free up space on that disk",
-                   "shard %u accepts no keys: its index disk is nearly full", view->name);
+                   "shard %u accepts no keys from other shards: its index disk is nearly full",
+                   view->name);
     if (view->wanted[0])
         health_add(health, HEALTH_WARNING, "Restart that shard's master with matching options",
                    "shard %u runs with '%s', but the first shard with '%s'", view->name,

@@ -47,7 +47,7 @@ enum {
     /* If a shard move is waiting for the key, the PUT yields only after this many consecutive
      * periods of PAUSE_MS without data. */
     MOVE_PAUSES = 5,
-    RELOCK_MS = 60000, /* the time allowed for locking the key again after yielding */
+    RELOCK_MS = 60000, /* the time that a yielded PUT's intent allows for locking the key again */
     SPARES = 2,        /* extra candidates beyond --replicas, to replace any that fail */
     /* A PUT is refused if the key has more replicas than this waiting to be removed. */
     GARBAGE_MAX = 2000
@@ -79,8 +79,8 @@ struct put {
     bool wants_lock, ended;
     enum status failure; /* an error that is held back until YIELDING or RELOCKING is over */
     bool overtaken;      /* Another write has used a later generation meanwhile. */
-    /* a list of parts (replicate.h) whose only part is the object as already written; the volumes
-     * copy from it if the PUT was `overtaken` */
+    /* If the PUT was `overtaken`, the volumes copy the file that was just written to a new
+     * generation. This names that file, as a list of parts (replicate.h) with one entry. */
     struct buf part;
     struct record part_at; /* the locations of the files in `part` */
     /* The following members are used only for replacing a hidden object. */
@@ -243,9 +243,9 @@ static void put_resume(void *arg)
 static enum status start_replicas(struct put *put)
 {
     const struct config *config = put->edit.worker->master->config;
-    /* Unless this is set, the last byte is held back until the source has ended, so that no volume
-     * completes its file too early. That is needed if the source may still reject the data because
-     * of a digest, or if the PUT may yield its key. */
+    /* Normally the last byte is held back until the source has ended, so that no volume completes
+     * its file too early. There are two reasons: the source may still reject the data because of a
+     * digest, and the PUT may yield its key. This is true if neither reason applies. */
     bool may_complete_early = put->op.unverified && put->edit.op.exclusive;
     struct buf *path = &put->edit.worker->scratch[0]; /* This scratch buffer saves an allocation. */
     buf_clear(path);
@@ -340,14 +340,16 @@ static void put_body_ended(void *arg, enum status st)
  * therefore yields its key: it unlocks the key while its source pauses. If both PUTs complete, the
  * one that finishes last must win. The steps are:
  *
- * 1. put_paused() gives the intent a due time, which keeps the janitor away in place of the lock.
+ * 1. put_paused() gives the intent a due time. The janitor does not remove the intent's files
+ *    before that time, even though the key is unlocked.
  * 2. put_yielded() unlocks the key. No volume can complete the object meanwhile, because its last
  *    byte is held back.
  * 3. request_lock() runs when the source continues.
  * 4. put_relocked() runs when the key is locked again and the conditions still hold. It checks that
  *    the intent is unchanged.
- * 5. If another write has used a later generation meanwhile, put_to_next_generation() makes the
- *    volumes copy the finished files to a still later one.
+ * 5. Another write may have used a later generation meanwhile. To win, this PUT needs the highest
+ *    generation. put_to_next_generation() then chooses a new one, and the volumes copy the finished
+ *    files to it.
  */
 
 static void put_yielded(void *arg, enum status st)
@@ -437,9 +439,9 @@ static void put_relocked(struct put *put)
     }
 }
 
-/* Starts over with a new generation, whose files the volumes copy from those just written. The
- * first files remain garbage. WebDAV volumes cannot make such a copy, so with them the PUT fails
- * with ST_UNAVAILABLE. */
+/* Starts over with a new generation. The volumes copy its files from those just written, which stay
+ * on the garbage list. WebDAV volumes cannot make such a copy, so the PUT fails if too few larder
+ * volumes have the object. */
 static void put_to_next_generation(struct put *put)
 {
     buf_addf(&put->part, "%s ", replicate_md5(put->rep));
@@ -473,9 +475,12 @@ static void put_to_next_generation(struct put *put)
  * 4. put_copy_staged() copies the staged object to generation 0.
  * 5. put_committed() removes the staged files.
  *
- * If one of steps 2 to 4 fails, put_keep_staged() commits the staged generation instead. The staged
- * generation must never be committed as an intermediate step. An index restored to that state would
- * treat the files of generation 0 as an older version, and remove them.
+ * If one of steps 2 to 4 fails, put_keep_staged() makes the staged generation live instead, and the
+ * PUT ends there.
+ *
+ * The staged generation must never be made live first and then replaced by generation 0. A backup
+ * of the index could be taken between those two commits. After restoring that backup, the master
+ * would treat the files of generation 0 as an older version, and remove them.
  */
 
 static void put_keep_staged(struct put *put)

@@ -32,8 +32,8 @@
 enum {
     WATCH_MS = 250,
     STALL_MS = 30000,
-    /* If an object has no block checksums, a volume server reads all of it before responding. This
-     * is the speed that is assumed for that. */
+    /* The assumed speed at which a volume server verifies an object. If the object has no block
+     * checksums, the server reads all of it before responding. */
     VERIFIED_BYTES_PER_MS = 50 * 1000,
     /* A read is not sent in a batch if the volume may need longer than this to verify the object,
      * because it would delay the batch's other requests. */

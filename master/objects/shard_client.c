@@ -39,7 +39,8 @@ struct shard_request {
 };
 
 /* The names of statuses are part of the protocol between shards, so a status whose identifier has
- * changed keeps its old name on the wire. */
+ * changed keeps its old name on the wire. If two statuses share a name, the receiver takes the one
+ * that comes first in status.h. */
 const char *shard_client_status_name(enum status st)
 {
     static const char *const old_names[sizeof status_names / sizeof status_names[0]] = {

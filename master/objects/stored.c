@@ -175,7 +175,8 @@ static void shard_responded(void *arg, enum status st, const char *text)
     if (lookup->object)
         finish(lookup, st ? st : decode(lookup->object, text));
     else
-        /* With ST_UNAVAILABLE, the object exists and only its metadata is missing. */
+        /* ST_UNAVAILABLE means that the other shard's index lists the object, but its volumes could
+         * not supply the metadata or confirm the object. */
         finish(lookup, st == ST_UNAVAILABLE ? ST_OK : st);
 }
 

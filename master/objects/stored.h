@@ -39,9 +39,10 @@ enum status stored_exists(struct worker *worker, const struct key *key) MUST_CHE
  * stored_exists(), or ST_NO_METADATA if the index has the record but no metadata. */
 enum status stored_read(const struct master *master, struct stored *object) MUST_CHECK;
 
-/* Checks whether an object exists, on whichever shard has the key. Calls `found` once, usually
- * before it returns if the key is on this shard. The status is ST_SHARD_UNAVAILABLE if the other
- * shard does not respond, and ST_LAGGING if the index cannot be trusted. */
+/* Checks whether an object exists, on whichever shard has the key, and calls `found` once. If the
+ * key is on this shard, `found` is usually called before this function returns. The status is
+ * ST_SHARD_UNAVAILABLE if the other shard does not respond, and ST_LAGGING if the index cannot be
+ * trusted. */
 void stored_check_eager(struct worker *worker, const struct key *key,
                         void (*found)(void *arg, enum status st), void *arg);
 /* Works like stored_check_eager(), but also fills in `object`. If the index has no metadata, it is

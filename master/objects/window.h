@@ -14,8 +14,8 @@ struct window {
     struct worker *worker;
     size_t count; /* The number of objects. */
     size_t width; /* The maximum number of operations in progress. */
-    /* Starts the operation on object `i`, which must end with a call to window_finish(). Returns
-     * false if no operation was started. Objects are passed in ascending order. */
+    /* Starts the operation on object `i`, or returns false if it starts none. An operation that was
+     * started must end by calling window_finish(). Objects are passed in ascending order. */
     bool (*start)(void *arg, size_t i);
     /* Receives each object that window_find() finds, in any order. `object` is valid only during
      * the call. */

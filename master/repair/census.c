@@ -31,7 +31,8 @@
 enum {
     /* The pause after a page, as a multiple of its reading time. This uses 2% of a core. */
     PAUSE_FACTOR = 49,
-    /* The factor to use instead while the last count is known to be inaccurate. */
+    /* The factor to use instead after a change to the shard list, census_invalidate() or
+     * census_hurry(). */
     PAUSE_FACTOR_FAST = 4,
     CHECK_MS = 1000, /* The interval of census_tick(). */
     /* The interval while some replicas are bad, so that repairs show up promptly. */
@@ -103,7 +104,8 @@ static void count_live(struct census *census, struct census_count *count,
     (void)pthread_mutex_lock(&census->lock);
     count->keys++;
     count->doubtful += replicas.intact < replicas.reachable;
-    /* The janitor cannot replace a corrupt replica of an object that has no MD5. */
+    /* A bad replica is not being repaired if its key is not queued for the janitor. The janitor
+     * also cannot replace a corrupt replica of an object that has no MD5. */
     count->reported += (record_bad_bits(&work) && !queued) || (work.bad.corrupt && !view->md5[0]);
     count->sized += sized;
     count->bytes += sized ? meta.size : 0;
@@ -135,9 +137,10 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
     return KEY_WALK_SKIP;
 }
 
-/* Returns a number that changes whenever the index does. It is the sum of the sequence number,
- * which increases before a commit becomes visible, and the number of changes, which increases
- * afterwards. A count that overlaps a commit is therefore always recognized as outdated. */
+/* Returns a number that changes whenever the index does. It is the sum of two counters. The
+ * sequence number increases before a commit becomes visible, and the number of changes increases
+ * afterwards. If a count begins in the middle of a commit, the sum therefore changes once more, and
+ * the count is recognized as outdated. */
 static uint64_t index_version(struct index *index)
 {
     uint64_t changes, writes;
@@ -186,8 +189,8 @@ static void copy_totals(struct census_report *report)
     report->exact = report->complete && report->sized == report->keys;
 }
 
-/* Publishes the count. If part of the index could not be read, keeps the previous report instead,
- * and a later tick counts again. */
+/* Publishes the count. If some records could not be read, or memory ran out for the work entries,
+ * keeps the previous report instead. A later tick then counts again. */
 static void count_finished(void *arg, enum status st)
 {
     struct census *census = arg;
@@ -329,8 +332,8 @@ uint64_t census_below(const struct census_count *count, unsigned wanted)
     return below;
 }
 
-/* The array "copies" has entries from 0 up to `wanted`, and beyond that up to the last one that is
- * not 0. */
+/* Element N of the array "copies" counts the keys with N available replicas. Trailing zeros after
+ * element `wanted` are left out. */
 void census_json(const struct census_report *report, unsigned wanted, struct buf *out)
 {
     const struct census_count *count = &report->count;

@@ -118,8 +118,8 @@ static void flag_try(void *arg)
         flag_finish(flag, st);
 }
 
-/* FLAG_UNDER_REPLICATED does not wake the janitor, because the sweep does that once for all its
- * keys. */
+/* FLAG_UNDER_REPLICATED does not wake the janitor. That flag comes only from the sweep (sweep.h),
+ * which wakes the janitor once, when it ends. */
 static void flag_committed(void *arg, enum status st)
 {
     struct flag *flag = arg;

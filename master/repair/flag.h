@@ -21,10 +21,12 @@ enum flag_reason {
  * Locks the key and commits the flag, if the key is live or unlinked and does not have the flag
  * yet. For FLAG_SUSPECT, also wakes the janitor.
  *
- * `flagged` may be NULL. If it is not, a locked key is retried for two seconds, and `flagged` is
- * called once with the result. The result is ST_OK if the flag was written or was not needed,
- * ST_BUSY if the key stayed locked, ST_WRONG_SHARD if another shard has the key, or an error from
- * the index.
+ * If the key is already locked, this retries for two seconds. If `flagged` is NULL, it gives up at
+ * once instead.
+ *
+ * `flagged` is called once with the result. The result is ST_OK if the flag was written or was not
+ * needed, ST_BUSY if the key stayed locked, ST_WRONG_SHARD if another shard has the key, or an
+ * error from the index.
  *
  * Returns false if out of memory, in which case `flagged` is not called.
  */

@@ -108,9 +108,9 @@ struct janitor {
 
 /* --- reading the queue, on the thread pool --- */
 
-/* Returns the pass that handles a key. For an under-replicated key, that is the number of replicas
- * it has left, but not less than the round's first pass. Other keys belong to the last pass, whose
- * number is --replicas. */
+/* Returns the number of the pass that handles a key. Pass N handles the under-replicated keys that
+ * have N replicas left. All other keys belong to the last pass, whose number is --replicas. A round
+ * starts at pass `round.first`, which also handles the keys of any earlier pass. */
 static unsigned pass_of(const struct janitor *janitor, const struct record *work)
 {
     unsigned last = janitor->worker->master->config->replicas;
@@ -136,7 +136,8 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
             needs_repair = true;
             round->reported++;
         }
-        /* A reported replica does not count as work until an operator requests a repair. */
+        /* A bad replica that `larder verify` has reported does not count as work until an operator
+         * requests a repair. */
         round->keys += needs_repair || work.garbage.count || record_has_due(&work, round->wall_ms);
         round->to_repair += needs_repair;
         if (needs_repair && work.since && (!round->oldest_ms || work.since < round->oldest_ms))
@@ -281,14 +282,15 @@ static void plan_repairs(struct janitor *janitor, uint64_t now, uint64_t wasted_
  * - If the round made progress and work remains, it is only as long as the time spent on failed
  *   keys.
  *
- * The pause is also at least as long as the round spent reading the queue, but never longer than
- * PAUSE_MAX_MS. A requested round waits for the reading time plus the time spent on failed keys, so
- * that reading and failures take at most about half of the janitor's time.
+ * The pause is at least as long as the round spent reading the queue. If the round made no progress
+ * and no key needs repair, it is at least IDLE_SCAN_FACTOR times that long, so that reading takes
+ * about a twentieth of the time. That matters while clients write, because even a round with
+ * nothing to do can then be slow. The queue is full of their intents, and of LevelDB's deletion
+ * markers for removed intents. In all of these cases, the pause is limited to PAUSE_MAX_MS.
  *
- * After a round that found nothing to do, the minimum pause is longer, so that reading takes about
- * a twentieth of the time at most. While clients write, even a round with nothing to do can be
- * slow: the queue is full of their intents, and of LevelDB's deletion markers for the intents that
- * have been removed.
+ * request_round() replaces the pause with the time that this round spent on reading and on failed
+ * keys. Even with constant requests, reading and failures therefore take at most about half of the
+ * janitor's time.
  */
 static void plan_pause(struct janitor *janitor, uint64_t now)
 {
@@ -357,8 +359,8 @@ static void request_round(struct janitor *janitor)
         shorten_pause(janitor);
 }
 
-/* Handles janitor_wake(). Clears the flag first, because a later call may be for work that the
- * coming round will miss. */
+/* Handles janitor_wake(). Clears `woken` before it requests the round, so that any later
+ * janitor_wake() posts a new wakeup. That later call may be for work that this round misses. */
 static void woken(void *arg)
 {
     struct janitor *janitor = arg;

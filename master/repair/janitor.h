@@ -30,9 +30,13 @@ void janitor_free(void *job);
 /* Ends the pause between rounds. Call it after adding work, from any thread. Does nothing if
  * `janitor` is NULL. */
 void janitor_wake(struct janitor *janitor);
-/* These two functions handle an operator's requests, and may be called from any thread. The first
- * searches the index for keys that need repair (sweep.h), and also repairs the bad replicas that
- * `larder verify` has reported. The second compares the index with the volumes (audit.h). */
+/*
+ * These two functions handle an operator's requests, and may be called from any thread.
+ *
+ * - janitor_request_sweep() makes the janitor search the index for keys that need repair (sweep.h).
+ *   The janitor also repairs the bad replicas that `larder verify` has reported.
+ * - janitor_request_audit() makes the janitor compare the index with the volumes (audit.h).
+ */
 void janitor_request_sweep(struct janitor *janitor);
 void janitor_request_audit(struct janitor *janitor);
 

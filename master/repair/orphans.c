@@ -96,10 +96,11 @@ static bool find_key(struct orphans *orphans, const char *file)
  * - Files without a creation time, because no master wrote them.
  * - Files that were written without an epoch. The listing marks them as "loose".
  * - Files on a WebDAV volume, which cannot report who wrote them.
- * - Files from before this store claimed its volumes, because two stores may have shared a volume
- *   then.
- * - In a store with shards, files older than shards_since_ms(), which is the shards' common limit
- *   of the same kind. While keys are moving between shards, all files are kept.
+ * - Files created before index_owning_ms(), because they may belong to another store that used the
+ *   same volume.
+ * - In a store with shards, files created before shards_since_ms(). That time serves the same
+ *   purpose as index_owning_ms(), but all shards share it.
+ * - All files, while keys are moving between shards.
  */
 static bool may_be_orphan(const struct orphans *orphans, const struct json *entry)
 {

@@ -19,7 +19,8 @@ struct worker;
 
 struct orphans_counts {
     uint64_t files, orphans;
-    /* False if the scan was stopped, ran out of memory or received an invalid listing. */
+    /* False if the scan was stopped, ran out of memory or received an invalid listing. A listing
+     * that fails or is too long does not make it false. */
     bool complete;
 };
 

@@ -185,11 +185,12 @@ static void placed(void *arg, enum status st, uint64_t moved)
     repair->no_progress =
         repair->checked_replicas && (st || (!moved && (rec->suspect || rec->under_replicated)));
     /*
-     * If only garbage was removed, the commit can be lazy: should it be lost, the next round finds
-     * that the files are already gone.
+     * If only garbage was removed, the commit is not synced. Should it be lost, the janitor's next
+     * round finds that the files are already gone.
      *
-     * It is safe to commit even after a copy has failed halfway. The garbage entries that the copy
-     * added are its intent, which is already in the index.
+     * It is safe to commit even if creating a replica has failed halfway. The attempt has added its
+     * target locations to the record's garbage, but it has already committed those entries as its
+     * intent.
      */
     if (has_changed(repair))
         locked_record_commit(&repair->entry, !repair->checked_replicas, committed, repair);

@@ -26,9 +26,11 @@ enum repair_key_result {
 /*
  * Starts work on the key, on `worker`'s event loop. May be called from any thread.
  *
- * Garbage and tombstones are always handled. If `fix_replicas` is set, a key that is
- * under-replicated, suspect or has bad replicas is also repaired. `done` is called once, on the
- * loop `home`. Returns false if out of memory, in which case `done` is not called.
+ * Garbage and tombstones are always handled. If `fix_replicas` is set, the key is also repaired if
+ * it is under-replicated, or if a replica is known or suspected to be missing or corrupt.
+ *
+ * `done` is called once, on the loop `home`. Returns false if out of memory, in which case `done`
+ * is not called.
  */
 bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key,
                       bool fix_replicas, void (*done)(void *arg, enum repair_key_result end),

@@ -37,14 +37,15 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    CONCURRENCY = 128,   /* Flags in progress at a time. Their commits share syncs. */
-    LOCKED_MAX = 256,    /* The maximum length of the list of locked keys. */
-    RETRY_MS = 1000,     /* The initial delay before a failed sweep is repeated. */
+    CONCURRENCY = 128, /* The number of keys that are flagged at once. Their commits share syncs. */
+    LOCKED_MAX = 256,  /* The maximum length of the list of locked keys. */
+    RETRY_MS = 1000,   /* The initial delay before a failed sweep is repeated. */
     RETRY_MAX_MS = 60000 /* The limit to which the retry delay grows. */
 };
 
-/* The reasons for flagging a key: it has too few replicas that count, or a replica may be
- * missing. */
+/* The reasons for flagging a key. FEW means that it has too few replicas, or one that no longer
+ * counts (volumes_keeps()). IN_DOUBT means that it has a replica on a replaced disk
+ * (volumes_in_doubt()). */
 enum { FEW = KEY_WALK_FIRST, IN_DOUBT };
 
 /* A flag that is being set, or is waiting to be retried. */
@@ -178,7 +179,8 @@ static void forget_locked(struct sweep *sweep)
 /* --- running a sweep --- */
 
 /* Ends the sweep, and wakes the janitor to repair the flagged keys. A failed sweep is repeated from
- * the beginning, which is cheap because an existing flag costs only a read. */
+ * the beginning. That is cheap, because a key that is already flagged is only read, not written
+ * again. */
 static void swept(void *arg, enum status st)
 {
     struct sweep *sweep = arg;
@@ -241,9 +243,9 @@ static void begin_sweep(struct sweep *sweep, uint64_t loss_count)
     flush_loops_start(&sweep->flush, sweep->worker->master, sweep->worker->loop, flushed, sweep);
 }
 
-/* Notifies the volume table once every key on a replaced disk has been flagged. If keys moved
- * between shards during the sweep, some may have been missed, so the index is swept again after the
- * move. */
+/* After a disk was replaced, calls volumes_swept() once every key on that disk has been flagged. If
+ * keys moved between shards during the sweep, it may have missed some. In that case, this function
+ * waits until the move has ended, and then requests another sweep instead. */
 static void report_end(struct sweep *sweep)
 {
     struct master *master = sweep->worker->master;

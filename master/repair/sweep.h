@@ -22,8 +22,8 @@ struct sweep *sweep_new(struct worker *worker) MUST_CHECK;
  * repeated. Between sweeps, retries the keys that were locked. Call it regularly. Each sweep wakes
  * the janitor when it ends. */
 void sweep_tick(struct sweep *sweep);
-/* Discards the results of earlier sweeps. Call it when another master may have changed the
- * index. */
+/* Forgets that earlier sweeps have completed, so that the index is swept again if any loss has
+ * occurred since this master started. Call it when another master may have changed the index. */
 void sweep_invalidate(struct sweep *sweep);
 /* Requests a sweep at the next tick, or after the one in progress. May be called from any
  * thread. */

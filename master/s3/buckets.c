@@ -47,8 +47,8 @@ static void change_marker(struct s3 *s3, bool exists, edit_done *done)
 
 /* --- Checking whether a bucket exists --- */
 
-/* A search for any one key in a bucket. The page has a limit of 0, so the first key is reported in
- * `page.next`. */
+/* A search for any one key in a bucket. It lists the bucket (catalog.h) with a limit of 0 entries,
+ * so the bucket's first key, if there is one, is reported in `page.next`. */
 struct search {
     struct s3 *s3;
     struct catalog page;
@@ -115,8 +115,9 @@ static bool has_witness(struct worker *worker, const struct key *key)
 }
 
 /* Handles the result of a search in the local shard. The key that was found is cached as a witness
- * only if the bucket is known to have a marker. A cached witness makes later requests skip the
- * marker lookup, so they would never notice a missing marker and write it. */
+ * only if the bucket is known to have a marker. The reason is that a cached witness makes later
+ * requests skip the marker lookup. If the marker were missing, they would not notice, and would not
+ * write it. */
 static void witness_searched(void *arg, enum status st)
 {
     struct search *search = arg;

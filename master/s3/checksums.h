@@ -17,8 +17,9 @@ struct s3;
     "use one of them, or the type COMPOSITE"
 
 /*
- * s3_read_checksum() parses the x-amz-checksum- headers if they describe something other than the
- * request's body, such as the object to be copied.
+ * s3_read_checksum() parses the x-amz-checksum- headers. Use it for operations in which these
+ * headers do not describe the request's body. In a copy, for example, they describe the object to
+ * be copied.
  *
  * s3_open_payload() sets s3->payload, from which the body is read. Pass true for `of_body` if the
  * x-amz-checksum- headers describe the body, which is then verified against them.

@@ -16,8 +16,8 @@ enum {
     OBJECTS_MAX = 1000,
     /* The maximum size of the request body. It fits OBJECTS_MAX keys with every byte escaped. */
     BYTES_MAX = 8 * 1024 * 1024,
-    /* The longest key that is echoed in an <Error> element. A key that exceeds this limit fails the
-     * whole request. */
+    /* An overlong key normally gets its own <Error> element, which repeats the key. A key that is
+     * even longer than this limit fails the whole request instead. */
     NAME_MAX_ECHOED = 2 * KEY_MAX
 };
 

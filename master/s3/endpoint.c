@@ -143,8 +143,8 @@ static bool merge_query_headers(struct s3 *s3)
     return !st;
 }
 
-/* Logs a warning the first time that a client asks for encryption. The allow list has already
- * refused every algorithm except AES256. */
+/* Logs a warning the first time that a client asks for encryption. s3_dispatch() has already
+ * refused every algorithm except AES256 (see allow_list.c). */
 static void warn_of_encryption(const struct s3 *s3)
 {
     static atomic_flag warned = ATOMIC_FLAG_INIT;

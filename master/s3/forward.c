@@ -151,9 +151,9 @@ static void call_done(void *arg, struct http_call *call, enum status st)
 /*
  * Returns whether the destination is down or has been replaced by another master.
  *
- * If the destination shard has been removed from the store, shards_address() no longer has an
- * address for it. That shard does not count as lost, because its master has already been sent the
- * request and still forwards it.
+ * A shard that was removed from the store during the request does not count as lost, although
+ * shards_address() no longer has an address for it. Its master has already been sent the request,
+ * and will forward it to the shard that now has the key.
  */
 static bool is_lost(const struct forward *forward)
 {

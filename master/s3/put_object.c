@@ -114,9 +114,14 @@ static void part_checked(void *arg, enum status st)
         respond(writing, writing->md5);
 }
 
-/* Handles the result of the edit. If the edit failed, the error response must be sent before this
- * function returns. The reason is that the edit has already been freed, but `put.source` may keep
- * delivering bytes to the edit until a response is sent. */
+/*
+ * Handles the result of the edit. The edit has already been freed, but `put.source` may keep
+ * delivering bytes to it until a response is sent. After a failure, the error response must
+ * therefore be sent before this function returns.
+ *
+ * After ST_WRONG_SHARD, s3_follow_key() may forward the request instead. It does so only if reading
+ * the body has not started.
+ */
 static void stored(void *arg, enum status st, const char *why, const char *md5)
 {
     struct writing *writing = arg;
@@ -478,7 +483,8 @@ void s3_put_object(struct s3 *s3)
     begin(s3, OBJECT, &s3->key);
 }
 
-/* Creates the upload if `st` is ST_NOT_FOUND, which means that no object is in the way. */
+/* Creates the upload if `st` is ST_NOT_FOUND, which callers pass if the object does not exist or
+ * may be overwritten. ST_OK means that the object exists and --no-overwrite protects it. */
 static void create_upload(void *arg, enum status st)
 {
     struct writing *writing = arg;

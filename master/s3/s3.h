@@ -71,7 +71,8 @@ struct s3 {
 struct s3 *s3_new(struct worker *worker, struct http_request *req) MUST_CHECK;
 /* Allocates `size` zeroed bytes for the operation's state, whose first member is set to `s3`. The
  * state is freed with the request, or by the next call of this function. `clear`, which may be
- * NULL, is called just before that. If memory runs out, fails the request and returns NULL. */
+ * NULL, is called just before the state is freed. If memory runs out, fails the request and returns
+ * NULL. */
 void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state)) MUST_CHECK;
 /* Frees `s3`. Call it directly only if the response was sent without the functions below. */
 void s3_free(struct s3 *s3);

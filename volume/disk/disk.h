@@ -58,8 +58,8 @@ struct disk {
      * `sync` of each file, on the file system of `fd`. */
     enum disk_syncfs_use (*syncfs_use)(int fd);
     /* Returns 0 unless writing the file's data has failed since `fd` was opened. Call it for each
-     * file after `sync_all`. `sync_all` may have been given a newer descriptor, and misses errors
-     * that occurred before that descriptor was opened. */
+     * file after `sync_all`, because `sync_all` reports only errors that occurred after its own
+     * descriptor was opened. That descriptor may be newer than `fd`. */
     int (*wait_writeback)(int fd);
     int (*rename)(int from_dir, const char *from, int to_dir, const char *to);
     int (*unlink)(int dir, const char *path);

@@ -34,7 +34,8 @@
 enum {
     ACTIVE_MS = 1000, /* an owner seen this recently is active; health checks come twice a second */
     SAVE_MS = 5000,   /* minimum time between two saves of an epoch's number */
-    /* how long after a change the master may still send the epoch number that covers it */
+    /* The master commits a change to its index after the disk has made it, so the epoch's number
+     * rises later. The number is therefore still saved for this long after a change. */
     SETTLE_MS = 10000,
     CLAIM_WAIT_MS = 5000 /* how long a claim waits for changes in progress */
 };
@@ -373,8 +374,8 @@ void owners_each(struct subvolumes *disks, unsigned subvolume,
 /* --- Finding objects on a disk without an owner --- */
 
 /*
- * Returns true if any file at or below the directory entry `name` would count as an object.
- * `inside` is this function's result for the parent directory.
+ * Returns true if the files at or below the directory entry `name` count as objects. `inside` is
+ * this function's result for the parent directory.
  *
  * Objects are stored below directories with names like "3e" or "sv00". Such a directory can be at
  * any depth, because the volume's URL may have included a path prefix, as in http://host/data.
@@ -421,10 +422,14 @@ static bool has_objects(int root, const char *path, unsigned depth, bool inside)
 
 /* --- Changes --- */
 
-/* If the change's epoch owns the volume's own directory (subvolume 0), makes it an owner of this
- * disk too. This happens at each shard's first change to a subvolume that was just created, or to
- * an empty disk that was just mounted. Returns ST_NOT_LEADER if the disk's owners name another
- * store or another place, or if the disk has objects but no owner. */
+/*
+ * If the change's epoch owns the volume's own directory (subvolume 0), makes that epoch an owner of
+ * this disk too. This happens at each shard's first change to a subvolume that was just created, or
+ * to an empty disk that was just mounted.
+ *
+ * Returns ST_NOT_LEADER if the disk has objects but no owner. It also does so if the disk's owner
+ * files show that it belongs to another store, or at another VOLUME/svXX.
+ */
 static enum status inherit_owner(const struct owners_change *change, struct disk_owner *owners)
 {
     struct owner owner;

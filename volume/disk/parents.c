@@ -12,10 +12,11 @@
  * out through subvolume_failed().
  *
  * An operation need not wait if the whole file system was synced (see disk_queue.h) after its file
- * was put into the directory, because that sync covered the new directories too. A symbolic link in
- * the path could lead to another file system, which the sync would not cover. But an object cannot
- * be renamed across file systems. The caller then leaves `changed` unset, so the directory is not
- * synced and the operation still waits.
+ * was put into the directory, because that sync covered the new directories too.
+ *
+ * Such a sync would not cover a directory that a symbolic link has put on another file system. But
+ * renaming an object into that directory fails, so the caller leaves `changed` unset. The operation
+ * then takes no part in the sync, and waits for the creators as usual.
  *
  * The list's lock is never held during disk I/O. An operation never waits while it is in the list,
  * so there can be no deadlock.
@@ -216,8 +217,8 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
         st = open_failed(p, "opendir", errno);
     }
     /* Sync the created directories despite the failure, because another operation may rely on them.
-     * Do not wait for other creators: nothing will be acknowledged, and this thread may still be in
-     * the list for other files. */
+     * Do not wait for other creators, because nothing will be acknowledged. Waiting could also
+     * deadlock, because this thread may still be a creator for other files in its batch. */
     finish_creating(p);
     return p->result ? p->result : st;
 }

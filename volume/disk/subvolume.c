@@ -65,7 +65,7 @@ struct subvolume {
     char id[IDENTITY_SIZE + 1]; /* the expected identity; "" if there is none yet */
     bool present;               /* the last check found the disk */
     bool was_present;           /* an earlier check found the disk */
-    bool refused;               /* the last check found something that must not be used */
+    bool refused;               /* the last check found a wrong disk or an unusable path */
     bool failed;                /* an I/O error or a failed sync occurred; never cleared */
     bool mounted_read_only;     /* found by a check, or after EROFS */
     bool full;                  /* too little free space, or after ENOSPC or EDQUOT */
@@ -322,9 +322,9 @@ enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use, uint6
  * Repeats the checks of subvolume_admit() just before the disk is used.
  *
  * A write that has already been admitted waits for a hung disk instead of failing, because its
- * sender cannot start over. So a write is not refused here just because a check of the disk is
- * hung. When the disk recovers, the write often resumes before that check has finished, and would
- * otherwise fail on a working disk.
+ * sender cannot start over. For a write, this function therefore ignores a hung check of the disk.
+ * When the disk recovers, the write often resumes before the check has finished. Refusing the write
+ * at that point would fail it on a working disk.
  */
 static enum status admit_again(struct subvolume *sub, enum subvolume_use use)
 {
@@ -662,9 +662,9 @@ static void probe_sync(struct subvolume *sub)
     (void)disk->close(root);
 }
 
-/* Updates the write stamp (write_stamp.h), which needs a sync. This is done after the check,
- * without check_lock. If the sync hung during the check, the disk would count as missing, and a
- * disk whose syncs hang must remain readable. */
+/* Updates the write stamp (write_stamp.h), which needs a sync. A disk whose syncs hang must remain
+ * readable, but a hung check makes the disk count as missing. So this function runs after the
+ * check, without check_lock. */
 static void update_stamp(struct subvolume *sub)
 {
     if (disk_queue_stalled_ms(subvolume_queue(sub)))

@@ -125,8 +125,9 @@ int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *r
 bool subvolume_is_at(struct subvolume *sub, int root) MUST_CHECK;
 
 /* Opens a file of the subvolume for reading, without waiting for the disk. Returns -1 if that is
- * not possible for any reason. The directory is not verified, so the caller must recognize the file
- * by its device and inode. */
+ * not possible for any reason. It does not verify that the right disk is mounted. The caller must
+ * therefore check that the file has the device and inode of one that it opened earlier through
+ * subvolume_enter(). */
 int subvolume_open_cached(struct subvolume *sub, const char *file, int flags) MUST_CHECK;
 
 /*

@@ -95,9 +95,9 @@ static bool add_master(struct client *client, const char *text, size_t len)
     const char *why = client->count == MASTERS_MAX ? "at most 16 masters can be listed"
                                                    : address_parse(&address, text, len, 0);
     if (why) {
-        /* If a URL has a password that contains a comma, the list is split in the middle of the
-         * password, and this entry alone does not look like a URL with a password. The whole rest
-         * of the list is therefore redacted. */
+        /* Redact the rest of the list, and not just this entry. If a password contains a comma, the
+         * entry ends in the middle of the password. options_redact() recognizes a password by the
+         * '@' after it, so it would not find one in the entry alone. */
         const char *shown = options_redact(text);
         output_error("'%.*s' is not a valid master address: %s. Use %sHOST:PORT",
                      (int)(shown == text ? len : strlen(shown)), shown, why, url_scheme());

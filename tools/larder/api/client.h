@@ -55,8 +55,8 @@ enum status client_key_request(struct client *client, const char *method, const 
 enum status client_post(struct client *client, const char *path, const char *text) MUST_CHECK;
 /* Adds a header ("Name: value") to all later calls of client_post(). The string is not copied. */
 void client_set_post_header(struct client *client, const char *header);
-/* Like client_request(), but `spec` describes everything except the URL, including any timeouts. A
- * streamed body is sent only once and cannot follow a redirect to the leader, so call
+/* Like client_request(), but the method, headers, body and timeouts come from `spec`. Its URL is
+ * ignored. A streamed body is sent only once and cannot follow a redirect to the leader, so call
  * client_find_leader() before sending one. */
 enum status client_send(struct client *client, const struct http_call_spec *spec,
                         const char *path) MUST_CHECK;
@@ -96,8 +96,8 @@ struct json *client_json(const struct client *client) MUST_CHECK;
  * missing, as it may be in the response of an older server. */
 uint64_t json_unsigned(const struct json *json, const char *name) MUST_CHECK;
 
-/* Appends the first line of the last response's body. Returns false if the body is empty or not
- * meant for people. */
+/* Appends the first line of the last response's body. Returns false if that line is empty, or looks
+ * like HTML or JSON. */
 bool client_reason(const struct client *client, struct buf *out);
 
 /* Appends the reason why the last request failed, such as ": URL responded with 403 …", and any

@@ -482,8 +482,9 @@ static enum get_outcome get_check(struct get *get)
     return GET_AGAIN;
 }
 
-/* Makes one attempt, and excludes the replica if it fails. The exception is a wrong MD5 for data
- * from several responses, because any of their replicas could be the bad one. */
+/* Makes one attempt. If it fails, later attempts avoid its replica. There is one exception: if the
+ * data came from several responses and its MD5 is wrong, the replica is not avoided, because an
+ * earlier replica may have sent the bad bytes. */
 static enum get_outcome get_once(struct get *get)
 {
     enum get_outcome outcome = get_locate(get);

@@ -15,13 +15,19 @@ struct download {
     const struct key *key;
     /* The path as the user typed it, or "-" for standard output. Symbolic links are followed. */
     const char *file;
-    /* For a download that is part of a bulk operation, the file's name within `dir`; otherwise
-     * NULL. If it is set, `file` is used only in messages, symbolic links are not followed,
-     * requests to a busy master are retried, and an interruption is not reported. */
+    /*
+     * The file's name within `dir` if the download is part of a bulk operation, and otherwise NULL.
+     * In a bulk operation:
+     *
+     * - `file` is used only in messages.
+     * - Symbolic links are not followed.
+     * - A request is retried if the master is busy or unreachable.
+     * - An interruption is not reported.
+     */
     const char *name;
     int dir;
-    /* Turns off the retries after a master has responded that it is busy, as with a 503. A master
-     * that does not respond is still retried. This flag matters only if `name` is set. */
+    /* In a bulk operation, do not retry if the master responds that it is busy, as with a 503. A
+     * request to an unreachable master is still retried. */
     bool no_busy_retry;
     /* Fail if the object is not text, and filter control characters for a terminal. */
     bool text_only;

@@ -18,7 +18,8 @@ struct client;
 struct info {
     struct key key;
     struct record record;
-    char **wanted; /* The locations at which placement would put the replicas now, best first. */
+    /* The locations that the master would choose for the replicas now, best first. */
+    char **wanted;
     size_t wanted_count;
     bool under_replicated; /* Whether `larder status` counts the key as under-replicated. */
     /* The number of readable replicas. It is set only if the key is under-replicated. */

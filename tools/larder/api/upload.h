@@ -1,9 +1,10 @@
 /*
  * Uploads a file or a stream as an object.
  *
- * A file is read twice, first to compute its MD5 and then to send it. The master can therefore
- * reject data that changed in between or was corrupted in transit. A stream can be read only once,
- * and is sent without a length. These functions print an error if the input cannot be read.
+ * A file is read in two passes. The first computes its MD5, and the second sends the file with that
+ * MD5 in a Content-MD5 header. The master can therefore reject data that changed between the passes
+ * or was corrupted in transit. A stream can be read only once, and is sent without a length. These
+ * functions print an error if the input cannot be read.
  */
 #ifndef LARDER_TOOLS_UPLOAD_H
 #define LARDER_TOOLS_UPLOAD_H

@@ -206,8 +206,8 @@ static int parse_month(const char *text)
 }
 
 /* Converts a date in nginx's listings, such as "Tue, 10 Nov 2026 12:00:00 GMT", to Unix
- * milliseconds. Returns 0 if it is invalid. strptime() is too slow here: it would take a sixth of
- * the time of a scan. */
+ * milliseconds. Returns 0 if it is invalid. strptime() is too slow here: it would account for a
+ * sixth of the time needed to list all of a volume's files. */
 static uint64_t parse_date(const char *text)
 {
     if (!text || strlen(text) != 29)

@@ -356,8 +356,8 @@ enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit
         output_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
                      state.queue);
     (void)!wait_for_count(client,
-                          /* Let the master finish counting replicas, so that its list of problems
-                           * includes these keys. */
+                          /* The caller prints the master's list of problems next. That list
+                           * includes these keys only after the master has counted the replicas. */
                           VOLUME_CHECK_MS);
     return WAIT_STUCK;
 }

@@ -42,9 +42,9 @@ struct wait_state {
     bool moving;    /* Whether keys are moving between shards. */
     bool disturbed; /* Whether keys have moved or a shard has restarted since the wait began. */
     uint64_t map_number; /* The version of the shard list when the wait began. */
-    /* Each shard counts its own rounds. This array holds those counts as they were when `rounds`
-     * last increased. `rounds` increases again once every shard's count is higher than its entry
-     * here. */
+    /* Each shard counts its own rounds, and `rounds` increases once every shard has completed
+     * another one. To detect that, this array holds each shard's count from the last time that
+     * `rounds` increased. */
     uint64_t shard_rounds[SHARDS_MAX];
 };
 

@@ -47,9 +47,10 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
-/* CLIENTS_MAX is below the roughly 28,000 local ports (ip_local_port_range), because each client
- * needs a port for each server. EVENTS is the most events per epoll_wait(). TICK_MS is the interval
- * between checks for timeouts, and the longest delay before a worker notices a stop. */
+/* Each client needs its own local port to connect to a server, so CLIENTS_MAX is below the number
+ * of those ports, roughly 28,000 (ip_local_port_range). EVENTS is the most events per epoll_wait().
+ * TICK_MS is the interval between checks for timeouts, and the longest delay before a worker
+ * notices a stop. */
 enum {
     CLIENTS_MAX = 20000,
     THREADS_MAX = 64,

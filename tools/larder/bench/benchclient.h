@@ -62,8 +62,8 @@ void benchthread_clear(struct benchthread *thread);
 
 /* Starts operation `number` on the key with the given `index`. There must be an idle client. The
  * latency is measured from `intended_ns`. The client becomes idle again after the operation has
- * been counted. Even if the operation fails at once, the client does not become idle before this
- * function returns. */
+ * been counted. That never happens before this function returns, because a client pauses after an
+ * immediate failure. */
 void benchclient_start(struct benchthread *thread, uint64_t number, uint64_t index,
                        uint64_t intended_ns);
 

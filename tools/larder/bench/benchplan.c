@@ -24,8 +24,9 @@
 #include "common/format/address.h"
 
 enum {
-    /* The length of the sequence. It is the first prime above 2^20, so no block size divides it.
-     * Data that is misplaced by a few whole blocks therefore cannot match by coincidence. */
+    /* The length of the sequence. Data at the wrong offset goes undetected if it is misplaced by a
+     * multiple of this length. The length is therefore a prime (the first above 2^20), so that a
+     * few whole blocks never add up to a multiple of it. */
     PERIOD = 1048583,
     WEIGHT_MAX = 1000000
 };

@@ -72,8 +72,8 @@ const char *benchsize_parse(struct benchsize *size, const char *text) MUST_CHECK
 /* Maps 64 random bits to a size. The same bits always give the same size. */
 uint64_t benchsize_of(const struct benchsize *size, uint64_t random) MUST_CHECK;
 
-/* The longest prefix is half of KEY_MAX, which leaves space for the number and a suffix.
- * BENCHPLAN_HOST includes the NUL. */
+/* The longest prefix is half of KEY_MAX, which leaves space for the key's number and a suffix.
+ * BENCHPLAN_HOST is the size of a buffer for "host:port", including the NUL. */
 enum { BENCHPLAN_PREFIX_MAX = 512, BENCHPLAN_HOST = 256 };
 
 struct benchplan {

@@ -197,8 +197,8 @@ static void report_text(const struct benchplan *plan, const struct benchstats *s
              cores > 0.9 * plan->threads ? ": it is the bottleneck; increase --threads" : "");
 }
 
-/* Closes a JSON object. Every member is written with a trailing comma, so this removes the last
- * one, and adds a comma after the object. */
+/* Closes a JSON object. Every member is written with a trailing comma, so this first removes the
+ * comma after the last member. The object then gets a trailing comma of its own. */
 static void json_end(struct buf *out)
 {
     if (buf_ok(out) && out->data[out->len - 1] == ',')

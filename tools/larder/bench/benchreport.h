@@ -64,7 +64,7 @@ enum bench_fault {
 
 enum {
     BENCHSTATS_STATUSES = 1000, /* Enough for any three-digit HTTP status. */
-    BENCHSTATS_EXAMPLE = 256,   /* The size of an example, including its NUL. */
+    BENCHSTATS_EXAMPLE = 256,   /* The size of a message in `examples`, including its NUL. */
     BENCHSTATS_STEPS = 3        /* The number of steps in a cycle. */
 };
 

@@ -91,7 +91,8 @@ static bool parse_header(struct response_parser *parser, char *line, size_t len,
 {
     char *colon = memchr(line, ':', len);
     if (!colon || colon == line || colon[-1] == ' ' || colon[-1] == '\t')
-        return false; /* This also rejects a folded line without a colon (RFC 9112, 5.2). */
+        /* A folded line (RFC 9112, 5.2) is rejected here too, unless it contains a colon. */
+        return false;
     char *value = colon + 1;
     char *end = line + len;
     while (value < end && (*value == ' ' || *value == '\t'))
@@ -149,7 +150,8 @@ static void begin_body(struct response_parser *parser)
     } else if (parser->chunked) {
         http_chunk_init(&parser->chunk);
         if (parser->has_length)
-            /* Chunks plus a length suggest smuggling or a broken proxy. */
+            /* A response that is chunked and also has a Content-Length may come from a broken proxy
+             * or an attacker (RFC 9112, 6.3). Do not reuse the connection. */
             parser->reusable = false;
     } else if (!parser->has_length) {
         parser->reusable = false;

@@ -94,10 +94,13 @@ static bool shard_is_read(const struct backup *backup)
     return backup->shard && checkpoint_reader_complete(backup->reader);
 }
 
-/* Passes a chunk of the file to the reader. One chunk may contain the end of one shard's checkpoint
- * and the start of the next, but the reader rejects any bytes after the end of a checkpoint. If the
- * checkpoint that has ended is one to skip, this function therefore resets the reader and passes it
- * the rejected bytes again. */
+/*
+ * Passes a chunk of the file to the checkpoint reader.
+ *
+ * A chunk may contain the end of one shard's checkpoint and the start of the next. The reader
+ * rejects the bytes that follow the end of a checkpoint. If the shard to restore comes later in the
+ * file, this function resets the reader and passes it those bytes again.
+ */
 static enum status feed_reader(struct backup *backup, const char *chunk, size_t len)
 {
     enum status st = checkpoint_reader_feed(backup->reader, chunk, len);
@@ -490,9 +493,13 @@ static enum status choose_shard(struct backup *backup, const char *names)
     return ST_BAD_REQUEST;
 }
 
-/* Reads the line that lists the shards, and chooses the shard to restore. It reads one byte at a
- * time, so that it does not consume the start of the first checkpoint. If there is no such line,
- * the backup counts as shard 1, and the bytes read so far go to the checkpoint reader. */
+/*
+ * Reads the line that lists the shards, and chooses the shard to restore. It reads one byte at a
+ * time, so that it does not consume the start of the first checkpoint.
+ *
+ * The backup of a store without shards has no such line. The bytes read so far then go to the
+ * checkpoint reader, and --shard must be 1 or omitted.
+ */
 static enum status read_shard_names(struct backup *backup)
 {
     char line[16 * SHARDS_MAX] = "";
@@ -539,8 +546,9 @@ static void report_restore(const struct backup *backup, const char *db)
             backup->shard);
     else
         say("Start the master on it, and run 'larder verify --repair'. Until that finishes, the\n"
-            "master serves only unchanged objects and refuses writes. If shards were added after\n"
-            "the backup, start it with --join URL; it then serves no keys until the repair "
+            "master refuses writes, and serves only objects that have not changed since the\n"
+            "backup. If shards were added after the backup, start the master with --join URL.\n"
+            "It then serves no keys until the repair "
             "ends.\n");
     buf_free(&text);
 }

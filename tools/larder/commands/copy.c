@@ -64,7 +64,7 @@ static const char *new_key(const struct copy *copy, const struct key *from, stru
     if (!why && strcmp(from->bytes, to->bytes) == 0)
         return "the source and the destination are the same key";
     if (!why && copy->recursive && is_below(to->bytes, &copy->from))
-        return "the new key would be inside the source folder; use a temporary prefix first";
+        return "the new key would be inside the source folder; use a temporary destination first";
     return why;
 }
 

@@ -164,9 +164,9 @@ static bool is_refused(struct client *client)
     return refused;
 }
 
-/* Returns whether to list from /admin/keys, which requires the `admin` permission. It is preferred
- * even for a plain list of keys, because the master serves it without contacting any volume
- * server. */
+/* Returns whether to list from /admin/keys, which requires the `admin` permission. That listing is
+ * preferred even for a plain list of keys, because it comes from the index alone. For the ordinary
+ * listing, the master may have to ask volume servers for sizes. */
 static bool use_records(const struct ls *ls, struct client *client)
 {
     if (ls->long_format || ls->unlinked)
@@ -212,7 +212,7 @@ static const char summary[] =
     "Lists the keys that start with PREFIX (default: all keys), one per line, in byte order.\n"
     "Keys are percent-encoded as in a URL, so you can pass them to other commands as they are.\n\n"
     "--long prints STATE GENERATION MD5 COPIES KEY. MD5 is '-' if it is not known. If too\n"
-    "few replicas can be read, COPIES is their number followed by '!'.\n"
+    "few replicas can be read, COPIES is the number of readable ones, followed by '!'.\n"
     "--sizes prints BYTES DATE TIME KEY.\n"
     "--json prints {\"keys\": [{\"key\":encoded, \"state\":\"live\"|\"unlinked\", "
     "\"generation\":N,\n"

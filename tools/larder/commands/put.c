@@ -47,7 +47,8 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     progress_free(share.progress);
     if (!ok)
         return false;
-    client_find_leader(client); /* Standard input cannot be sent again after a redirect. */
+    /* Send directly to the leader, because standard input cannot be sent again after a redirect. */
+    client_find_leader(client);
     bool interactive = isatty(upload->fd);
     if (interactive)
         output_error(

@@ -202,8 +202,11 @@ static void print_move(const struct info *info)
 
 /*
  * Lists all keys, and hands those that need work to `workers`. If `workers` is NULL, it only counts
- * them. With --all, correctly placed keys are selected too, so that the master checks that their
- * replicas exist.
+ * them, and with --dry-run prints them.
+ *
+ * --all selects correctly placed keys too, so that the master checks that their replicas exist.
+ * --dry-run without --all omits a key whose record is correct but whose replicas are not all
+ * readable, although a real run selects that key.
  *
  * The listing is not a snapshot. Each key is selected or skipped according to where its replicas
  * are when the listing reaches it.

@@ -140,13 +140,13 @@ static enum status fetch_settings(struct rebuild *rebuild)
 }
 
 /*
- * Prepares to rebuild the index of one shard. The last step tells the other shards that this shard
- * has a new index. That step comes after all checks, because the other shards reject the old index
- * from then on.
+ * Prepares to rebuild the index of one shard. topology_announce() tells the other shards that this
+ * shard has a new index. They reject the old index from then on, so that call comes after all
+ * checks.
  *
- * If another shard is down or outdated, there is no way to determine which keys this shard owns.
- * The last step is then skipped, the map's state stays SHARD_STALE, and the new index is left
- * without keys.
+ * If another shard is down or its index is out of date, there is no way to determine which keys
+ * this shard owns. In that case, nothing is announced, the shard map's state stays SHARD_STALE, and
+ * the new index gets no keys.
  */
 static enum status rebuild_join(struct rebuild *rebuild)
 {

@@ -263,8 +263,8 @@ static void report_if_unavailable(void *arg, const char *disk, const struct json
     const char *state = json_text(json_member(json, "state"));
     if (!is_unavailable(state) || json_bool(json_member(json, "given_up"), false))
         return;
-    /* A lost volume does not make the scrub incomplete, because the master recreates its replicas
-     * elsewhere. */
+    /* A volume or disk is lost once it has been down for --down-after. That does not make the scrub
+     * incomplete, because the master recreates the lost replicas elsewhere. */
     bool lost = !strcmp(state, "lost");
     if (!lost || !check->scrub->lost_reported)
         output_error("%s%s%s is %s, so it is not scrubbed", check->volume, *disk ? "/" : "", disk,
@@ -312,7 +312,8 @@ static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
     if (!*volume->kind || !*state || !strcmp(state, "lost"))
         return false;
     if (is_unavailable(state)) {
-        /* If `incomplete` is set, report_unavailable() has normally named this volume already. */
+        /* Avoid a duplicate message. report_unavailable() sets `incomplete` when it prints an
+         * unavailable volume. */
         if (!scrub->incomplete)
             output_error("%s is %s, so it is not scrubbed", name, state);
         scrub->incomplete = true;

@@ -131,8 +131,8 @@ static bool start_removal(struct removal *removal)
  * Returns whether the removed shard is absent from `shards`, and every remaining shard has the
  * final version of the shard map. `shards` is the list in /admin/status.
  *
- * The master that sent the list may belong to the removed shard, and then needs no separate check.
- * If this function returns true, that master has the final version too.
+ * The list may come from the removed shard's own master. That master needs no separate check: it
+ * builds the list from its shard map, so it omits itself only once it has the final version.
  */
 static bool has_ended(const struct removal *removal, const struct json *shards)
 {
@@ -179,7 +179,7 @@ static int run(void *arg, char *const *args, int count UNUSED)
     bool ended = started && wait_for_end(removal);
     if (ended)
         say("shard %u is removed, and the other shards have its keys. You can stop its master once "
-            "no client or volume server uses that address\n",
+            "no client or volume server uses that master's address\n",
             removal->name);
     else if (started)
         output_error("the shard is still moving its keys, so keep its master running. To wait for "

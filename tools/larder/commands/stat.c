@@ -46,7 +46,7 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
                              record->naming, &replica->copy, replica->why) == ST_OK;
 }
 
-/* Returns the size that the index has for this version, or -1 if it is not known. */
+/* Returns the size that the master lists for this version, or -1 if it is not known. */
 static int64_t find_size(struct client *client, const struct info *info)
 {
     struct listed_object object;

@@ -296,9 +296,9 @@ static void update_record(struct checker *checker, const struct key *key)
 /*
  * Asks the master to repair a key, and returns true if the key has no problems afterwards.
  *
- * Corrupt replicas are reported to the master before the repair. The master does not read every
- * replica during a repair, so it could otherwise take them for intact. After a successful repair, a
- * second report makes the master count the replicas again.
+ * Corrupt replicas are reported to the master first. The master does not read every replica during
+ * a repair, so without the report it could treat a corrupt replica as intact. After a successful
+ * repair, a second report makes the master count the replicas again.
  */
 static bool repair_key(struct checker *checker, const struct key *key)
 {
@@ -393,8 +393,8 @@ static enum status verify_suspects(struct verify *verify)
     return st == ST_NOT_FOUND ? record_failure(verify, ST_OK) : st;
 }
 
-/* Runs both checks. If the first check fails, no findings are printed. Without the second check, a
- * difference may just be the result of a client's write. */
+/* Runs both checks. If the first check cannot finish, its findings are not printed, because only
+ * the second check can tell a real problem from the effect of a client's write. */
 static enum status verify_keys(struct verify *verify)
 {
     enum status st = verify_compare(verify);
@@ -409,12 +409,13 @@ static enum status verify_keys(struct verify *verify)
 /* --- The command --- */
 
 /*
- * Probes the volumes and opens the scratch database. If the index was restored or --adopt is given,
- * it also starts a reconciliation, which updates the index to match the volumes.
+ * Probes the volumes and opens the scratch database. With --repair, it also starts a reconciliation
+ * if the index was restored or --adopt is given. A reconciliation updates the index to match the
+ * volumes.
  *
- * Writes must stop before the volumes are scanned, and starting the reconciliation stops them. The
- * reconciliation is started last, so that a mistyped option or an offline volume cannot leave the
- * store read-only.
+ * Starting a reconciliation stops all writes, which must happen before the volumes are scanned. It
+ * is the last step here, so that a mistyped option or an offline volume cannot leave the store
+ * read-only.
  */
 static enum status verify_begin(struct verify *verify)
 {
@@ -515,8 +516,8 @@ static const char summary[] =
     "  ok         true if the check is complete and found no problems\n"
     "It also has the counts keys, files, bytes, strays, unchecked and repaired, and the\n"
     "booleans deep and complete. A stray is a file whose name does not encode a key.\n\n"
-    "Exit status: 0 no problems remain, 1 some do, 2 usage error, or the check is incomplete\n"
-    "(for example, because a volume is down).";
+    "Exit status: 0 no problems remain; 1 some do, or a volume cannot read some of its files;\n"
+    "2 usage error, or the check is incomplete for another reason, such as an offline volume.";
 
 int verify_run(int argc, char **argv)
 {

@@ -175,8 +175,9 @@ enum status topology_require_all(struct topology *topology, struct client *clien
  * would take over the keys of any shard that joined later. The check allows two harmless
  * exceptions:
  *
- * - The volumes' list is one version ahead, but has the same number of shards. No shard has been
- *   added or removed, and the masters will create that version themselves.
+ * - The volumes' list is one version ahead, but has the same number of shards. That version only
+ *   started or ended a move of keys, and neither added nor removed a shard. The masters will create
+ *   it themselves.
  * - The master has no shard map, and the volumes' list contains only shard 1.
  */
 enum status topology_check(const struct topology *topology, const struct owner_list *list)

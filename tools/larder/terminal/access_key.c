@@ -46,9 +46,9 @@ static const char *read_word(char word[WORD_SIZE], const char *text, char stop)
     return text + len + (text[len] != 0);
 }
 
-/* Reads the first access key in a credentials file. Comments and lines whose secret is "-" are
- * skipped, and further columns are ignored, so a line from the master's credentials file works
- * too. */
+/* Reads the first access key in a credentials file. It skips comments, and also lines that have "-"
+ * as their secret key. It ignores further columns, so a line from the master's credentials file
+ * works too. */
 static bool read_file(const char *path)
 {
     struct buf raw = BUF_INIT, text = BUF_INIT;
