@@ -46,11 +46,11 @@ enum {
 
 struct route {
     unsigned methods;
+    enum permission permission;
     /* A name that starts with '/' is a path under /admin/, and matches all paths below it if it
      * also ends with '/'. Any other name is a query parameter that selects the route for a key or
      * a prefix. The empty name matches every key. */
     const char *name;
-    enum permission permission;
     /* The handler. It is NULL if the route has `on_key` instead. */
     void (*start)(struct worker *worker, struct http_request *req);
     const char *parameters; /* the allow list of query parameters, or NULL to allow all */
@@ -97,42 +97,42 @@ static void refuse_path(struct worker *worker UNUSED, struct http_request *req)
 /* The first route that matches is used. The routes for keys come first because they are the hot
  * path, and the last of them matches every key. */
 static const struct route routes[] = {
-    {GET, "unlinked", PERMIT_READ, .start = list_start},
-    {GET, "list", PERMIT_READ, .start = list_keys},
-    {GET, "watch", PERMIT_READ, .start = watch_start},
-    {GET, "record", PERMIT_READ, .on_key = keys_record},
-    {GET, "", PERMIT_READ, .on_key = get_start},
-    {PUT, "from", PERMIT_WRITE, .parameters = KEY_PARAMETERS "from ", copy_object_start},
-    {PUT, "", PERMIT_WRITE, .parameters = KEY_PARAMETERS "from ", put_request_start},
-    {DELETE, "unlink", PERMIT_WRITE, .parameters = KEY_PARAMETERS "unlink? ", unlink_key},
-    {DELETE, "", PERMIT_WRITE, .parameters = KEY_PARAMETERS "unlink? ", delete_key},
-    {UNLINK, "", PERMIT_WRITE, .parameters = KEY_PARAMETERS "unlink? ", unlink_key},
-    {REBALANCE, "", PERMIT_ADMIN, .parameters = KEY_PARAMETERS, rebalance_key},
-    {ANY, "", PERMIT_WRITE, .on_key = refuse_method},
+    {GET, PERMIT_READ, "unlinked", .start = list_start},
+    {GET, PERMIT_READ, "list", .start = list_keys},
+    {GET, PERMIT_READ, "watch", .start = watch_start},
+    {GET, PERMIT_READ, "record", .on_key = keys_record},
+    {GET, PERMIT_READ, "", .on_key = get_start},
+    {PUT, PERMIT_WRITE, "from", .parameters = KEY_PARAMETERS "from ", copy_object_start},
+    {PUT, PERMIT_WRITE, "", .parameters = KEY_PARAMETERS "from ", put_request_start},
+    {DELETE, PERMIT_WRITE, "unlink", .parameters = KEY_PARAMETERS "unlink? ", unlink_key},
+    {DELETE, PERMIT_WRITE, "", .parameters = KEY_PARAMETERS "unlink? ", delete_key},
+    {UNLINK, PERMIT_WRITE, "", .parameters = KEY_PARAMETERS "unlink? ", unlink_key},
+    {REBALANCE, PERMIT_ADMIN, "", .parameters = KEY_PARAMETERS, rebalance_key},
+    {ANY, PERMIT_WRITE, "", .on_key = refuse_method},
 
-    {GET, "/admin/health", PERMIT_ANYONE, .start = admin_health},
-    {GET, "/admin/ready", PERMIT_ANYONE, .start = admin_ready},
-    {GET, "/admin/status", PERMIT_ADMIN, .start = status_page_start},
-    {GET, "/admin/metrics", PERMIT_ADMIN, .start = status_page_metrics},
-    {GET, "/admin/volumes", PERMIT_ADMIN, .start = admin_volumes},
-    {GET, "/admin/volume-keys", PERMIT_ADMIN, membership_count, .reads_index = true},
-    {GET, "/admin/keys", PERMIT_ADMIN, keys_start, .reads_index = true},
-    {GET, "/admin/digest", PERMIT_ADMIN, .start = admin_digest},
-    {GET, "/admin/checkpoint", PERMIT_ADMIN, .start = checkpoint_start},
-    {GET, "/admin/catalog", PERMIT_ADMIN, .start = list_sizes_part},
-    {GET, "/admin/events", PERMIT_ADMIN, .start = watch_feed},
-    {GET, "/admin/shards", PERMIT_ADMIN, .start = shards_show},
-    {POST, "/admin/shards", PERMIT_ADMIN, admin_shards, ON_ADMIN("join? remove? ")},
-    {POST, "/admin/add-volume", PERMIT_ADMIN, membership_add, ON_ADMIN("replace? ")},
-    {POST, "/admin/drain", PERMIT_ADMIN, membership_drain, ON_ADMIN("stop? ")},
-    {POST, "/admin/remove-volume", PERMIT_ADMIN, membership_remove, ON_ADMIN("lost? ")},
-    {POST, "/admin/repair", PERMIT_ADMIN, admin_repair, ON_ADMIN("")},
-    {POST, "/admin/scrub", PERMIT_ADMIN, admin_scrub, ON_ADMIN("")},
-    {POST, "/admin/findings", PERMIT_ADMIN, findings_start,
+    {GET, PERMIT_ANYONE, "/admin/health", .start = admin_health},
+    {GET, PERMIT_ANYONE, "/admin/ready", .start = admin_ready},
+    {GET, PERMIT_ADMIN, "/admin/status", .start = status_page_start},
+    {GET, PERMIT_ADMIN, "/admin/metrics", .start = status_page_metrics},
+    {GET, PERMIT_ADMIN, "/admin/volumes", .start = admin_volumes},
+    {GET, PERMIT_ADMIN, "/admin/volume-keys", membership_count, .reads_index = true},
+    {GET, PERMIT_ADMIN, "/admin/keys", keys_start, .reads_index = true},
+    {GET, PERMIT_ADMIN, "/admin/digest", .start = admin_digest},
+    {GET, PERMIT_ADMIN, "/admin/checkpoint", .start = checkpoint_start},
+    {GET, PERMIT_ADMIN, "/admin/catalog", .start = list_sizes_part},
+    {GET, PERMIT_ADMIN, "/admin/events", .start = watch_feed},
+    {GET, PERMIT_ADMIN, "/admin/shards", .start = shards_show},
+    {POST, PERMIT_ADMIN, "/admin/shards", admin_shards, ON_ADMIN("join? remove? ")},
+    {POST, PERMIT_ADMIN, "/admin/add-volume", membership_add, ON_ADMIN("replace? ")},
+    {POST, PERMIT_ADMIN, "/admin/drain", membership_drain, ON_ADMIN("stop? ")},
+    {POST, PERMIT_ADMIN, "/admin/remove-volume", membership_remove, ON_ADMIN("lost? ")},
+    {POST, PERMIT_ADMIN, "/admin/repair", admin_repair, ON_ADMIN("")},
+    {POST, PERMIT_ADMIN, "/admin/scrub", admin_scrub, ON_ADMIN("")},
+    {POST, PERMIT_ADMIN, "/admin/findings", findings_start,
      ON_ADMIN("key generation fingerprint missing corrupt ")},
-    {POST, "/admin/reconcile", PERMIT_ADMIN, reconcile_start,
+    {POST, PERMIT_ADMIN, "/admin/reconcile", reconcile_start,
      ON_ADMIN("begin? end? renew? leave? ")},
-    {POST, "/admin/take", PERMIT_ADMIN, .start = admin_take},
+    {POST, PERMIT_ADMIN, "/admin/take", .start = admin_take},
     /*
      * These two routes are open to anyone if there is no cluster secret, because volume servers
      * then cannot sign their requests. That is harmless:
@@ -142,9 +142,9 @@ static const struct route routes[] = {
      *   unique ID) of the volume server that stores it. Any client that can get that ID can also
      *   read the replica from that server.
      */
-    {POST, "/admin/damaged", PERMIT_VOLUME, .start = admin_damaged},
-    {POST, "/admin/replica-info", PERMIT_VOLUME, .start = replica_info_start},
-    {ANY, SHARD_RPC_PATH "/", PERMIT_ADMIN, .start = shard_rpc_handle},
+    {POST, PERMIT_VOLUME, "/admin/damaged", .start = admin_damaged},
+    {POST, PERMIT_VOLUME, "/admin/replica-info", .start = replica_info_start},
+    {ANY, PERMIT_ADMIN, SHARD_RPC_PATH "/", .start = shard_rpc_handle},
 };
 
 static bool has_method(const struct http_head *head, unsigned methods)
@@ -173,7 +173,7 @@ static bool is_admin(const struct http_request *req)
  * returns one of those routes, and dispatch() refuses the method. */
 static const struct route *find_admin_route(const struct http_head *head)
 {
-    static const struct route unknown = {ANY, "/", PERMIT_ADMIN, .start = refuse_path};
+    static const struct route unknown = {ANY, PERMIT_ADMIN, "/", .start = refuse_path};
     const struct route *found = &unknown;
     for (const struct route *route = routes; route < routes + sizeof routes / sizeof *routes;
          route++) {

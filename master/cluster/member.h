@@ -98,7 +98,7 @@ void follower_note_head(struct cluster *cluster, uint64_t head);
 const char *follower_role(struct cluster *cluster);
 
 /* Releases the reads that were waiting for the index to reach `sequence`. */
-void read_index_applied(void *cluster, uint64_t sequence);
+void read_index_applied(void *arg, uint64_t sequence);
 /* Fails all waiting reads with ST_LAGGING. */
 void read_index_end(struct cluster *cluster);
 

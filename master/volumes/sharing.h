@@ -29,7 +29,7 @@ struct sharing {
     bool failed; /* Memory ran out, so the information is incomplete. */
 };
 /* Parses an owner line and adds it to `others`. A NULL or invalid line is ignored. */
-void sharing_add_other(struct sharing *sharing, const char *line, bool heard);
+void sharing_add_other(struct sharing *sharing, const char *line, bool active);
 void sharing_free(struct sharing *sharing);
 
 /* Returns false if the report's ownership information does not apply to this shard. The report is

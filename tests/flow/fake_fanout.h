@@ -20,8 +20,8 @@ static struct {
 enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSED,
                          const char *method, const struct key *key UNUSED,
                          const struct fanout_item *items, size_t count, unsigned timeout_ms,
-                         void (*answered)(void *arg, const struct fanout_response *answers,
-                                          size_t count),
+                         void (*done)(void *arg, const struct fanout_response *answers,
+                                      size_t count),
                          void *arg)
 {
     char text[2048];
@@ -41,7 +41,7 @@ enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSE
     note("ask:%s(%s)", method, text);
     questions.pending = true;
     questions.items = count;
-    questions.answered = answered;
+    questions.answered = done;
     questions.arg = arg;
     return ST_OK;
 }

@@ -23,8 +23,8 @@ static struct {
 enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSED,
                          const char *method, const struct key *key UNUSED,
                          const struct fanout_item *items, size_t count, unsigned timeout_ms UNUSED,
-                         void (*answered)(void *arg, const struct fanout_response *answers,
-                                          size_t count),
+                         void (*done)(void *arg, const struct fanout_response *answers,
+                                      size_t count),
                          void *arg)
 {
     ck_assert_str_eq(method, "HEAD");
@@ -34,7 +34,7 @@ enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSE
     if (asks.asked++ == 0) /* the first says where */
         for (size_t i = 0; i < count; i++)
             note("%s", items[i].place);
-    asks.list[asks.count++] = (struct question){count, answered, arg};
+    asks.list[asks.count++] = (struct question){count, done, arg};
     return ST_OK;
 }
 

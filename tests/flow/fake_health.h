@@ -12,7 +12,7 @@ const char *health_explain(struct master *master UNUSED, enum status st UNUSED,
 }
 
 void health_of_draining(struct volumes *volumes UNUSED, unsigned replicas UNUSED,
-                        struct health *verdict UNUSED)
+                        struct health *health UNUSED)
 {
 }
 

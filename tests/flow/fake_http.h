@@ -247,10 +247,10 @@ void http_reply_piece(struct http_request *req, const void *data, size_t len,
     note("piece");
 }
 
-void http_reply_end(struct http_request *req, bool whole)
+void http_reply_end(struct http_request *req, bool complete)
 {
     ck_assert(client.started);
-    client.whole = whole;
+    client.whole = complete;
     answered(req, client.status);
 }
 

@@ -59,13 +59,13 @@ enum status volumes_rank(struct volumes *volumes UNUSED, const struct key *key U
     return ST_OK;
 }
 
-enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t most,
+enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
                            struct ranked **list, size_t *count)
 {
     size_t all;
     *count = 0;
     enum status st = volumes_rank(volumes, key, list, &all);
-    for (size_t i = 0; !st && i < all && *count < most; i++)
+    for (size_t i = 0; !st && i < all && *count < wanted; i++)
         if ((*list)[i].keeps)
             (*list)[(*count)++] = (*list)[i];
     return st;
@@ -88,12 +88,12 @@ void volumes_add_address(struct volumes *volumes UNUSED, const char *place, stru
 }
 
 const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
-                          char field[VOLUMES_HEADER], size_t *batch_base)
+                          char header[VOLUMES_HEADER], size_t *batch_base)
 {
     *batch_base = 0;
     volumes_add_address(volumes, place, out);
-    (void)snprintf(field, VOLUMES_HEADER, "Larder-Identity: id-of-%.4s", place);
-    return field;
+    (void)snprintf(header, VOLUMES_HEADER, "Larder-Identity: id-of-%.4s", place);
+    return header;
 }
 
 bool volume_readable(enum volume_state state)

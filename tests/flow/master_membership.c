@@ -24,9 +24,9 @@ void shards_reply_when_known(struct worker *worker UNUSED, struct http_request *
 
 void shards_broadcast(struct worker *worker UNUSED, const char *method UNUSED,
                       const char *path UNUSED, unsigned timeout_ms UNUSED,
-                      shards_broadcast_done *asked, void *arg)
+                      shards_broadcast_done *done, void *arg)
 {
-    asked(arg, NULL);
+    done(arg, NULL);
 }
 
 unsigned shards_with_old_volumes(struct shards *shards UNUSED, bool all UNUSED)

@@ -22,7 +22,7 @@ void index_change_reconciling(struct index_change *change UNUSED)
 }
 
 void index_change_known_epoch(struct index *index UNUSED, struct index_change *change UNUSED,
-                              const struct epoch *turn UNUSED)
+                              const struct epoch *epoch UNUSED)
 {
 }
 

@@ -267,7 +267,7 @@ const char *http_fetch_why(const struct http_fetcher *fetcher UNUSED)
     return "no connection";
 }
 
-void http_fetch_set_stop(bool (*ended)(void) UNUSED)
+void http_fetch_set_stop(bool (*stop)(void) UNUSED)
 {
 }
 

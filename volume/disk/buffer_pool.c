@@ -25,7 +25,7 @@ struct buffer_pool {
 };
 
 struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,
-                                    size_t available)
+                                    size_t limit)
 {
     struct buffer_pool *pool = malloc(sizeof *pool);
     if (pool)
@@ -34,7 +34,7 @@ struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsign
             .alignment = alignment,
             .max_cached = max_cached < BUFFER_POOL_CACHE_MAX ? max_cached : BUFFER_POOL_CACHE_MAX,
             .lock = PTHREAD_MUTEX_INITIALIZER,
-            .available = available};
+            .available = limit};
     return pool;
 }
 
