@@ -15,7 +15,8 @@
 
 #define END_OF_YEAR_9999 253402300799 /* Clients cannot parse a later time. */
 
-/* The interval between keep-alive spaces. boto3 times out after 60 s. */
+/* During a slow operation, a space is sent at this interval to keep the client waiting
+ * (s3_may_take_long()). boto3 times out after 60 s. */
 enum { SILENCE_MS = 10000 };
 
 struct s3 *s3_new(struct worker *worker, struct http_request *req)

@@ -15,8 +15,8 @@ struct shard_response {
 struct shard_responses {
     struct shard_map *map;       /* the map at the start of the broadcast */
     struct shard_response *list; /* one response for each of map->shards */
-    /* True if all shards responded, and each has the same version of the shard list as `map`. No
-     * key was missed in that case. */
+    /* True if all shards responded, and each has the same version of the shard list as `map`. In
+     * that case, the responses together cover every key. */
     bool agree;
     char why[SHARDS_WHY]; /* why a shard failed; "" if all succeeded */
 };
@@ -25,10 +25,14 @@ struct shard_responses {
  * memory ran out. */
 typedef void shards_broadcast_done(void *arg, const struct shard_responses *responses);
 
-/* Sends a request without a body to the leader of every shard, including this one, and then calls
- * `done` once. Destinations are asked after the sources have responded, so a moving key may be seen
- * twice but is never missed. `path` is copied, but `method` must remain valid. If the broadcast
- * cannot even be allocated, `done` is called at once. */
+/*
+ * Sends a request without a body to the leader of every shard, including this one, and then calls
+ * `done` once. While keys are moving, the shards that receive keys are asked only after the others
+ * have responded. A moving key may therefore be seen twice, but is never missed.
+ *
+ * `path` is copied, but `method` must remain valid. If the broadcast cannot even be allocated,
+ * `done` is called at once.
+ */
 void shards_broadcast(struct worker *worker, const char *method, const char *path,
                       unsigned timeout_ms, shards_broadcast_done *done, void *arg);
 

@@ -225,8 +225,8 @@ static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchang
     else
         memcpy(exchange->first, shards->contact, SHARD_ADDRESS);
     /* A master that asks to join must not have any volumes, because it learns of them only after it
-     * has joined. If it has some already, they came from a log in etcd that belongs to an existing
-     * store. */
+     * has joined. start.c has checked that its own index had none. If it has some now, they came
+     * from a log in etcd that belongs to an existing store. */
     if (!exchange->shard && shards->wants_to_join && volumes_count(shards->master->volumes) &&
         !shards_self(shards))
         give_up(
@@ -236,8 +236,9 @@ static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchang
         send_to(exchange, exchange->first);
 }
 
-/* Returns a new exchange for a shard whose heartbeat is due, or NULL if there is none. A master in
- * a cluster also sends heartbeats to its own shard, until the map lists its address. */
+/* Returns a new exchange for a shard whose heartbeat is due, or NULL if there is none. A shard's
+ * leader learns the addresses of its followers from their heartbeats. A master in a cluster
+ * therefore also sends heartbeats to its own shard, until the map lists this master's address. */
 static struct exchange *next_due(struct heartbeat *heartbeat, uint64_t now)
 {
     struct shards *shards = heartbeat->shards;
@@ -274,7 +275,8 @@ static void announce_changes(struct heartbeat *heartbeat)
     shards_release(shards);
     if (is_first)
         shards->volumes_digest = volume_list_digest(shards->master->volumes);
-    /* a follower forgets the digest, because the leader may change the volume list */
+    /* On the other shards, the digest describes the volume list that this master last adopted. A
+     * follower clears the digest, because its leader may adopt a different list. */
     else if (!master_may_write(shards->master))
         shards->volumes_digest = 0;
     now.roll = shards->volumes_digest;

@@ -158,9 +158,9 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
     enum status st = begin_move(request, map, map->last + 1, 0);
     if (st)
         return st;
-    /* This is the first join in this map, but the store may have had shards before it was rebuilt
-     * as a whole. Shard 1 needs a higher incarnation than any that it had then, so it uses the
-     * current time. */
+    /* At the first join, shard 1 takes the current time as its incarnation. The store may have had
+     * shards before it was rebuilt as a whole, and shard 1 needs a higher incarnation than any that
+     * it had then. */
     if (map->number == 1)
         map->shards[0].incarnation = loop_wall_ms();
     struct shard *shard = &map->shards[map->count++];

@@ -24,8 +24,8 @@ struct merge {
     struct buf path; /* The path and query to request from each shard. Freed before `done`. */
     const struct buf *start; /* The key at which to start, or NULL for the first key. */
     uint64_t expected;       /* The number of rows that `add_row` is expected to accept. */
-    /* Queries destination shards before source shards. Leave this false when listing keys, or a key
-     * that is moving may be missed. */
+    /* Queries destination shards before source shards. A listing of keys must leave this false,
+     * because it could otherwise miss a key that is moving. */
     bool destinations_first;
     /* Called on the thread pool, once for each key in ascending order, until it returns false. */
     bool (*add_row)(void *arg, const struct entry_op *row);

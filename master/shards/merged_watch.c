@@ -52,7 +52,8 @@ struct merged_watch {
     struct worker *worker;
     struct http_request *req;
     struct buf path; /* The path and query for requesting a feed. */
-    /* The client's position. If the watch starts now, `id.last` is 0 until the ranges arrive. */
+    /* How far the client has read each shard's changes (watch_id.h). If the watch starts now,
+     * `id.last` is 0 until the ranges arrive. */
     struct watch_id id;
     /* The feed for each element of id.positions, or NULL if it has not been opened. */
     struct feed *feeds[SHARDS_MAX];
@@ -230,8 +231,8 @@ static bool can_resume(const struct merged_watch *watch)
         if (!oldest || !newest || position->seen < oldest->seen || position->seen > newest->seen)
             return false;
     }
-    /* Only a shard that is leaving may be missing from the ID, after all its events have been
-     * delivered. */
+    /* The ID must mention every shard. The exception is a shard that is leaving, which is dropped
+     * from the ID once all its events have been delivered. */
     unsigned leaves = watch->merge.leaving;
     bool skips_leaving = leaves && !watch_id_find(id, leaves);
     return id->last == watch->newest.last && id->count + skips_leaving == watch->newest.count;
@@ -397,9 +398,10 @@ static bool must_wait(const struct merged_watch *watch, struct watch_position ma
                                 *dest_newest = watch_id_find(&watch->newest, mark.shard);
     if (source_newest && dest_newest && mark.seen <= dest_newest->seen &&
         needed.seen > source_newest->seen)
-        /* The marker already existed when the ranges were requested, so the source had reached
-         * `needed` by then. But the source's range ended before `needed`, so the source must have
-         * lost its index. The events that the marker waits for will never arrive. */
+        /* The marker already existed when the destination reported its range, so the source had
+         * reached `needed` by then. The source reported its own range afterwards, yet that range
+         * ends before `needed`. The source must therefore have lost its index, and the events that
+         * the marker waits for will never arrive. */
         return false;
     return source ? source->seen < needed.seen : needed.shard > watch->id.last;
 }

@@ -17,9 +17,9 @@
 
 enum { VOUCH_MS = 5000 };
 
-/* A shard is not ready until it has claimed the disks, which cancels any writes that a killed run
- * left in progress. A joining shard must also reach enough volume servers, or it would receive keys
- * that it cannot serve. */
+/* A shard is not ready until it has claimed the disks. If its previous master was killed, the claim
+ * cancels any writes that were left in progress. A joining shard must also reach enough volume
+ * servers, or it would receive keys that it cannot serve. */
 bool report_is_ready(struct shards *shards)
 {
     struct master *master = shards->master;
@@ -227,9 +227,9 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
      * the address in a report with a lower incarnation, so a stale shard raises its own:
      *
      * - In SHARD_STALE, it adopts the higher incarnation.
-     * - In SHARD_SEEKING, it adopts the higher incarnation plus one, because it must replace all
-     *   earlier indexes of this shard. It has already taken a new incarnation from its clock, but
-     *   that clock must be slow.
+     * - In SHARD_SEEKING, it adopts the higher incarnation plus one, because its index must replace
+     *   all earlier indexes of this shard. This case arises if the shard's clock is slow, because
+     *   the shard has already taken a new incarnation from that clock.
      */
     if (stale && self && us && us->incarnation > self->incarnation)
         self->incarnation = us->incarnation + (map->state == SHARD_SEEKING);

@@ -27,7 +27,8 @@ void route_by_key(struct worker *worker, struct http_request *req, const struct 
 bool route_if_gone(struct worker *worker, struct http_request *req,
                    const struct key *key) MUST_CHECK;
 
-/* Adds the header "Larder-Shard: NAME LIST" to a response if the store has shards. */
+/* Adds the header "Larder-Shard: NAME VERSION" to a response if the store has shards. NAME is this
+ * shard's name, and VERSION is the version of its shard list. */
 void route_add_shard_header(struct shards *shards, struct http_request *req);
 
 #endif

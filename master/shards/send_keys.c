@@ -3,19 +3,20 @@
  * positions `given` and `sent` (shard_map.h) are in flight. A batch goes through these steps:
  *
  * 1. begin_batch() checks that all shards have the current shard list. No key moves before that, so
- *    that the list survives even if the shard that created it loses its index.
+ *    the list under which keys move is not lost if the shard that created it loses its index.
  * 2. choose_end() picks the end of the batch, on the thread pool.
  * 3. close_batch() stops new locks on the keys, and await_locks() waits for existing ones.
  * 4. collect() reads the entries on the thread pool, and builds a delivery for each destination.
- * 5. decide_sent() commits `sent`. This shard no longer serves the keys.
+ * 5. decide_sent() commits `sent`. From then on, this shard does not serve the keys.
  * 6. deliver_all() sends every destination its delivery, even an empty one, and waits until all
  *    have synced it.
  * 7. decide_given() deletes the entries and commits `given`.
  *
  * After any failure, the sender starts over from what the map says. A batch that is already in
- * flight resumes at step 3, because even its keys may be locked. For example, the commit in step 5
- * fails, so the sender allows locks again, and a client locks a key. The index is then reopened,
- * and the failed commit takes effect after all.
+ * flight resumes at step 3, because a client may hold a lock on one of its keys. That can happen if
+ * the commit in step 5 fails: the sender allows locks again, and a client locks a key. When the
+ * index is then reopened, the failed commit may take effect after all, which puts the locked key in
+ * flight.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -63,8 +64,9 @@ struct delivery {
     struct key_sender *sender;
     unsigned dest;
     /* True if the destination has reported that it has this batch. The delivery then omits the
-     * entries, because clients may have changed those keys at the destination since. If the
-     * destination's index has been rebuilt, the old entries could overwrite the newer records. */
+     * entries, because clients may have changed those keys at the destination since. A destination
+     * normally ignores a repeated batch. But if its index has been rebuilt, the old entries could
+     * overwrite the newer records. */
     bool already_stored;
     struct buf ops, body;
     struct http_call *call;

@@ -11,14 +11,14 @@ struct shard_view {
     unsigned name; /* this shard's name; 0 if it has not joined yet */
     bool removed, serves, low_on_space;
     /* True if this shard is not in the shard list, or is leaving and has sent all its keys. It then
-     * only redirects clients. Volume servers may already refuse its requests, so the health check
-     * skips them. */
+     * only redirects clients. Volume servers may already refuse its requests, so its health summary
+     * (master/objects/health.c) leaves out problems with volumes. */
     bool emptied;
     size_t count;
     size_t unavailable;         /* the number of shards that are down or have a stale index */
     unsigned first_unavailable; /* the name of the first such shard */
     bool sending;               /* true if this master is the leader and still has keys to send */
-    /* the number of keys that this move has passed, and how many of them left */
+    /* the number of keys that this move has scanned so far, and how many of them were sent away */
     uint64_t passed, moved;
     uint64_t stalled_ms; /* the time since the last batch, if `sending` is set */
     /* during a move, on the leader: a shard that is not ready to move keys; otherwise 0 */

@@ -39,8 +39,8 @@ void volume_list_write(struct volumes *volumes, struct buf *out)
 static void add_digest(uint64_t *digest, const char *name, const char *facts)
 {
     unsigned char md5[MD5_SIZE];
-    /* With a wrong digest, shards could appear to agree on their volumes when they do not.
-     * md5_pair() has logged the reason. */
+    /* Abort if hashing fails. With a wrong digest, shards could appear to agree on their volumes
+     * when they do not. md5_pair() has logged the reason for the failure. */
     if (md5_pair(name, strlen(name), facts, strlen(facts), md5))
         abort();
     for (unsigned i = 0; i < 6; i++)

@@ -73,8 +73,8 @@ struct claims {
     uint64_t list_sent_ms;          /* When the list was last sent (loop_now_ms()). */
     bool list_failed;               /* The last attempt to send the list failed, and was logged. */
     bool ours;                      /* This master owns a disk, and has to release it. */
-    /* True once this master has owned the volume's own directory with no disk left to claim. It
-     * stays true if new disks appear, as long as the master owns that directory. */
+    /* Set when this master owns the volume's own directory and has no disk left to claim. A new
+     * disk does not clear it; only losing that directory does. */
     bool all_claimed;
     bool changed;     /* A claim has succeeded since the last health check. */
     const char *hold; /* See claims_hold(). */
@@ -342,8 +342,9 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                                        .volume = name,
                                        /* A volume is fresh if this store has never claimed it. If a
                                         * fresh volume has no owner, it may be claimed only if it is
-                                        * empty. WebDAV volumes are exempt, because earlier releases
-                                        * did not record an owner on them. */
+                                        * empty. This rule does not apply to WebDAV volumes. Earlier
+                                        * releases recorded no owner on them, so one without an
+                                        * owner may hold this store's objects. */
                                        .fresh = facts.fresh && !plain,
                                        .restored = index_restored(master->index)};
     disk_case.has_epoch = index_epoch(master->index, &disk_case.epoch);
@@ -390,7 +391,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
             continue;
         }
         /* The master learns that a disk has objects only when a claim fails with 409. A WebDAV
-         * volume cannot check that, so it is assumed to have some. */
+         * server cannot check whether it is empty, so the master assumes that it has objects. */
         bool has_objects = owned == OWNERSHIP_EMPTY && (plain || (claim && claim->refused == 409));
         if (owned == OWNERSHIP_EMPTY && !has_objects)
             why[0] = '\0';
@@ -401,9 +402,9 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                               sizeof report->why - strlen(report->why) - 1);
         }
         claims->outdated = claims->outdated || owned == OWNERSHIP_OLDER;
-        /* `larder verify --repair` does not start while the owner of a disk is active. It must not
-         * start either if the volume reports shards that this index does not know, so the owner
-         * counts as active in that case. */
+        /* `larder verify --repair` does not start while a disk has an active owner other than this
+         * master. The repair must not start either if the volume reports shards that this index
+         * does not know. To block it in that case, report the owner as active. */
         if (same_store && (!other_shard || report->unknown_shards)) {
             disk->owner = found->owner.epoch;
             disk->owner_active = found->active || report->unknown_shards;

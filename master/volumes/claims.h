@@ -27,12 +27,14 @@ void claims_free(struct claims *claims);
 /*
  * Examines the owners in a health report of volume `name`, and starts claiming the disks that are
  * available. Records in the report which disks must not be used, and why. Returns true if this
- * master may use the volume, or if the volume does not track owners.
+ * master may use the volume. A volume that does not track owners needs no claim.
  *
  * `starting` means that no volume has accepted this index since the master started. It matters if a
- * newer copy of the index has written to a disk. With `starting`, this index is considered
- * outdated: the disk stays readable, and none of the volume's disks is claimed. Without `starting`,
- * the disk is marked as foreign and is not used.
+ * newer copy of the index has written to a disk:
+ *
+ * - With `starting`, this index is considered outdated. The disk stays readable, and none of the
+ *   volume's disks is claimed.
+ * - Without `starting`, the disk is marked as foreign and is not used.
  */
 bool claims_check(struct claims *claims, const char *name, struct volume_report *report,
                   bool starting);
@@ -42,7 +44,8 @@ bool claims_check(struct claims *claims, const char *name, struct volume_report 
 void claims_hold(struct claims *claims, const char *why);
 /* Returns what the last report indicates about this index. */
 enum vote claims_vote(const struct claims *claims);
-/* Returns true if the last report showed that this master owns the volume's own directory. */
+/* Returns true if the last report showed that this master owns the volume's top directory (its
+ * --dir), which has an owner just as each disk does. */
 bool claims_owns(const struct claims *claims) MUST_CHECK;
 
 /* Returns true if the last report showed a disk to which a newer copy of this index has written. */

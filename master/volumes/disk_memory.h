@@ -30,8 +30,8 @@ struct disk_saver {
 /* Reads the saved entries into the volume table, which must have its volumes already. Blocks. */
 enum status disk_memory_load(struct master *master) MUST_CHECK;
 
-/* Saves the entries on the thread pool if they have changed or are due for a recheck. Call this
- * after every health check, always from the same event loop. `changed` is the result of
+/* Saves the entries on the thread pool if they have changed, and otherwise every ten seconds. Call
+ * this after every health check, always from the same event loop. `changed` is the result of
  * disks_learn(). */
 void disk_memory_save(struct disk_saver *saver, struct master *master, bool changed);
 

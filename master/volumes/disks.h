@@ -7,8 +7,8 @@
  * a number that rises as objects are written (volume/disk/write_stamp.h).
  *
  * The memory is saved in the index (disk_memory.h), but not with a normal commit. A commit raises
- * the index's sequence number, which the disks record. A copy of an idle index would then look
- * outdated, although no key has changed.
+ * the index's sequence number, and the disks record that number. So if the memory were committed, a
+ * copy of an idle index would look outdated although no key had changed.
  *
  * If a health check reports a different mark, or stamps that reveal an older copy of the disk, the
  * replicas on the disk cannot be trusted. The following happens then:
@@ -18,7 +18,7 @@
  * 2. A scan of the index, called a "sweep", flags every key that has a replica on the disk as
  *    suspect.
  * 3. The time at which the sweep ended is stored. From then on, a replica on the disk counts as
- *    missing only while its key is suspect, and the janitor copies it again.
+ *    missing only while its key is suspect. The janitor recreates the missing replicas.
  *
  * Each step is durable, so the work resumes after a restart or a change of leader. Each shard goes
  * through the steps for its own keys. The volume's own directory (its --dir, which contains sv00,

@@ -40,9 +40,9 @@
 #include "master/volumes/trust.h"
 #include "master/volumes/volumes.h"
 
-/* The period is short, so that an unresponsive volume is noticed within about a second. That second
- * includes the wait for the check to time out (--voltimeout). A few small requests per second are
- * no burden on a volume. */
+/* The period is short, so that an unresponsive volume is noticed at most half a second plus
+ * --voltimeout after it stops responding. A few small requests per second are no burden on a
+ * volume. */
 enum {
     PERIOD_MS = 250,
     UP_PERIODS = 2, /* A volume that is up is checked on every second tick. */
@@ -163,7 +163,8 @@ static void name_sent(void *arg, struct http_call *call, enum status st)
 
 /* Sends the volume its name. The volume stores the name with its objects, so that a rebuilt index
  * can use it even if the volume's address has changed. Attempts are rate-limited, because the
- * volume's disk may be full or two masters may disagree about the name. */
+ * volume may keep reporting a wrong name: its disk may be full, or another master may keep sending
+ * a different name. */
 static void send_name(struct check *check, const char *name)
 {
     uint64_t now = loop_now_ms();
@@ -308,8 +309,8 @@ static void send_check(struct check *check)
         volumes_check_started(worker->master->volumes, check->volume);
 }
 
-/* Checks the volume again after a claim or a release, so that the table shows the new owner
- * promptly. */
+/* Checks the volume again after claims have succeeded or the volume has accepted the shard list, so
+ * that the table shows the result promptly. */
 static void claims_settled(void *arg)
 {
     struct check *check = arg;

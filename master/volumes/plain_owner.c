@@ -58,8 +58,8 @@ struct plain_owner {
     bool hides_list;
     bool shards_read; /* The round of `shards` has been started for this READ. */
     /* The next WRITE creates the file `owner` instead of this shard's `owner.N`. `owner` is
-     * normally shard 1's file, and says which store the volume belongs to. If it is missing,
-     * another shard creates it, with a line that only names the store. */
+     * normally shard 1's file, and says which store the volume belongs to. If this shard finds it
+     * missing, this shard creates it, with a line that names the store but no epoch or master. */
     bool store_marker;
     unsigned leftovers; /* The number of files still to be deleted from a removed volume. */
     bool has_id;

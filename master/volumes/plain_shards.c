@@ -16,9 +16,9 @@
 #include "common/base/loop.h"
 #include "common/base/table.h"
 
-/* When a store stops having shards, the owner file of every former shard is deleted, but at most
- * NAMES_MAX files. Shard names are numbers that are assigned in increasing order, so the files with
- * the highest names are chosen. */
+/* The maximum number of owner files that are deleted when a store stops having shards. If there are
+ * more former shards, the files of the most recent ones are deleted. Those shards have the highest
+ * names, because names are numbers that are assigned in increasing order. */
 enum { NAMES_MAX = 4096 };
 
 void plain_shards_free(struct plain_shards *shards)

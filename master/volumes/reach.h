@@ -13,10 +13,13 @@
 struct http_call;
 struct http_call_spec;
 
-/* Starts a request for `path` ("/aa/bb/NAME") at the current address of a replica location. This
- * function sets the URL and the batch URL; `spec` provides the rest, with up to
- * REACH_CALLER_HEADERS headers. Returns NULL if memory runs out, or if the request is a write and
- * this master is not the leader.
+/*
+ * Starts a request for `path` ("/aa/bb/NAME") at the current address of a replica location. This
+ * function sets `url` and, if the volume accepts batches (larder-protocol(7), 'Batches'),
+ * `batch_url`. `spec` provides the rest, with up to REACH_CALLER_HEADERS headers.
+ *
+ * Returns NULL if memory runs out. For a write, it also returns NULL if this master is not the
+ * leader, or if its shard has not joined the store or has left.
  */
 enum { REACH_CALLER_HEADERS = 2 + STORED_LINES_MAX };
 struct http_call *reach_call(struct worker *worker, const char *place, const char *path,

@@ -10,9 +10,10 @@
 struct index;
 struct volumes;
 
-/* Returns ST_BAD_REQUEST, and logs the right number, if all replica locations in the index match a
- * different number than `subvolumes`. `volumes` is the table loaded from the index. This function
- * blocks: it reads a few hundred keys if the number is right, and all keys if it is wrong. */
+/* Returns ST_BAD_REQUEST, and logs the right number, if the replica locations in the index do not
+ * fit `subvolumes` but all fit some other number. `volumes` is the table loaded from the index.
+ * This function blocks: it reads a few hundred keys if the number is right, and all keys if it is
+ * wrong. */
 enum status subvolumes_check(struct index *index, struct volumes *volumes,
                              unsigned subvolumes) MUST_CHECK;
 

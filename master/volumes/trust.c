@@ -156,8 +156,8 @@ static enum index_doubt doubt_empty_index(const struct trust *trust,
 }
 
 /*
- * Returns the doubt that results from a missing quorum. This doubt restricts reads, and it can end
- * before the quorum that claims need is reached:
+ * Returns the doubt that results from a missing quorum. This doubt restricts reads. Claims must
+ * wait for the full quorum, but the doubt ends earlier in two cases:
  *
  * - If a majority has responded, it ends even if some volumes are still unchecked.
  * - If all volumes have been checked and exactly half have responded, it ends without the wait of

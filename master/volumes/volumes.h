@@ -235,9 +235,17 @@ uint64_t volumes_reach_stamp(struct volumes *volumes);
 bool volumes_is_removed(struct volumes *volumes, const char *place);
 /* Returns the number of volumes whose replicas count; see volumes_keeps(). */
 size_t volumes_keeping(struct volumes *volumes);
-/* Returns a counter that rises whenever some replicas stop counting, which means that the index
- * must be swept for the affected keys. This call also marks volumes and disks as lost once
- * --down-after has passed. */
+/*
+ * Returns a counter that rises when the index must be swept for keys whose replicas no longer
+ * count. It rises in these cases:
+ *
+ * - A volume or disk is lost or replaced, or a disk is given up.
+ * - A volume is removed, or its drain starts or stops.
+ * - A volume becomes foreign because it reports an identity that no volume of the store has.
+ *   Becoming foreign for any other reason does not raise the counter.
+ *
+ * This call also marks volumes and disks as lost once --down-after has passed.
+ */
 uint64_t volumes_loss_count(struct volumes *volumes);
 enum { VOLUMES_FIRST_LOSS_COUNT = 1 }; /* The counter's value when the master starts. */
 /* Returns true if a replica cannot be assumed to exist, because its disk was replaced (disks.h).
@@ -260,14 +268,15 @@ void volumes_failed(struct volumes *volumes, const char *place);
  * then be abandoned. */
 bool volumes_unresponsive(struct volumes *volumes, const char *place);
 
-/* Returns true if the volume has been up continuously for a few seconds, and is not a WebDAV volume
- * that was just claimed. Garbage can then be removed safely. Any earlier, an upload that was in
- * progress when the volume went down could still finish, and recreate a file that was just
- * deleted. */
+/* Returns true if garbage can safely be removed from the volume. The volume must have been up
+ * continuously for a few seconds, and must not be a WebDAV volume that was just claimed. Without
+ * that wait, an upload that was in progress when the volume went down could still finish, and
+ * recreate a file that was just deleted. */
 bool volumes_settled(struct volumes *volumes, const char *place);
 
 /* Returns true if the volume has been checked since it was added or moved, is not foreign, and has
- * no disks waiting to be claimed. Also returns true for an unknown name. */
+ * no disks waiting to be claimed. Claims that have made no progress for ten seconds are ignored.
+ * Also returns true for an unknown name. */
 bool volumes_are_claimed(struct volumes *volumes, const char *name);
 
 /* Returns true if the last health check found a server that this store must not use, such as a

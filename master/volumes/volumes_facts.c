@@ -102,8 +102,9 @@ static struct volume *add_volume(struct volumes *volumes, const char *name)
 }
 
 /* Replaces a volume's facts and applies the consequences. A new address makes the state unknown.
- * Draining, removal and replaced disks raise `loss_count`. The count in `drain_changes` lets a
- * removal detect that the drain was cancelled in the meantime. The caller holds the write lock. */
+ * Draining, removal and replaced disks raise `loss_count`. Starting or stopping a drain also raises
+ * `drain_changes`, so that a request to remove the volume can detect that the drain was cancelled
+ * while the request ran. The caller holds the write lock. */
 static void apply_facts(struct volumes *volumes, struct volume *volume,
                         const struct volume_facts *facts)
 {

@@ -46,15 +46,17 @@ bool shards_may_change(struct shards *shards, const struct key *key) MUST_CHECK;
  * determined now. */
 unsigned shards_other(struct shards *shards, const struct key *key);
 /* Sets *other to the shard to ask for the key, or to 0 if this shard serves it. Returns false if
- * neither is possible now, for example because the key is in flight. */
+ * this shard can neither serve the key nor name another shard now, for example because the key is
+ * in flight (being handed over to another shard). */
 bool shards_find(struct shards *shards, const struct key *key, unsigned *other) MUST_CHECK;
 /*
- * Returns a Unix time in milliseconds. Files that were created before that time must not be removed
- * as orphans.
+ * Returns a Unix time in milliseconds. A file that was created before that time must not be removed
+ * as an orphan (a file that no record refers to).
  *
- * During a move it returns UINT64_MAX, which protects all files. A source shard whose index has
- * been rebuilt protects its files up to a later time (index_owning_ms()). This shard may receive
- * keys from that source, but learns the later time only from the next shard list.
+ * During a move it returns UINT64_MAX, which protects all files, because this shard may not know
+ * the right time yet. It may receive keys from a shard whose index has been rebuilt, and that shard
+ * protects its files up to a later time (index_owning_ms()). This shard learns the later time only
+ * from the next shard list.
  */
 uint64_t shards_since_ms(struct shards *shards);
 
