@@ -12,7 +12,7 @@ struct survey;
 
 struct page {
     struct buf out;
-    /* console.js refreshes all kinds except PAGE_ONCE. */
+    /* The kind of page. console.js refreshes a page periodically, unless its kind is PAGE_ONCE. */
     enum { PAGE_ONCE, PAGE_OVERVIEW, PAGE_KEYS } kind;
     const char *master; /* The address of the master, for the footer. */
     const char *token;  /* The CSRF token to include in forms. */

@@ -12,8 +12,9 @@
 
 struct store;
 
-/* Creates the client. `masters` is passed to client_new() and must outlive the store. Returns NULL
- * if memory runs out, or after printing an error if `masters` is invalid. */
+/* Creates a struct store, which holds the console's clients. `masters` is passed to client_new()
+ * and must outlive the struct. Returns NULL if memory runs out, or after printing an error if
+ * `masters` is invalid. */
 struct store *store_new(const char *masters) MUST_CHECK;
 void store_free(struct store *store);
 

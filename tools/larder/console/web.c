@@ -7,8 +7,8 @@
  * closes. Thus only one piece per request is in memory, and the two threads never use a piece at
  * the same time.
  *
- * Each connection carries one request and is then closed, which lets the browser detect a response
- * that is shorter than its Content-Length.
+ * Each connection carries one request and is then closed. If a response is shorter than its
+ * Content-Length, the browser therefore sees the connection close, and does not wait for the rest.
  */
 #include "tools/larder/console/web.h"
 

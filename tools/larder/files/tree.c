@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 struct walk {
-    /* The current path. opendir() rejects paths longer than PATH_MAX, so one more name always
-     * fits. */
+    /* The current path. A name is appended only after opendir() has accepted the path, which is
+     * then shorter than PATH_MAX. The name therefore always fits. */
     char path[PATH_MAX + NAME_MAX + 2];
     struct tree_entry entry;
     tree_visit *visit;

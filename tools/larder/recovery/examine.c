@@ -99,12 +99,12 @@ static void add_finding(struct comparison *comparison, enum problem problem, con
 }
 
 /*
- * Returns true if a replica passes the following checks, and otherwise adds a finding:
+ * Returns true if a replica appears intact. Adds a finding and returns false in these cases:
  *
- * - Its size equals the size in the file's extended attribute.
- * - If the attribute is not known, the file is empty only if the index has the MD5 of an empty
- *   object.
- * - Its MD5 equals the one in the index, if both are known.
+ * - The file's size differs from the size in its extended attribute.
+ * - The file is empty, its attribute is not known, and the index does not have the MD5 of an empty
+ *   object for this key.
+ * - The file's MD5 differs from the one in the index, and both are known.
  */
 static bool check_replica(struct comparison *comparison, const struct scan_file *file)
 {

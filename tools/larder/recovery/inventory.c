@@ -8,8 +8,9 @@
  *   has moved.
  * - Its identity is a random ID that the volume server reports.
  *
- * The text on the command line may be either a name or an address. An old index or the master can
- * confirm the name. Otherwise, inventory_probe() uses the name that the volume server reports.
+ * On the command line, the user may give a volume's name or its address. If the old index or the
+ * master lists the volume, the name comes from that list, and is called confirmed. Otherwise,
+ * inventory_probe() uses the name that the volume server reports.
  *
  * If a scan silently skipped a volume, a rebuild would appear to succeed but lose that volume's
  * objects. Anything unexpected is therefore an error, such as a volume that is down, a disk that is
@@ -424,8 +425,8 @@ static enum status add_epoch(struct inventory *inventory, const struct epoch *ep
 }
 
 /* Processes one owner line (common/format/owner.h), and ignores it if it is invalid. `active` is
- * set if the master in that line is running. Fails the probe if the owner is a different store from
- * that of earlier lines. */
+ * set if the master in that line is running. All owner lines must name the same store, or the probe
+ * fails. */
 static void add_owner(struct probe *probe, const char *text, bool active)
 {
     struct owner owner;

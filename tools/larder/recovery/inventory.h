@@ -69,9 +69,10 @@ enum status inventory_add_known(struct inventory *inventory, const char *name,
 void inventory_for_shard(struct inventory *inventory, unsigned shard);
 
 /*
- * Finds the kind, identity and locations of every volume that is not excluded. For a rebuild, it
- * also checks that no master is using the volumes. (An inventory is for a rebuild if it came from
- * inventory_new(), or if inventory_for_shard() was called.)
+ * Contacts every volume that is not excluded, and finds its identity, its locations, and whether it
+ * is a larder-volume. For a rebuild, it also checks that no master is using the volumes. (An
+ * inventory is for a rebuild if it came from inventory_new(), or if inventory_for_shard() was
+ * called.)
  *
  * Blocks, and prints an error on failure. Returns ST_BAD_REQUEST if --volumes or --without is
  * wrong, ST_CONFLICT if a volume belongs to another store, and ST_BUSY if a master is using a

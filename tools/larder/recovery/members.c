@@ -170,8 +170,8 @@ static bool is_listed(const struct json *members, const struct inventory_volume 
     return false;
 }
 
-/* Removes a volume from the master. The volume's files are stale and could bring deleted keys back,
- * so they must not be scanned. */
+/* Makes the master forget a volume that left the store after the index was saved. The volume must
+ * not be scanned, because its files are stale and could bring deleted keys back. */
 static enum status remove_volume(struct client *client, const char *name)
 {
     output_error("the volume %s was removed after this index was saved; removing it again", name);

@@ -180,8 +180,8 @@ static enum status acquire(struct newindex *index)
 }
 
 /* Removes what this run created in a directory that held no index. LOCK is removed last, while it
- * is still locked. A process that has opened it in the meantime detects that with
- * lock_is_current(). */
+ * is still locked. If another process has already opened LOCK, its call to lock_is_current()
+ * detects the removal. */
 static void clean_up(const struct newindex *index)
 {
     static const char *const names[] = {"LOG", "LOG.old", "LOCK"};
@@ -315,8 +315,8 @@ enum status newindex_old_volumes(const struct newindex *index, struct inventory 
     return index->fresh ? ST_OK : read_old(index, read_volumes, inventory);
 }
 
-/* Sets the bool at `to` if the index has any key. That includes a key that has no visible version
- * but still has work for the janitor. */
+/* Sets the bool at `to` if the index has any key. That includes a key that has no object but still
+ * has work for the janitor. */
 static enum status read_any_key(struct ldb_iter *iter, void *to)
 {
     bool *any = to;
@@ -442,7 +442,7 @@ static enum status put_number(struct newindex *index, const char *prefix, const 
     return put_text(index, prefix, name, text);
 }
 
-/* Writes up to two entries, as the master does: one for the key's visible version, and one for the
+/* Writes up to two entries, as the master does: one for the key's current version, and one for the
  * janitor's pending work. */
 enum status newindex_add(struct newindex *index, const struct key *key, const struct record *record)
 {

@@ -202,8 +202,8 @@ static enum status stop_writes(struct client *client)
 }
 
 /* Returns the number of a target shard that is not ready, or 0 if all are ready. A shard is ready
- * once it has determined which keys it owns (SHARD_PLACED in shard_map.h), and has the current
- * volume list. The current list is the one on the shard that maintains it; see
+ * once it has determined which keys it owns (SHARD_PLACED in shard_map.h), and has the same volume
+ * list as the first shard. The first shard maintains that list for the store; see
  * shard_map_first(). */
 static unsigned find_unready(const struct reconciler *reconciler)
 {
@@ -222,9 +222,9 @@ static unsigned find_unready(const struct reconciler *reconciler)
  * Waits until every target shard has determined which keys it owns, and then calls stop_writes()
  * again.
  *
- * That request also makes a master record the epochs that own its disks, which it needs to claim
- * those disks later. It is repeated because a master may have learned of more volumes during the
- * wait.
+ * stop_writes() has a second effect: the master records which epochs own its disks. It needs those
+ * epochs to claim the disks later. The call is repeated because a master may have learned of more
+ * volumes during the wait.
  */
 static enum status wait_for_positions(struct reconciler *reconciler)
 {
@@ -356,7 +356,8 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
 }
 
 /* Resolves one key, whose current record is `known`, and adds the new record to the batch. Nothing
- * is sent if the record is unchanged, which is the usual case, or if the result is uncertain. */
+ * is sent if the result is uncertain. An unchanged record, which is the usual case, is sent only if
+ * the master must read the key's stored headers again. */
 static enum status visit(struct reconciler *reconciler, const struct record *known,
                          struct scan_group *group)
 {
@@ -399,7 +400,8 @@ static enum status visit_merged(void *arg, const struct info *info, struct scan_
 
 /* --- All keys --- */
 
-/* Visits every key that is visible in the index or was found by the scan, and sends the changes. */
+/* Visits every key that is live or unlinked in the index, or was found by the scan, and sends the
+ * changes. */
 static enum status visit_all_keys(struct reconciler *reconciler, const struct scan *scan)
 {
     reconciler->work = keylist_new_restored(reconciler->client, true);
@@ -414,9 +416,9 @@ static enum status visit_all_keys(struct reconciler *reconciler, const struct sc
     return st ? st : send_batch(reconciler);
 }
 
-/* Visits the keys that have pending work in the index, but no visible version and no file or
- * tombstone on any volume. Call it after visit_all_keys() has sent its last batch, so that the keys
- * that were settled there are no longer listed. */
+/* Visits the keys that have only pending work: no object in the index, and no file or tombstone on
+ * any volume. Call this after visit_all_keys() has sent its last batch, so that the master no
+ * longer lists work that those batches have removed. */
 static enum status visit_work(struct reconciler *reconciler, const struct scan *scan)
 {
     struct scan_group group = {0};

@@ -183,8 +183,8 @@ static bool contradicts(const struct scan_file *file, const struct scan_file *ch
 enum { CLOCK_SKEW_MS = 10 * 1000 };
 
 /* Returns whether the file may have been created after the time `made_ms`. A key that has been
- * completely removed from the index starts again at generation 0. Only the creation time
- * distinguishes that new object from a generation 0 in the earlier index. */
+ * completely removed from the index starts again at generation 0. The new object and the one in the
+ * earlier index may then both have generation 0, and only the creation time tells them apart. */
 static bool is_newer(const struct scan_file *file, uint64_t made_ms)
 {
     return file->created + CLOCK_SKEW_MS > made_ms;
@@ -205,8 +205,8 @@ static bool was_recreated(const struct resolver *resolver, const struct scan_gro
 }
 
 /* Returns whether this is the version in the earlier index, and not a later object with the same
- * generation. One replica that predates the index is proof enough, because the other replicas were
- * copied from it. */
+ * generation. It is the same version if even one replica predates that index. Any newer replicas
+ * are then just later copies. */
 static bool is_known(const struct resolver *resolver, const struct version *version)
 {
     uint64_t generation = version->files[0].generation;
@@ -548,7 +548,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         chosen = apply_version(resolver, &version, resolution);
     st = assign_files(resolver, &group->files, chosen, resolution);
     if (chosen && chosen->generation == 0)
-        /* Any tombstone covers generation 0. If that generation was chosen anyway, it is a new
+        /* Every tombstone covers generation 0. If that generation was chosen anyway, it is a new
          * object, and a tombstone from the earlier index does not apply to it. */
         record->has_tombstone = false;
     if (!st)

@@ -1,7 +1,10 @@
 /*
  * Computes the record that a key should have, from its files and tombstones on the volumes. This
- * module does no I/O. "Placement order" is the order in which the master prefers the volumes for
- * this key (common/format/placement.h). The rules are:
+ * module does no I/O.
+ *
+ * "Placement order" is the order in which the master prefers the volumes for this key
+ * (common/format/placement.h). The "visible version" is the key's current version, even if the key
+ * is unlinked. The rules are:
  *
  * 1. All generations up to that of the newest tombstone are deleted, and their files are garbage.
  * 2. Of the remaining generations, the highest with an intact replica is the visible version. Files
@@ -29,7 +32,8 @@
  *   them. If the replicas differ, that MD5 outweighs the majority.
  * - A key that is in the earlier index but has no files was deleted, because a completed deletion
  *   leaves nothing behind. The key is kept, however, if its last replicas are in quarantine or a
- *   volume was excluded from the scan.
+ *   volume was excluded from the scan. Neither exception applies if a tombstone shows that the key
+ *   was deleted.
  * - The earlier garbage list is discarded and recomputed from the files. A file that was being
  *   written at the time of the backup is on that list, but may be the only replica by now.
  * - A key that was completely removed starts again at generation 0. If the key has no tombstone on
