@@ -273,13 +273,11 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     struct volume_facts facts;
     check->unsaved |= volumes_facts(volumes, name, &facts) && facts.fresh;
     /* Only the leader saves the ID. A follower saves it if it becomes the leader later. */
-    if (check->unsaved && ours && id[0] && master_may_write(master)) {
+    if (check->unsaved && !check->saving && ours && id[0] && master_may_write(master)) {
         check->unsaved = false;
         /* With the ID in the index, a replaced volume is detected even after a restart. */
-        if (!check->saving) {
-            memcpy(check->id, id, sizeof check->id);
-            submit_change(check, name, decide_identity);
-        }
+        memcpy(check->id, id, sizeof check->id);
+        submit_change(check, name, decide_identity);
     }
     save_disks(check, name, &facts);
     free(report.owners);
