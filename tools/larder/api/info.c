@@ -12,6 +12,7 @@
 #include "common/base/json.h"
 #include "common/base/md5.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/terminal/output.h"
 
 void info_init(struct info *info)
 {
@@ -243,7 +244,7 @@ static enum status fetch_page(struct keylist *list)
     list->index = 0;
     const char *next = json_text(json_member(list->page, "next"));
     if (!list->page || !next) {
-        client_explain(list->client, ST_PEER, "parse the list of keys", NULL);
+        output_error("cannot parse the master's list of keys; check that the versions match");
         return ST_PEER;
     }
     list->last = !*next;

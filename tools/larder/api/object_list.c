@@ -57,7 +57,7 @@ enum status object_list_next(struct object_list *list, struct listed_object *obj
     if (read_item(item, object) &&
         strncmp(object->key.bytes, buf_text(list->prefix), list->prefix->len) == 0)
         return ST_OK;
-    client_explain(list->client, ST_PEER, "parse a key in the list", NULL);
+    output_error("cannot parse a key in the master's list; check that the versions match");
     return ST_PEER;
 }
 
