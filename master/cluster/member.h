@@ -97,7 +97,8 @@ void follower_note_head(struct cluster *cluster, uint64_t head);
  * choose the source of a checkpoint. */
 const char *follower_role(struct cluster *cluster);
 
-/* Releases the reads that were waiting for the index to reach `sequence`. */
+/* Releases the reads that were waiting for the index to reach `sequence`. `arg` is the struct
+ * cluster. */
 void read_index_applied(void *arg, uint64_t sequence);
 /* Fails all waiting reads with ST_LAGGING. */
 void read_index_end(struct cluster *cluster);
