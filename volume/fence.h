@@ -25,10 +25,9 @@ struct fence {
     _Atomic uint64_t seen_ms; /* loop_now_ms() when that term was last seen */
 };
 
-/* If the highest term has not been seen for this long, lower terms are accepted again. A leader
- * sends a health check twice a second, so a term that has been absent for this long must have
- * ended. The masters may since have moved to a new etcd cluster, in which terms start from a low
- * number. */
+/* If the highest term has not been seen for this long, lower terms are accepted again. This lets
+ * the masters move to a new etcd cluster, in which terms start from a low number. A leader sends a
+ * health check twice a second, so a term that has been absent for this long must have ended. */
 enum { FENCE_EXPIRY_MS = 60000 };
 
 /* Parses the value of `Larder-Term`. Returns 0 if it is NULL or not a valid term. A master that is

@@ -24,9 +24,9 @@
 enum { DRAIN_MS = 10000, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 /* Raises the limit on open files to the hard limit. A connection can need three descriptors: its
- * socket, and also a file and a directory while its write is finished together with others. A pool
- * thread needs up to four for any other job. A limit below this worst case only causes a warning,
- * because the worst case is rare. */
+ * socket, and a file and a directory while its object is synced in a group with others
+ * (writing_finish_many()). For other work, each pool thread needs up to four descriptors. A limit
+ * below this worst case only causes a warning, because the worst case is rare. */
 static void raise_limits(const struct config *config)
 {
     struct rlimit files;

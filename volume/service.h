@@ -38,7 +38,7 @@ struct service {
     struct subvolumes *disks;
     struct store_name *name;     /* the volume's name in the store */
     struct disk_queues *queues;  /* the disks' thread pools */
-    struct pulls *pulls;         /* replicas that are being copied from other volumes */
+    struct pulls *pulls;         /* copies from other volumes, and joins of parts (pull.c) */
     struct access_list *masters; /* the masters' addresses */
     struct lookups *lookups;     /* asks masters about files without an MD5 attribute */
     struct shard_list *shards;

@@ -316,9 +316,9 @@ static void discover(struct subvolumes *disks)
     (void)closedir(dir);
 }
 
-/* DIR is checked first. That check is skipped if DIR hangs or another thread is checking it. The
- * search for new subvolumes is then skipped too, so that a second thread does not get stuck on a
- * hung DIR. */
+/* Checks DIR, searches it for new subvolumes, and then checks each subvolume. If DIR hangs or
+ * another thread is checking it, the first two steps are skipped, so that a second thread does not
+ * get stuck on DIR. */
 void subvolumes_check(struct subvolumes *disks)
 {
     if (subvolume_check(subvolumes_find(disks, 0), false))

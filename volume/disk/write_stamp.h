@@ -26,8 +26,8 @@ struct write_stamp {
     uint64_t found; /* the stamp that the disk came with, or 0 */
     uint64_t first; /* the first stamp that this process wrote, or 0 */
     uint64_t last;  /* the current stamp */
-    /* the `writes` argument of write_stamp_update() when it last raised the stamp
-     * (`writes_covered`), and when it last read the stamp (`writes_seen`) */
+    /* Earlier values of the `writes` argument of write_stamp_update(). `writes_covered` is from the
+     * last call that raised the stamp, and `writes_seen` from the last call that read it. */
     uint64_t writes_covered, writes_seen;
     uint64_t tried_ms; /* loop_now_ms() of the last attempt to raise the stamp */
     uint64_t unsynced; /* a stamp that a failed write may have left in the file, or 0 */

@@ -23,7 +23,8 @@
 
 enum {
     THREADS = 8,
-    /* short, because the reader may be another volume, whose request would time out */
+    /* A GET waits for the lookup. The GET may come from another volume, and would time out if this
+     * limit were long. */
     TIMEOUT_MS = 2500,
     QUEUED_MAX_MS = 10000, /* after this wait, the file is served without a lookup */
     SKIP_MASTER_MS = 10000,

@@ -13,8 +13,9 @@ struct registrar;
 
 /*
  * Starts posting the volume's address and its identity `id` to each master's /admin/add-volume. A
- * failure is retried after 1 to 30 seconds, and a success is renewed every minute. While no master
- * in --master accepts the volume, the masters of the shards are tried one after another.
+ * success is renewed every minute. A failure is retried after 1 to 30 seconds, or sooner if the
+ * masters' health checks have stopped (see register.c). While no master in --master accepts the
+ * volume, the masters of the shards are tried one after another.
  *
  * Everything runs on `loop`. `masters` must outlive the result. `port` is the port that the server
  * is listening on. Returns NULL if memory runs out.

@@ -18,9 +18,9 @@ struct shard_list;
 struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters) MUST_CHECK;
 void shard_list_free(struct shard_list *shards);
 
-/* Appends the list, if there is one, to `out`. Returns true if the store has shards but the list
- * was loaded from the disk or last sent by an unknown peer. The access list may then lack the
- * shards' masters, so a known master should be asked to send the list again. */
+/* Appends the list, if there is one, to `out`. Returns true if a known master should be asked to
+ * send the list again, because the access list may lack the shards' masters. That is the case if
+ * the store has shards and the current list came from the disk or from an unknown peer. */
 bool shard_list_get(struct shard_list *shards, struct buf *out);
 
 /* Replaces the list with `text`, which the master with this epoch sent from `peer`. Returns

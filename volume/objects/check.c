@@ -11,9 +11,9 @@
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 
-/* A failed check is logged, but does not mark the disk as failed. That would make the disk
- * read-only, and the object could then not be moved to the quarantine. Instead, the caller reports
- * the object to the scrub, which moves the object first and marks the disk afterwards. */
+/* A failed check is logged, but does not mark the disk as failed. A failed disk is read-only, so
+ * the object could no longer be moved to the quarantine. Instead, the caller reports the object to
+ * the scrub, which moves the object first and marks the disk afterwards. */
 void check_log(const struct store_op *op, uint64_t offset, const char *error, const char *detail)
 {
     log_event(LOG_ERROR, "get",

@@ -2,7 +2,7 @@
  * Opens and deletes object files, and reads and updates their attributes. New objects are written
  * by writing.c.
  *
- * Every operation follows the same steps:
+ * Every operation except store_open_cached() follows the same steps:
  *
  * 1. It enters the disk with store_enter(), which checks that the disk's state allows the operation
  *    and opens its root directory.
@@ -230,9 +230,13 @@ enum status store_open(const struct store_op *op, struct store_object *object)
     return st;
 }
 
-/* Fills in the object's attributes from the cache. Returns false unless the cache has this file in
- * its current state. A match also proves that the file is on the right disk: it was opened through
- * store_enter() when it was cached, and its device and inode are unchanged. */
+/*
+ * Fills in the object's attributes from the cache. Returns false unless the cache has this file in
+ * its current state.
+ *
+ * The caller has skipped store_enter(), but a match proves that the file is on the right disk. The
+ * cached file was opened through store_enter(), and this file has the same device and inode.
+ */
 static bool is_in_cache(const struct disk *disk, struct verified_cache *cache,
                         struct store_object *object)
 {
@@ -250,8 +254,8 @@ bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
     struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
     object->corrupt = false;
-    /* The cache has attributes only for objects without stored headers, so a hit means that there
-     * are none. */
+    /* This function succeeds only if the attributes are cached, and the cache omits them if the
+     * object has any stored header other than the Content-Type. */
     object->headers[0] = '\0';
     object->fd = sub && op->file[0] ? subvolume_open_cached(sub, op->file, flags) : -1;
     if (object->fd < 0)
@@ -274,9 +278,9 @@ static bool write_attribute(const struct disk *disk, int fd, const char *name, c
  * The MD5 is written last, and nothing is synced. If a failure or a crash interrupts this function,
  * the file still lacks its MD5, so the master is asked again.
  *
- * The `created` attribute is not restored, because it has two other effects. It determines who may
- * change the file (volume/disk/owner.h). It also determines whether a master may delete the file as
- * an orphan, which is a file that the index does not refer to.
+ * The `created` attribute is not restored, because it is more than a timestamp. Setting it would
+ * affect who may change the file (volume/disk/owner.h). It could also allow a master to delete the
+ * file as an orphan, which is a file that the index does not refer to.
  */
 void store_restore_attributes(const struct store_op *op, const struct store_object *object)
 {

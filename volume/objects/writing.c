@@ -215,8 +215,8 @@ static enum status set_headers(struct writing *w, const char *headers)
     if (w->disk->set_attribute(w->fd, "user.larder.fields", headers, strlen(headers)) == 0)
         return ST_OK;
     switch (errno) {
-    /* An object cannot be decoded without its Content-Encoding, but the other headers are
-     * optional. */
+    /* The file system has no extended attributes. The write succeeds without its headers, unless
+     * one of them is Content-Encoding, without which the object cannot be decoded. */
     case EOPNOTSUPP:
     case ENOSYS:
         return strstr(headers, "Content-Encoding: ") ? ST_NOT_IMPLEMENTED : ST_OK;
@@ -233,9 +233,10 @@ static enum status set_headers(struct writing *w, const char *headers)
  * Sets all attributes, in an order that saves work on ext4. The size and the creation time come
  * first, because both fit in a 256-byte inode. Only the MD5 then goes to a separate block.
  *
- * If the MD5 came first, it would fill the inode, and ext4 would allocate a separate block for the
- * size. Adding the creation time could then make that block identical to the block of another file.
- * ext4 shares identical attribute blocks, so it would free the block that it had just allocated.
+ * With the MD5 first, ext4 could allocate a block only to free it again. The MD5 would fill the
+ * inode, so the size and the creation time would go to a new block. Another file can have the same
+ * size and creation time. ext4 shares identical attribute blocks, so it would then use that file's
+ * block and free the new one.
  */
 static enum status set_attributes(struct writing *w, const struct writing_end *end)
 {

@@ -371,8 +371,9 @@ static bool read_claim(const struct http_request *req, struct claim_request *req
     claim->only_if_empty = http_request_header(req, "Larder-Empty") != NULL;
     request->releases = gone || (owner && strcmp(owner, "none") == 0);
     if (gone)
-        /* After `gone`, the disks must still belong to their store. owners_release() ensures that
-         * if `owner.store` is not empty. It does not use the value, so a placeholder is enough. */
+        /* After `gone`, the disks must still belong to their store. A non-empty `owner.store` tells
+         * owners_release() to leave them in the store. Only emptiness is tested, so a placeholder
+         * is enough. */
         claim->owner.store[0] = '-';
     return owner && (request->releases || owner_parse(&claim->owner, owner)) &&
            (!saw || owner_parse_epoch(&claim->expected, saw)) && epoch_header &&

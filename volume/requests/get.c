@@ -19,8 +19,10 @@
  * requests for it are also redirected.
  *
  * A client may pause for minutes while its chunk stays in memory, so chunks share a memory budget.
- * When the budget is used up, a small object is verified and then sent from the page cache, so that
- * its chunk is not needed for sending. A large object is then sent one block at a time.
+ * If the budget is used up, objects are sent as follows:
+ *
+ * - A small object is still verified in a chunk, but is sent from the page cache with sendfile().
+ * - A large object is sent in chunks of only one block.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -305,8 +307,9 @@ static enum check_result read_small(struct get *get)
 
 static enum check_result read_blocks(struct get *get)
 {
-    /* Without a body, only the size has to be verified. Block checksums record the object's size,
-     * so it is enough to find or compute them, which a read of zero bytes does. */
+    /* Without a body, only the file's size has to be verified. A read of zero bytes does that,
+     * because it looks for block checksums that were saved for this MD5 and size. If there are
+     * none, it computes them, which compares the whole file with its MD5. */
     if (!get->plan.sends)
         return block_reader_read(get->blocks, 0, NULL, 0);
     uint64_t next = get->plan.offset + get->sent, start = block_start(next);

@@ -53,7 +53,7 @@ static void begin(struct service *service, struct http_request *req, struct path
     if (!list)
         return;
     list->kind = kind;
-    /* Without `meta`, the output is identical to nginx's, whatever other parameters there are. */
+    /* Without `meta`, the output has nginx's format, and `below` is ignored. */
     list->form = !http_request_has(req, "meta")   ? LISTING_PLAIN
                  : http_request_has(req, "below") ? LISTING_BELOW
                                                   : LISTING_META;

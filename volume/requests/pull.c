@@ -223,10 +223,10 @@ void pull_start(struct service *service, struct http_request *req, struct path *
         flow_run(&pull->flow, pull_check_headers(pull), pull_work, pull_finish);
 }
 
-/* Returns the path of the URL, or NULL if the URL is not acceptable. The path goes into an outgoing
- * request, so white space is rejected. A query is rejected too, because parse_copy_from() checks
- * only that the result ends in the object's name. A URL for any other resource could pass that
- * check by having the name at the end of its query. */
+/* Returns the path of the URL, or NULL if the URL is not acceptable. White space is rejected,
+ * because the path goes into an outgoing request. A query is rejected too. parse_copy_from() checks
+ * only that the path ends in the object's name, so a URL such as /other?/aa/bb/NAME would pass that
+ * check but fetch a different resource. */
 static const char *target_of(const char *url)
 {
     size_t scheme = url_scheme_length(url);

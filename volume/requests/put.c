@@ -36,9 +36,9 @@
 #include "volume/requests/requests.h"
 #include "volume/service.h"
 
-/* Objects of at least DIRECT_MIN bytes bypass the page cache. Copying them into the cache would
- * cost more CPU time than hashing them, and would evict data that clients need. Each direct write
- * waits for the disk, so these objects use larger chunks. */
+/* An upload bypasses the page cache if its Content-Length is at least DIRECT_MIN. Copying it into
+ * the cache would cost more CPU time than hashing it, and would evict data that clients need. Each
+ * direct write waits for the disk, so these uploads use larger chunks. */
 enum {
     SMALL = 64 * 1024,
     CHUNK_BYTES = 256 * 1024,

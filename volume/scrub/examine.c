@@ -76,9 +76,10 @@ static enum examine_result unreadable(struct examine *examine, int err)
  *
  * - If store_open() found that the file has the wrong size, the object is corrupt.
  * - If the file is gone or is now a directory, the result is EXAMINE_GONE.
- * - ST_IO counts as corruption only if the disk is now marked as failed. ST_IO also covers errors
- *   that are not the disk's fault, such as a permission error. Treating one of those as a failed
- *   read would make the disk read-only.
+ * - ST_IO may be a disk error, or something else such as a permission error. After a disk error,
+ *   store_open() has marked the disk as failed. So the object counts as unreadable only if the disk
+ *   has that mark. Otherwise, a permission error would be recorded as a failed read, and would make
+ *   the disk read-only.
  * - Other errors are treated as temporary. Examples are an offline disk and a shortage of memory or
  *   descriptors.
  */

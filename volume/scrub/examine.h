@@ -46,8 +46,8 @@ struct examine {
     dev_t device;   /* The device and inode of the file, or 0 if it could not be opened. */
     ino_t inode;
     /* The errno of a failed read, or 0. The caller must first quarantine the object, and only then
-     * pass this errno to subvolume_error(). That call may mark the disk as failed, and a failed
-     * disk accepts no more writes. */
+     * pass this errno to subvolume_error(). That call may make the disk read-only, which would
+     * prevent the move to the quarantine. */
     int err;
     char reason[EXAMINE_REASON]; /* A readable explanation of EXAMINE_CORRUPT. */
 };

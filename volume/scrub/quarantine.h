@@ -1,7 +1,8 @@
 /*
  * The quarantine holds replicas that were found to be corrupt. It is the directory
  * `.larder/quarantine` on each disk. Each replica gets an ID and is stored with a note. The note's
- * name shows whether the replica has been reported:
+ * name shows whether the replica has been reported to a master. A replica from the path aa/bb/NAME
+ * uses these file names:
  *
  *   ID.aa%bb%NAME   the replica, with its attributes; a long name is truncated
  *   ID.untold       the note (JSON with the path, reason and time), not yet reported

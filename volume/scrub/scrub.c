@@ -256,8 +256,9 @@ static struct finding **find_for(struct lane *lane)
 }
 
 /* Adds a SUSPECT or UNREPORTED finding, unless it is already in the list. If the list is full, a
- * REMEMBERED finding is evicted. A finding that awaits its report is never evicted, because the
- * list may be the only record of it. */
+ * new UNREPORTED finding replaces a REMEMBERED one, if there is one. Otherwise the new finding is
+ * dropped. A finding that awaits its report is never replaced, because the list may be the only
+ * record of it. */
 static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char *path,
                         const char *id, enum state state)
 {
@@ -550,7 +551,8 @@ static bool throttle(void *arg, uint64_t bytes)
     uint64_t paid = scrub_pace_spend(&lane->pace, now, bytes + lane->cost, rate);
     uint64_t until = now + (paid > yield ? paid : yield);
     lane->cost = 0;
-    const uint64_t old_rate = disk->position.rate; /* do_chores() releases the lock. */
+    /* scrub_force() may change the rate while this thread waits or does chores. */
+    const uint64_t old_rate = disk->position.rate;
     do_chores(lane);
     while (may_read(lane, disk) && disk->position.rate == old_rate && now_us() < until) {
         wait_until(scrub, until);
@@ -719,11 +721,15 @@ static bool may_clean_up(void *arg)
     return may;
 }
 
-/* Removes checksum files that are older than the round. A complete round has rewritten the checksum
- * file of every large object that it verified, so an older checksum file normally has no object. A
- * checksum file is left behind if its object is removed by hand, by an earlier release of larder,
- * or just before a crash. An object that the round skipped loses its checksum file too, which is
- * recreated when needed. MARGIN_MS allows for coarse file timestamps. */
+/*
+ * Removes checksum files whose object is gone. They are left behind if an object is removed by
+ * hand, by an earlier release of larder, or just before a crash.
+ *
+ * A complete round rewrites the checksum file of every large object that it verifies. This function
+ * therefore removes all checksum files that are older than the round's start, less MARGIN_MS for
+ * coarse file timestamps. An object that the round skipped loses its checksum file too, but that
+ * file is recreated when needed.
+ */
 static void remove_stale_checksums(struct lane *lane, const struct scrub_disk *disk,
                                    uint64_t started_ms)
 {
