@@ -154,7 +154,7 @@ bool text_decode(struct buf *out, const char *text, size_t len)
     bool has_bom = two && (bytes[0] ^ bytes[1]) == 1 && (bytes[0] | 1) == 0xff; /* FF FE or FE FF */
     if (has_bom)
         add_utf16(out, bytes + 2, len - 2, bytes[0] == 0xfe);
-    else if (two && !bytes[0] != !bytes[1])
+    else if (two && !bytes[0] != !bytes[1]) /* An ASCII character in UTF-16 has one zero byte. */
         add_utf16(out, bytes, len, !bytes[0]);
     else if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
         buf_add(out, text + 3, len - 3);

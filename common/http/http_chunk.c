@@ -68,6 +68,7 @@ static int read_trailer(struct http_chunk *chunk, char c)
     if (chunk->state == TRAILER_VALUE)
         return c == '\r' ? TRAILER_LF : http_is_value_char(c) ? TRAILER_VALUE : BROKEN;
     if (http_is_token_char(c)) {
+        /* Keep the last six letters in lower case, to detect a name that ends in "digest". */
         memmove(chunk->name, chunk->name + 1, sizeof chunk->name - 1);
         chunk->name[sizeof chunk->name - 1] = (char)(c | 0x20);
         return TRAILER_NAME;

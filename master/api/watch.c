@@ -56,8 +56,8 @@ struct watch {
     struct buf text;  /* The piece that is being built or sent. */
     struct buf event; /* Scratch space for the event in a feed's row. */
     struct loop_timer *timer;
-    /* True if there is more to read, and the timer is set only so that other connections can run
-     * first. */
+    /* True if the timer is set to resume reading after other connections have run. False if it is
+     * set for a heartbeat. */
     bool yields;
     bool last; /* True if the response ends after the current piece. */
 };
@@ -80,6 +80,7 @@ static enum status parse(struct watch *watch, struct watch_id *since)
     const char *query = http_request_query(watch->req, &len);
     const char *last = http_request_header(watch->req, "Last-Event-ID");
     long n = key_query(query, len, "since", text, sizeof text);
+    /* key_query() returns -1 if the parameter is absent, and -2 if it is invalid. */
     if ((last || n != -1) && (n == -2 || !watch_id_parse(since, last ? last : text)))
         return ST_BAD_REQUEST;
     if (since->last)
@@ -162,6 +163,7 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
         .seen = newest, .wake = watch_woken, .arg = watch, .loop = worker->loop};
     enum status st = parse(watch, &since);
     bool merged = needs_merge(watch);
+    /* A store without shards accepts only a position in the changes of shard 1. */
     if (!st && !merged && since.last && (since.last > 1 || !since.count))
         st = ST_BAD_REQUEST;
     if (st) {
@@ -260,8 +262,8 @@ static void watch_pump(struct watch *watch)
     bool left = feeds && has_left(watch->worker->master->shards);
     enum status st = changes_read(changes, &watch->watcher, add_item, watch, &more);
     /*
-     * If a shard has just joined the store, this watch must become a merged watch. Check that after
-     * the read, because a shard can join at any moment before it.
+     * If a shard has just joined the store, this watch must become a merged watch. This check must
+     * follow the read, because an earlier check would miss a shard that joins in between.
      *
      * The read may then have skipped markers, which record that keys moved between shards
      * (merged_watch.h). A merged watch needs those markers, so it starts from the position before

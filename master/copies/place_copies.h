@@ -44,8 +44,12 @@ enum status place_copies_start(struct worker *worker, const char *request, const
 bool place_copies_would_help(struct worker *worker, const struct key *key,
                              const struct record *rec) MUST_CHECK;
 
-/* Returns true if only an operator can help: every replica is bad or on a volume that is gone, or a
- * replica is corrupt and no MD5 can confirm the others. Sends no requests. */
+/*
+ * Returns true if only an operator can help. Sends no requests. There are two such cases:
+ *
+ * - Every replica is either bad or on a volume that is gone.
+ * - One replica is corrupt, and the record has no MD5 with which to check the others.
+ */
 bool place_copies_is_hopeless(struct worker *worker, const struct record *rec) MUST_CHECK;
 
 #endif

@@ -85,9 +85,10 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
     *held = (struct held){.background = background, .len = key->len};
     memcpy(held->bytes, key->bytes, key->len);
     struct held **link = lock_and_find(locks, key);
-    /* Call closed() under the table's lock. Another thread may make closed() refuse some keys, and
-     * then call keylock_each() to find those that are still locked. If closed() were called
-     * earlier, a key could pass the check first and be locked only after that search. */
+    /* closed() returns true for keys that may no longer be locked. It must be called under the
+     * table's lock. Another thread may close a set of keys, and then call keylock_each() to see
+     * which of them are still locked. If closed() were called earlier, a key could pass the check
+     * first and be locked only after that search. */
     bool taken = !*link && !(locks->closed && locks->closed(locks->closed_arg, key));
     if (taken) {
         *link = held;
