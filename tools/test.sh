@@ -149,7 +149,7 @@ waiting()
 
 step needed deps tools/deps.sh test
 step needed build make -j2 programs
-step needed planted make -j2 PLANTED=1 "OPT=-O2 -g1" all
+step needed planted make -j2 PLANTED=1 "OPT=-O1 -g1" all
 rm -f "$logs/built"
 if [ $# -eq 0 ]; then
     computing &

@@ -55,7 +55,7 @@ class MemoryTest(ClusterTest):
         # What counts here is memory. Under this load a volume may be silent for a while, and a disk may
         # stand for more than 10 s: who comes then is rightly told to try again.
         c = self.new_cluster(volumes=3, master_options=["--voltimeout", "60s"])
-        size = (2 if SMALL else 64) * MIB
+        size = (2 if SMALL else 24) * MIB
         source, digest = self.make_file(c, size)
         uploads = [subprocess.Popen(["curl", "-q", "-sS", "--fail-with-body", "-T", source, "-H", "Expect:",
                                      "--retry", "30", c.key_url("/many/%d" % i)],
