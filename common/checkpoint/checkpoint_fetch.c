@@ -182,7 +182,8 @@ static void describe_failure(const struct fetch_state *state, enum status st, st
 {
     const char *master = state->spec->masters[state->master];
     bool from_fetch = st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED || !state->read;
-    if (!why || !from_fetch) /* The caller explains errors from its own sink. */
+    /* If the error came from one of the caller's callbacks, the caller writes the message. */
+    if (!why || !from_fetch)
         return;
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
         buf_addf(why, "could not read the checkpoint from %s: %s", master,

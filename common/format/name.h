@@ -9,8 +9,9 @@
  *
  * - NAMING_MKV is minikeyvalue's. It uses the base64 unchanged, so each '/' in it creates a
  *   directory.
- * - NAMING_LARDER replaces '/' with '_'. If NAME and its suffix are longer than 255 bytes, they are
- *   split into directories, each named with 250 bytes and a '-'.
+ * - NAMING_LARDER replaces '/' with '_'. If NAME and its suffix together exceed 255 bytes, the
+ *   first 250 bytes and a '-' become a directory name. This repeats until the rest fits in a file
+ *   name.
  */
 #ifndef LARDER_COMMON_NAME_H
 #define LARDER_COMMON_NAME_H
@@ -48,8 +49,9 @@ bool name_is_same_in_both(const struct key *key);
 
 /*
  * Recovers the key, the generation and the naming from a path. `path` is relative to a disk, and
- * has the form "aa/bb/NAME" with an optional leading '/'. Slashes that a web server has merged are
- * restored.
+ * has the form "aa/bb/NAME" with an optional leading '/'. A minikeyvalue name can contain two
+ * slashes in a row, which a web server such as nginx reduces to one. This function restores the
+ * missing slash.
  *
  * Returns ST_NOT_FOUND for a stray file, whose name does not encode a key or does not match aa and
  * bb. Returns ST_INTERNAL if the MD5 could not be computed, in which case the file may well belong

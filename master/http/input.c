@@ -21,7 +21,8 @@ bool input_list_has(const char *list, const char *item, size_t len)
     return false;
 }
 
-/* The first character is checked because strtoull() also accepts white space and a sign. */
+/* The first character is checked because strtoull() also accepts white space and a sign. A number
+ * that is too large becomes UINT64_MAX, which callers treat like any other large number. */
 bool input_is_number(const char *text, uint64_t *number)
 {
     char *end;

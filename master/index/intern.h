@@ -23,8 +23,8 @@ void intern_free(struct intern *intern);
  * is full or memory runs out. Thread-safe. */
 uint16_t intern_number(struct intern *intern, const char *text) MUST_CHECK;
 
-/* Returns the string for a number from intern_number(). If another thread obtained the number, it
- * must have been passed on under a lock. The string lives as long as the table. */
+/* Returns the string for a number from intern_number(). To use a number in another thread, hand it
+ * over under a lock. The string lives as long as the table. */
 const char *intern_text(const struct intern *intern, uint16_t number) MUST_CHECK;
 
 #endif

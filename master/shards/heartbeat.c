@@ -40,7 +40,7 @@ enum {
 
 struct exchange {
     struct heartbeat *heartbeat;
-    unsigned shard; /* the peer's name; 0 for the master at the --join address */
+    unsigned shard; /* the peer's shard number; 0 for the master at the --join address */
     size_t tried;   /* the number of alternative addresses tried */
     unsigned redirects;
     char first[SHARD_ADDRESS];          /* the first address that was tried */
@@ -224,8 +224,8 @@ static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchang
         (void)!shards_address(shards, exchange->shard, exchange->first);
     else
         memcpy(exchange->first, shards->contact, SHARD_ADDRESS);
-    /* A master that asks to join must not have any volumes, because it learns of them only after it
-     * has joined. start.c has checked that its own index had none. If it has some now, they came
+    /* A master gets the store's volume list only after it has joined, so its own list must be empty
+     * until then. start.c has checked that its own index had none. If it has some now, they came
      * from a log in etcd that belongs to an existing store. */
     if (!exchange->shard && shards->wants_to_join && volumes_count(shards->master->volumes) &&
         !shards_self(shards))
@@ -275,8 +275,8 @@ static void announce_changes(struct heartbeat *heartbeat)
     shards_release(shards);
     if (is_first)
         shards->volumes_digest = volume_list_digest(shards->master->volumes);
-    /* On the other shards, the digest describes the volume list that this master last adopted. A
-     * follower clears the digest, because its leader may adopt a different list. */
+    /* If this master's shard is not the first, the digest describes the volume list that it last
+     * adopted. A follower clears the digest, because its leader may adopt a different list. */
     else if (!master_may_write(shards->master))
         shards->volumes_digest = 0;
     now.roll = shards->volumes_digest;

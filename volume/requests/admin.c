@@ -130,9 +130,9 @@ static void add_owner(struct buf *text, const char *name, const struct owner *ow
     buf_free(&line);
 }
 
-/* The distinct epochs that own at least one disk. An epoch carries the number of the last durable
- * change to its index (volume/disk/owner.h). If the disks record different numbers for an epoch,
- * the highest is kept. */
+/* The distinct epochs that own at least one disk. With the epoch, each disk records the sequence
+ * number of the last durable change to that master's index (volume/disk/owner.h). If the disks
+ * record different numbers for an epoch, the highest is kept. */
 struct epoch_set {
     struct seen_epoch {
         unsigned shard;
@@ -371,9 +371,9 @@ static bool read_claim(const struct http_request *req, struct claim_request *req
     claim->only_if_empty = http_request_header(req, "Larder-Empty") != NULL;
     request->releases = gone || (owner && strcmp(owner, "none") == 0);
     if (gone)
-        /* After `gone`, the disks must still belong to their store. A non-empty `owner.store` tells
-         * owners_release() to leave them in the store. Only emptiness is tested, so a placeholder
-         * is enough. */
+        /* `gone` ends this master's claim but keeps the disks in the store, whereas `none` also
+         * removes them from the store. A non-empty `owner.store` tells owners_release() to leave
+         * them in the store. Only emptiness is tested, so a placeholder is enough. */
         claim->owner.store[0] = '-';
     return owner && (request->releases || owner_parse(&claim->owner, owner)) &&
            (!saw || owner_parse_epoch(&claim->expected, saw)) && epoch_header &&
