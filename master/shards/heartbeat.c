@@ -54,7 +54,7 @@ struct exchange {
 
 /* The state whose changes are announced to the other shards immediately. */
 struct summary {
-    uint64_t number, roll, standing, has_sent, has_given, ready;
+    uint64_t number, volumes_digest, state, has_sent, sent_all, ready;
 };
 
 struct heartbeat {
@@ -269,9 +269,9 @@ static void announce_changes(struct heartbeat *heartbeat)
     const struct shard_map *map = shards_hold(shards);
     bool is_first = shard_map_first(map) == map->self;
     struct summary now = {.number = map->number,
-                          .standing = map->state,
+                          .state = map->state,
                           .has_sent = map->sent[0] != 0,
-                          .has_given = shard_map_sent_all(map)};
+                          .sent_all = shard_map_sent_all(map)};
     shards_release(shards);
     if (is_first)
         shards->volumes_digest = volume_list_digest(shards->master->volumes);
@@ -279,7 +279,7 @@ static void announce_changes(struct heartbeat *heartbeat)
      * adopted. A follower clears the digest, because its leader may adopt a different list. */
     else if (!master_may_write(shards->master))
         shards->volumes_digest = 0;
-    now.roll = shards->volumes_digest;
+    now.volumes_digest = shards->volumes_digest;
     now.ready = report_is_ready(shards);
     if (!memcmp(&now, &heartbeat->announced, sizeof now))
         return;

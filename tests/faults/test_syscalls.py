@@ -180,7 +180,8 @@ class AnswersTest(ClusterTest):
         means.need_strace()
         c = self.new_cluster(volumes=1, master_options=["--voltimeout", "60s"])
         with Injection(c.volumes[0].process, "fsetxattr", "error=EMFILE"):
-            self.assertIn(b"(HTTP 503): too many concurrent requests", self.expect(c.put("/k", "x"), 503).body)
+            self.assertIn(b"(HTTP 503): too many concurrent requests",
+                          self.expect(c.put("/k", "x"), 503).body)
 
 
 class KilledAtTest(FaultTest):
