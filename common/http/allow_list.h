@@ -26,8 +26,9 @@ bool allow_list_has(const char *list, const struct parameter *parameter) MUST_CH
 /* Returns whether the header is on the list. Names are not case-sensitive. */
 bool allow_list_has_header(const char *list, const struct http_header *header) MUST_CHECK;
 
-/* Returns whether the parameter is on the list, or cannot change the meaning of any request. Such
- * harmless parameters are cache busters, and labels that start with "x-" but not with "x-amz-". */
+/* Returns whether the parameter is on the list, or cannot change the meaning of any request. There
+ * are two kinds of harmless parameter: cache busters and labels. A label's name starts with "x-"
+ * but not with "x-amz-". */
 bool allow_parameter(const char *list, const struct parameter *parameter) MUST_CHECK;
 
 /* Returns whether the header is on the list, is empty, or is an x-amz- header that is harmless in

@@ -14,9 +14,10 @@
  * An operation need not wait if the whole file system was synced (see disk_queue.h) after its file
  * was put into the directory, because that sync covered the new directories too.
  *
- * Such a sync would not cover a directory that a symbolic link has put on another file system. But
- * renaming an object into that directory fails, so the caller leaves `changed` unset. The operation
- * then takes no part in the sync, and waits for the creators as usual.
+ * Such a sync would not cover a directory that a symbolic link has put on another file system. That
+ * case is safe, because a rename across file systems fails. The caller then does not ask for the
+ * directory to be synced. The operation then takes no part in the sync, and waits for the creators
+ * as usual.
  *
  * The list's lock is never held during disk I/O. An operation never waits while it is in the list,
  * so there can be no deadlock.
@@ -166,7 +167,8 @@ static enum status sync_created(struct parents *p)
         while (len > p->existing_len && p->path[len] != '/');
         int fd = open_prefix(p, len);
         if (fd < 0 && errno == ENOENT)
-            /* never created, or removed by another process; this operation has already failed */
+            /* An earlier mkdir failed, or another process has removed the directory. Either way,
+             * there is nothing to sync. */
             continue;
         if (fd < 0)
             return subvolume_sync_error(p->sub, p->request, "opendir", p->path, errno);

@@ -145,8 +145,8 @@ static enum batch_result compare(struct batch_job *job, struct upload *upload)
     return strcmp(upload->md5, stored.md5) == 0 ? BATCH_SAME : BATCH_DONE;
 }
 
-/* Returns BATCH_SAME if an existing object has the type given with --type. Otherwise the object
- * does not count as stored, even though its content matches. */
+/* Called if a PUT was refused because the key already has the same content. Returns BATCH_SAME if
+ * the object also has the type given with --type. Otherwise it reports a failure. */
 static enum batch_result compare_type(struct batch_job *job, const char *wanted)
 {
     enum status st = client_key_request(job->client, "HEAD", &job->object->key, "?relay");

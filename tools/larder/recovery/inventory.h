@@ -59,8 +59,8 @@ enum status inventory_fetch(struct inventory **created, struct client *client,
 void inventory_free(struct inventory *inventory);
 
 /* Records that the store has a volume with this name and address. If the inventory lists the volume
- * by either of them, its entry is updated. Otherwise, inventory_probe() fails unless the volume is
- * excluded. */
+ * by either of them, its entry is updated. If the inventory does not list the volume, its name is
+ * remembered. A later inventory_probe() then fails, unless --without excludes the volume. */
 enum status inventory_add_known(struct inventory *inventory, const char *name,
                                 const char *address) MUST_CHECK;
 
