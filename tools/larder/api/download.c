@@ -234,6 +234,7 @@ struct get {
     struct md5 *md5; /* The digest of the bytes received so far. */
     /* The number of valid bytes in the output. The next request resumes there. */
     uint64_t received;
+    unsigned mismatches; /* How often the complete object had the wrong MD5. */
     /* Bytes of the current response to discard, because the output already has them. */
     uint64_t skip;
     unsigned timeouts;    /* The number of timeouts so far, up to STALL_DOUBLINGS. */
@@ -478,6 +479,7 @@ static enum get_outcome get_check(struct get *get)
         get->why, sizeof get->why,
         "%.150s is corrupt (its MD5 is %s, but should be %s); run 'larder verify --deep'",
         buf_text(&get->location), hex, get->expected_md5);
+    get->mismatches++;
     get->received = 0;
     return GET_AGAIN;
 }
@@ -501,19 +503,17 @@ static enum get_outcome get_once(struct get *get)
 
 /* Retries until the download succeeds, and prints an error if it does not. It gives up after about
  * TRIES attempts in a row that make no progress, so that a script does not hang if every replica is
- * bad. */
+ * bad. After TRIES downloads with the wrong MD5, progress no longer counts. */
 static bool get_all(struct get *get)
 {
     enum get_outcome outcome = GET_AGAIN;
-    uint64_t furthest = 0;
     for (int i = 0; i < TRIES && outcome == GET_AGAIN && !get->lost && !interrupt_seen(); i++) {
+        uint64_t before = get->received;
         if (i)
             interrupt_sleep(get->received ? (unsigned)PAUSE_MS << i : PAUSE_MS);
         outcome = get_once(get);
-        if (get->received > furthest) { /* Fetching discarded data again is not progress. */
-            furthest = get->received;
+        if (get->received > before && get->mismatches < TRIES)
             i = 0;
-        }
         if (outcome == GET_AGAIN && !get->received && !output_can_rewind(&get->output))
             break;
     }
