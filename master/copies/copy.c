@@ -42,7 +42,8 @@ enum {
      * target has time to finish and respond. */
     FETCH_MS = 60000,
     FETCH_MAX_MS = 1 << 30,
-    BYTES_PER_MS = 1024
+    BYTES_PER_MS = 1024,
+    VERIFY_BYTES_PER_MS = 16 * 1024 /* the slowest rate at which a source is expected to read */
 };
 
 struct copy_job {
@@ -90,17 +91,19 @@ static const char *source(const struct copy_job *job)
 }
 
 /* Starts a GET from the next source. If `spec.md5` is known, the master or the targets verify the
- * content, so the source is asked to skip its own check. */
+ * content, so the source is asked to skip its own check. Otherwise, the source may have to read the
+ * entire object before it responds, and gets more time for that. */
 static enum status call_source(struct copy_job *job)
 {
     static const char *const headers[] = {"Larder-Check: none", NULL};
+    uint64_t verify_ms = job->spec.md5[0] ? 0 : job->spec.length / VERIFY_BYTES_PER_MS;
     const struct http_call_spec spec = {.method = "GET",
                                         .headers = job->spec.md5[0] ? headers : NULL,
                                         .write = copy_arrived,
                                         .pause_after_write = true,
                                         .done = copy_source_ended,
                                         .arg = job,
-                                        .stall_ms = STALL_MS};
+                                        .stall_ms = STALL_MS + (unsigned)verify_ms};
     job->next_source++;
     job->call = reach_call(job->spec.worker, source(job), buf_text(&job->path), &spec);
     return job->call ? ST_OK : ST_NO_MEMORY;
