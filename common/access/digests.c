@@ -203,8 +203,8 @@ enum status digests_check_empty(const struct http_head *head, const char **why)
     struct digests *digests;
     enum status st = digests_new(&digests, head, why);
     if (!st && (st = digests_check(digests)) == ST_CHECKSUM)
-        *why = "the request has no body, but its Content-Digest, Repr-Digest or Digest header is "
-               "not the digest of an empty body. These headers describe a request's own body, so "
+        *why = "the request has no body, so it does not match its Content-Digest, Repr-Digest or "
+               "Digest header. These headers describe a request's own body, so "
                "leave them out of a copy or CreateMultipartUpload";
     digests_free(digests);
     return st;
