@@ -167,10 +167,20 @@ int md5_parse(const char *text, char hex[MD5_HEX + 1])
 {
     size_t len = strlen(text);
     unsigned char digest[MD5_SIZE];
-    bool valid = len == MD5_HEX ? hex_decode(digest, text, MD5_SIZE)
-                                : base64_decode((char *)digest, MD5_SIZE, text, len) == MD5_SIZE;
-    if (!valid)
-        return -1;
-    md5_hex(digest, hex);
+    if (len != MD5_HEX) {
+        if (base64_decode((char *)digest, MD5_SIZE, text, len) != MD5_SIZE)
+            return -1;
+        md5_hex(digest, hex);
+        return 0;
+    }
+    /* This runs for every record in a listing, so the digits are copied instead of being decoded
+     * and encoded again. Setting bit 0x20 makes a letter lower case, and leaves a digit unchanged.
+     */
+    for (size_t i = 0; i < MD5_HEX; i++) {
+        if (hex_value(text[i]) < 0)
+            return -1;
+        hex[i] = (char)(text[i] | 0x20);
+    }
+    hex[MD5_HEX] = 0;
     return 0;
 }
