@@ -67,8 +67,9 @@ static char *decode(char **space, const char *from, size_t len)
 
 static bool is_header_name(const char *name)
 {
-    return !name[strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-                              "0123456789-!#$%&'*+.^_`|~")];
+    while (http_is_token_char(*name))
+        name++;
+    return !*name;
 }
 
 static const char *trim(char *value)
