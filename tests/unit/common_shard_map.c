@@ -82,26 +82,26 @@ END_TEST
 
 START_TEST(a_lost_index_is_placed_by_the_others)
 {
-    struct shard_map *giver = map_of(4, 0, 4), *taker = map_of(4, 4, 0);
+    struct shard_map *source = map_of(4, 0, 4), *destination = map_of(4, 4, 0);
     struct peer_status news[4] = {{.number = 7, .sent = "/a", .taken = "/6"},
                                   {.number = 6, .sent = "/b", .taken = "/3"},
                                   {.number = 7, .stale = true}};
-    ck_assert_uint_eq(shard_map_recover_positions(giver, news), 2);
+    ck_assert_uint_eq(shard_map_recover_positions(source, news), 2);
     news[1].number = 7;
-    ck_assert_uint_eq(shard_map_recover_positions(giver, news), 0);
-    ck_assert_str_eq(giver->given, "/3");
-    ck_assert_str_eq(giver->sent, "/6");
-    ck_assert_uint_eq(shard_map_recover_positions(taker, news), 3);
+    ck_assert_uint_eq(shard_map_recover_positions(source, news), 0);
+    ck_assert_str_eq(source->given, "/3");
+    ck_assert_str_eq(source->sent, "/6");
+    ck_assert_uint_eq(shard_map_recover_positions(destination, news), 3);
     news[2].stale = false;
-    ck_assert_uint_eq(shard_map_recover_positions(taker, news), 0);
-    ck_assert_str_eq(taker->shards[1].taken, "/b");
-    taker->shards[3].incarnation++;
-    ck_assert_uint_eq(shard_map_recover_positions(taker, news), 1);
+    ck_assert_uint_eq(shard_map_recover_positions(destination, news), 0);
+    ck_assert_str_eq(destination->shards[1].taken, "/b");
+    destination->shards[3].incarnation++;
+    ck_assert_uint_eq(shard_map_recover_positions(destination, news), 1);
     news[0].stale = news[1].stale = news[2].stale = true;
-    ck_assert_uint_eq(shard_map_recover_positions(giver, news), 0);
-    ck_assert(!strcmp(giver->given, "/3") && !strcmp(giver->sent, "/3"));
-    free(giver);
-    free(taker);
+    ck_assert_uint_eq(shard_map_recover_positions(source, news), 0);
+    ck_assert(!strcmp(source->given, "/3") && !strcmp(source->sent, "/3"));
+    free(source);
+    free(destination);
 }
 END_TEST
 

@@ -100,7 +100,7 @@ START_TEST(a_failed_request_makes_it_down)
     (void)checked(0, ID_A);
     volumes_failed(volumes, "a:1/sv01");
     ck_state("a:1/sv00", VOLUME_DOWN);
-    ck_assert(!volumes_unresponsive(volumes, "a:1")); /* what is under way may go on */
+    ck_assert(!volumes_unresponsive(volumes, "a:1")); /* Requests in progress may continue. */
     (void)checked(0, ID_A);
     ck_state("a:1/sv00", VOLUME_UP);
     volumes_failed(volumes, "nobody:1");
