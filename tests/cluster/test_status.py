@@ -22,7 +22,7 @@ class VerdictTest(ClusterTest):
         self.assertEqual(ready.body.decode().strip(), first)
         self.assertEqual(ready.status, 200 if first.startswith("ready") else 503)
         self.assertEqual(done.returncode, status, text + done.stderr.decode())
-        self.assertIn("\nVOLUME ", rest)
+        self.assertRegex(rest, r"(?s)\nVOLUME .*\nkeys .*\nroom .*\nversion .*\nrequests\n")
         page = json.loads(c.larder("status", "--json").stdout)["status"]
         self.assertEqual(page["verdict"], first)
         self.assertEqual(page["ready"], ready.status == 200)

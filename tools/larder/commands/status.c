@@ -211,21 +211,14 @@ static const struct {
     {"move", NULL, NULL},
 };
 
-/* Prints one member of /admin/status. A JSON object that has no formatter is printed as a heading
- * with its members indented below. */
-static void print_member(void *arg, const char *name, const struct json *value)
+/* Prints a member of /admin/status, unless it is listed in `formatters`. A JSON object is printed
+ * as a heading with its members indented below. */
+static void print_counter(void *arg, const char *name, const struct json *value)
 {
     char indent[] = "  ";
     for (size_t i = 0; i < sizeof formatters / sizeof formatters[0]; i++)
-        if (strcmp(name, formatters[i].name) == 0) {
-            struct buf text = BUF_INIT;
-            if (formatters[i].add) {
-                formatters[i].add(&text, value);
-                say("%-20s %s\n", formatters[i].label, buf_text(&text));
-            }
-            buf_free(&text);
+        if (strcmp(name, formatters[i].name) == 0)
             return;
-        }
     if (json_text(value) || json_int(value, INT64_MIN) != INT64_MIN || is_bool(value)) {
         print_scalar(arg, name, value);
     } else {
@@ -234,17 +227,36 @@ static void print_member(void *arg, const char *name, const struct json *value)
     }
 }
 
+/* Prints the members that have a formatter, followed by the internal counters. */
+static void print_figures(const struct json *master)
+{
+    struct buf text = BUF_INIT;
+    char indent[] = "";
+    for (size_t i = 0; i < sizeof formatters / sizeof formatters[0]; i++) {
+        const struct json *value = json_member(master, formatters[i].name);
+        if (!value || !formatters[i].add)
+            continue;
+        formatters[i].add(&text, value);
+        say("%-20s %s\n", formatters[i].label, buf_text(&text));
+        buf_clear(&text);
+    }
+    buf_free(&text);
+    say("\n");
+    json_each(master, print_counter, indent);
+}
+
 /* --- Volumes --- */
 
-/* Prints the FREE and ERRORS columns of a volume or disk. WebDAV volumes report no free space. */
-static void print_space(const struct json *object)
+/* Prints the FREE and ERRORS columns of a volume or disk, and pads the latter to `width`. WebDAV
+ * volumes report no free space. */
+static void print_space(const struct json *object, int width)
 {
     struct buf text = BUF_INIT;
     if (json_unsigned(object, "total"))
         add_bytes_of(&text, json_unsigned(object, "free"), json_unsigned(object, "total"));
     else
         buf_addc(&text, '-');
-    say(" %-16s %" PRId64 "\n", buf_text(&text), json_int(json_member(object, "errors"), 0));
+    say(" %-16s %-*" PRId64, buf_text(&text), width, json_int(json_member(object, "errors"), 0));
     buf_free(&text);
 }
 
@@ -271,7 +283,8 @@ static void print_disk(void *arg, const char *name, const struct json *disk)
     if (!*name || strcmp(state, "up") == 0 || strcmp(state, text_of(volume, "state")) == 0)
         return;
     say("  /%-30s %-10s %-8s", name, flag(disk, "given_up") ? "given-up" : state, "");
-    print_space(disk);
+    print_space(disk, 0);
+    say("\n");
 }
 
 /* Returns a volume's address. Older masters do not report it, in which case the name is the
@@ -306,6 +319,30 @@ static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
     json_free(scrub);
 }
 
+/* Returns true if any volume has a zone or a weight. */
+static bool has_zones_or_weights(const struct json *volumes)
+{
+    for (size_t i = 0; i < json_count(volumes); i++) {
+        const char *zone = json_text(json_member(json_item(volumes, i), "zone"));
+        if ((zone && *zone) || json_unsigned(json_item(volumes, i), "weight"))
+            return true;
+    }
+    return false;
+}
+
+/* Prints the WEIGHT and ZONE columns. They come last, so that the other columns have the same
+ * position in every store. */
+static void print_weight_and_zone(const struct json *volume)
+{
+    const char *zone = text_of(volume, "zone");
+    uint64_t weight = json_unsigned(volume, "weight");
+    if (weight)
+        say(" %-8" PRIu64, weight);
+    else
+        say(" %-8s", "-");
+    say(" %s", *zone ? zone : "-");
+}
+
 /* Prints the table of volumes. Returns true if every volume is up, and no disk is down or foreign
  * (has the wrong identity). Disks that were given up with `remove-volume --lost` are ignored. If
  * the HTTP client cannot be allocated, the scrub lines are omitted. */
@@ -313,13 +350,18 @@ static bool print_volumes(const struct json *volumes)
 {
     bool good = true;
     struct http_fetcher *fetcher = http_fetcher_new();
-    say("%-33s %-10s %-8s %-16s %s\n", "VOLUME", "STATE", "KIND", "FREE", "ERRORS");
+    bool wide = has_zones_or_weights(volumes);
+    say("%-33s %-10s %-8s %-16s %s\n", "VOLUME", "STATE", "KIND", "FREE",
+        wide ? "ERRORS WEIGHT   ZONE" : "ERRORS");
     for (size_t i = 0; i < json_count(volumes); i++) {
         struct json *volume = json_item(volumes, i);
         const char *state = text_of(volume, "state");
         good = good && strcmp(state, "up") == 0;
         say("%-33s %-10s %-8s", text_of(volume, "name"), state, text_of(volume, "kind"));
-        print_space(volume);
+        print_space(volume, wide ? (int)strlen("ERRORS") : 0);
+        if (wide)
+            print_weight_and_zone(volume);
+        say("\n");
         if (strcmp(address_of(volume), text_of(volume, "name")) != 0)
             say("  at %s\n", address_of(volume));
         const char *why = json_text(json_member(volume, "why"));
@@ -330,6 +372,7 @@ static bool print_volumes(const struct json *volumes)
         if (fetcher)
             print_scrub(fetcher, volume);
     }
+    say("\n");
     http_fetcher_free(fetcher);
     return good;
 }
@@ -408,7 +451,6 @@ static int print_status(const struct buf *master, const struct buf *volumes, boo
     struct json *volumes_json = json_parse(buf_text(volumes), volumes->len, NULL);
     struct json *list = json_member(volumes_json, "volumes");
     int result = EXIT_FAILED;
-    char indent[] = "";
     const char *brace = strchr(buf_text(volumes), '{');
     if (!master_json || !list || !brace) {
         output_error("cannot parse the master's response; check that the versions match");
@@ -418,10 +460,9 @@ static int print_status(const struct buf *master, const struct buf *volumes, boo
         result = EXIT_OK;
     } else {
         bool good = print_health(master_json);
-        json_each(master_json, print_member, indent);
-        say("\n");
-        print_shards(master_json);
         result = print_volumes(list) && good ? EXIT_OK : EXIT_FAILED;
+        print_shards(master_json);
+        print_figures(master_json);
     }
     json_free(master_json);
     json_free(volumes_json);
@@ -461,8 +502,8 @@ int status_run(int argc, char **argv)
     const struct option_program program = {
         "larder status", "[OPTION]...",
         "Shows whether the store accepts writes and serves reads, any problems, and what to do.\n"
-        "Then prints the master's figures, one 'NAME VALUE' per line, and tables of the shards\n"
-        "and volumes. KIND is larder, or plain for a WebDAV server. A disk is listed only if it\n"
+        "Then prints tables of the volumes and shards, and the master's figures, one 'NAME VALUE'\n"
+        "per line. KIND is larder, or plain for a WebDAV server. A disk is listed only if it\n"
         "has a problem of its own. larder(1) explains each line.\n"
         "States: up, draining, full, read-only, down, unknown (not checked yet), slow (missed a\n"
         "health check or has a stalled disk), lost (down for longer than --down-after), foreign\n"
