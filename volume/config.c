@@ -44,6 +44,10 @@ static const struct option_spec specs[] = {
      "masters to register with, and to redirect readers to"},
     {"base", 'b', OPTION_TEXT, &parsed.base, 0, 0, NULL, "HOST:PORT[/PATH]",
      "address for masters and clients (default: listen address)"},
+    {"zone", 0, OPTION_TEXT, &parsed.zone, 0, 0, NULL, "NAME",
+     "volumes that can fail together, such as a host (default: none)"},
+    {"weight", 0, OPTION_TEXT, &parsed.weight, 0, 0, NULL, "WEIGHT",
+     "share of the data, as a number or a size such as 4T (default: 1)"},
     {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",
      "'none' skips fsync; use it only for benchmarks (default: full)"},
     {"threads", 0, OPTION_UNSIGNED, &parsed.threads, 1, MAX_THREADS, NULL, "N",
@@ -129,6 +133,16 @@ static bool is_any_address(const char *listen)
     return !strcmp(listen, "0.0.0.0") || !strcmp(listen, "::") || !strcmp(listen, "*");
 }
 
+/* Parses --zone or --weight, if it was given. Prints an error and returns false on failure. */
+static bool parse_zoning(struct config *c, const char *option, const char *text,
+                         const char *(*parse)(struct zoning *zoning, const char *text))
+{
+    const char *problem = text ? parse(&c->zoning, text) : NULL;
+    if (problem)
+        (void)fprintf(stderr, "%s: --%s: '%s' %s\n", name, option, options_redact(text), problem);
+    return !problem;
+}
+
 /* Checks the options, and loads the cluster secret and the TLS files. Prints an error and returns
  * false on failure. */
 static bool validate(struct config *c)
@@ -138,6 +152,9 @@ static bool validate(struct config *c)
                       name);
         return false;
     }
+    if (!parse_zoning(c, "zone", c->zone, zoning_parse_zone) ||
+        !parse_zoning(c, "weight", c->weight, zoning_parse_weight))
+        return false;
     char why[SECRET_WHY + HTTP_TLS_WHY_SIZE];
     if (!secret_setup(c->secret, why) || !http_tls_setup(&c->tls, why)) {
         (void)fprintf(stderr, "%s: %s\n", name, why);

@@ -9,6 +9,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/options.h"
+#include "common/format/zoning.h"
 #include "common/http/http_tls.h"
 
 enum config_sync { CONFIG_SYNC_FULL, CONFIG_SYNC_NONE };
@@ -36,6 +37,8 @@ struct config {
     unsigned long long max_value; /* maximum object size in bytes; 0 for no limit */
     unsigned long long reserve;   /* bytes to keep free per disk; ULLONG_MAX for the default */
     unsigned scrub_days;          /* days per scrub pass; 0 to scrub only on request */
+    char *zone, *weight;          /* as given, or NULL */
+    struct zoning zoning;         /* the parsed form of `zone` and `weight` */
 };
 
 /* Parses and validates the options. After OPTIONS_OK, the caller frees `config` with config_free().

@@ -7,8 +7,8 @@
  * 1. health_tick() calls send_check() for each volume that is due.
  * 2. check_finished() passes the response to claims_check(), which handles disk ownership, and then
  *    to volumes_checked(), which updates the table.
- * 3. If necessary, the volume's ID and disks are saved in the index, and the volume is sent its
- *    name.
+ * 3. If necessary, the volume's ID, zoning and disks are saved in the index, and the volume is sent
+ * its name.
  *
  * At most one check per volume is in progress, so a hung volume ties up only one connection. A
  * volume's address may change during a check. Each check therefore records the address that it
@@ -59,6 +59,7 @@ struct check {
     struct http_call *call;            /* The check in progress, or NULL. */
     struct registry_change change;     /* Saves the volume's ID or disks in the index. */
     char id[IDENTITY_SIZE + 1];
+    struct zoning zoning;        /* The zone and weight that `change` saves. */
     bool saving;                 /* `change` is in progress. */
     bool decides;                /* See disks_update(). */
     struct http_call *name_call; /* The request from send_name() in progress, or NULL. */
@@ -119,6 +120,13 @@ static enum status decide_disks(void *arg, bool known UNUSED, struct volume_fact
     return changed && !facts->removed ? ST_OK : ST_CONFLICT;
 }
 
+static enum status decide_zoning(void *arg, bool known UNUSED, struct volume_facts *facts)
+{
+    const struct check *check = arg;
+    bool applies = strcmp(facts->id, check->id) == 0 && !facts->removed;
+    return applies && zoning_merge(&facts->zoning, &check->zoning) ? ST_OK : ST_CONFLICT;
+}
+
 static void submit_change(struct check *check, const char *name,
                           enum status (*decide)(void *arg, bool known, struct volume_facts *facts))
 {
@@ -144,6 +152,26 @@ static void save_disks(struct check *check, const char *name, struct volume_fact
     check->decides = !shards_active(master->shards) || shards_keep_volumes(master->shards);
     if (disks_update(master->volumes, name, check->decides, facts))
         submit_change(check, name, decide_disks);
+}
+
+/* Saves the volume's own --zone and --weight if they differ from its facts. In a store with shards,
+ * only the first shard does that, and the others copy its list. */
+static void save_zoning(struct check *check, const char *name, const struct volume_facts *facts,
+                        const struct volume_report *report)
+{
+    struct master *master = check->health->worker->master;
+    struct zoning zoning = facts->zoning;
+    if (check->saving || !zoning_merge(&zoning, &report->zoning) || facts->fresh ||
+        strcmp(facts->id, report->id) != 0 || !master_may_write(master) ||
+        index_restored(master->index) || index_health(master->index) ||
+        (shards_active(master->shards) && !shards_keep_volumes(master->shards)))
+        return;
+    char weight[WEIGHT_TEXT];
+    log_event(LOG_INFO, "health", "volume=%s event=zoning-changed zone=\"%s\" weight=%s", name,
+              zoning.zone, zoning_weight_text(&zoning, weight));
+    check->zoning = report->zoning;
+    memcpy(check->id, report->id, sizeof check->id);
+    submit_change(check, name, decide_zoning);
 }
 
 /* --- names --- */
@@ -279,6 +307,8 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
         memcpy(check->id, id, sizeof check->id);
         submit_change(check, name, decide_identity);
     }
+    if (ours)
+        save_zoning(check, name, &facts, &report);
     save_disks(check, name, &facts);
     free(report.owners);
     free(report.subvolumes);

@@ -91,9 +91,12 @@ void member_list_update(struct member_list *list)
     for (size_t i = 0; i < count; i++) {
         struct volume_facts facts;
         const char *name = volumes_name(volumes, i);
-        if (volumes_facts(volumes, name, &facts) && !facts.removed)
-            buf_addf(&now, "%s{\"name\":\"%s\",\"address\":\"%s\"}", now.len ? "," : "", name,
-                     facts.address);
+        if (!volumes_facts(volumes, name, &facts) || facts.removed)
+            continue;
+        buf_addf(&now, "%s{\"name\":\"%s\",\"address\":\"%s\"", now.len ? "," : "", name,
+                 facts.address);
+        zoning_describe(&now, &facts.zoning);
+        buf_addc(&now, '}');
     }
     if (!buf_ok(&now) || strcmp(buf_text(&now), buf_text(&list->volumes)) == 0) {
         buf_free(&now);

@@ -20,6 +20,7 @@
 #include "common/format/key.h"
 #include "common/format/owner.h"
 #include "common/format/placement.h"
+#include "common/format/zoning.h"
 
 struct volumes;
 struct buf;
@@ -64,7 +65,9 @@ struct subvolume_report {
     uint64_t stalled_ms;        /* How long the disk's syncs have been stalled, or 0. */
     char id[IDENTITY_SIZE + 1]; /* The disk's identity, or "" if none was reported. */
     struct disk_stamps stamps;
-    uint64_t device; /* Equal for disks that share a file system; 0 if not reported. */
+    /* Equal for disks that share a file system on one machine, even if they belong to different
+     * volumes. It changes when the machine reboots, and is 0 if it was not reported. */
+    uint64_t device;
     /* The epoch that owns the disk, if it belongs to this store but is not this master's epoch.
      * Otherwise `owner.id` is "". */
     struct epoch owner;
@@ -93,6 +96,9 @@ struct volume_report {
     char id[IDENTITY_SIZE + 1];     /* The volume's identity, or "". */
     char name[VOLUME_NAME_MAX + 1]; /* The name that the volume has stored, or "". */
     uint64_t free, total;
+    struct zoning zoning;    /* The volume's own --zone and --weight. */
+    char host[ZONE_MAX + 1]; /* The machine's host name, or "". */
+    uint64_t machine;        /* Equal for volumes that run on one kernel; 0 if not reported. */
     uint64_t scrub_objects, scrub_bytes; /* What the current or last scrub has read. */
     struct subvolume_report *subvolumes; /* The disks. volumes_checked() takes over this array. */
     size_t subvolume_count;
@@ -155,6 +161,7 @@ struct volume_facts {
     unsigned drain_changes;
     uint64_t replaced_ms;        /* The Unix time of the last `add-volume --replace`, or 0. */
     bool given_up[VOLUME_DISKS]; /* The disks given up with `remove-volume --lost VOLUME/svXX`. */
+    struct zoning zoning;        /* The volume's zone and weight. */
     struct local_facts local;
 };
 
@@ -213,6 +220,23 @@ enum status volumes_rank(struct volumes *volumes, const struct key *key, struct 
  * which volumes_keeps() is true. The caller frees `*list`. */
 enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
                            struct ranked **list, size_t *count) MUST_CHECK;
+
+/* Returns the number of a replica location's zone, which is the table position of the zone's first
+ * volume, or VOLUMES_NO_ZONE if the volume is not in the table. The numbers change if a volume
+ * changes its zone. Unless `name` is NULL, the zone's name is copied to it. The name is "" for a
+ * volume that is a zone of its own. */
+#define VOLUMES_NO_ZONE SIZE_MAX
+size_t volumes_zone(struct volumes *volumes, const char *place, char name[ZONE_MAX + 1]);
+/* Returns true if the replicas at `places` span fewer zones than they could: two of them share a
+ * zone, they span fewer than `wanted` (--replicas) zones, and another zone has none. Only the
+ * replicas and volumes that count (volumes_keeps()) are considered, even if they are down or
+ * full. */
+bool volumes_lack_zones(struct volumes *volumes, const char *const *places, size_t count,
+                        size_t wanted);
+/* Returns true if a repair could spread the key's replicas over the zones more evenly, because a
+ * volume in a zone with too few of them accepts one now. */
+bool volumes_can_spread(struct volumes *volumes, const struct key *key, const char *const *places,
+                        size_t count, size_t wanted);
 
 /* Returns the state of a replica location, or VOLUME_UNKNOWN if its volume is not in the table. */
 enum volume_state volumes_state(struct volumes *volumes, const char *place);

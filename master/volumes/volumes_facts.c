@@ -29,6 +29,7 @@ static void describe_shared(struct buf *out, const char *name, const struct volu
         buf_addf(out, ",\"address\":\"%s\"", facts->address);
     buf_addf(out, "%s%s%s", facts->draining ? ",\"draining\":true" : "",
              facts->removed ? ",\"removed\":true" : "", facts->fresh ? ",\"fresh\":true" : "");
+    zoning_describe(out, &facts->zoning);
     disks_describe_shared(out, facts);
 }
 
@@ -59,6 +60,7 @@ void volumes_read(struct volume_facts *facts, const char *text)
     facts->draining = json_bool(json_member(json, "draining"), false);
     facts->removed = json_bool(json_member(json, "removed"), false);
     facts->fresh = json_bool(json_member(json, "fresh"), false);
+    zoning_read(&facts->zoning, json);
     disks_read(facts, json);
     json_free(json);
 }
@@ -98,6 +100,7 @@ static struct volume *add_volume(struct volumes *volumes, const char *name)
     memcpy(volume->name, name, volume->name_len + 1);
     memcpy(volume->facts.address, name, volume->name_len + 1);
     more[volumes->count++] = volume;
+    volumes_number_zones(volumes);
     return volume;
 }
 
@@ -121,6 +124,7 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
         volume->lost = false;
         volume->missed_checks = 0;
     }
+    volumes_zoning_changed(volumes, volume, &before.zoning);
     if (before.draining != facts->draining || (facts->removed && !before.removed) ||
         disks_need_sweep(volume, &before))
         volumes->loss_count++;

@@ -72,6 +72,14 @@ static void subvolumes_json(const struct volume *volume, struct buf *out)
     }
 }
 
+/* Unlike zoning_describe(), this includes the defaults, and the weight as a decimal number. */
+static void zoning_json(const struct zoning *zoning, struct buf *out)
+{
+    char weight[WEIGHT_TEXT];
+    buf_addf(out, ",\"zone\":\"%s\",\"weight\":%s,\"weight_millionths\":%" PRIu64, zoning->zone,
+             zoning_weight_text(zoning, weight), zoning_weight(zoning));
+}
+
 void volumes_json(struct volumes *volumes, struct buf *out)
 {
     buf_adds(out, "{\"volumes\":[");
@@ -88,7 +96,9 @@ void volumes_json(struct volumes *volumes, struct buf *out)
                  volume->kind == VOLUME_LARDER ? "larder" : "plain", volume->facts.id, volume->free,
                  volume->total, volume->errors);
         subvolumes_json(volume, out);
-        buf_addf(out, "},\"added\":%" PRIu64 ",\"why\":", volume->facts.added_ms);
+        buf_addf(out, "},\"added\":%" PRIu64, volume->facts.added_ms);
+        zoning_json(&volume->facts.zoning, out);
+        buf_adds(out, ",\"why\":");
         json_add_string(out, volume->why, strlen(volume->why));
         buf_adds(out, "}");
     }

@@ -30,6 +30,14 @@ struct volume {
     char name[VOLUME_NAME_MAX + 1];
     size_t name_len;
     struct volume_facts facts; /* `facts.address` is never "" here. */
+    size_t zone;               /* The number of the volume's zone; see volumes_zone(). */
+    /* In the first volume of a zone: the zone accepted replicas at the last call of
+     * volumes_zone_opened(). */
+    bool zone_was_open;
+    /* The host name and machine ID of the last report (struct volume_report). They are empty until
+     * the volume has responded to this master. */
+    char host[ZONE_MAX + 1];
+    uint64_t machine;
     enum volume_state state;
     enum volume_kind kind;
     bool lost;                 /* The volume has been down for longer than --down-after. */
@@ -65,6 +73,9 @@ struct volumes {
     uint64_t swept_loss_count; /* See volumes_swept(). */
     struct volume **list;      /* The list never shrinks, and a volume never moves in memory. */
     size_t count;
+    bool zoned;    /* There are several zones, and at least one of them has several volumes. */
+    bool weighted; /* The weights are not all equal. */
+    uint64_t zoning_changes; /* The number of changes of a zone or a weight since startup. */
 };
 
 /* Returns the volume with this name, or NULL. */
@@ -94,5 +105,14 @@ bool volumes_keeps_replicas(const struct volume *volume, const char *subvolume);
 
 /* Implements volumes_add_address(). `volume` is the location's volume, or NULL. */
 void volumes_write_address(const struct volume *volume, const char *place, struct buf *out);
+
+/* The remaining functions require the write lock. Call volumes_number_zones() after adding a
+ * volume, and volumes_zoning_changed() after its zoning may have changed from `before`. */
+void volumes_number_zones(struct volumes *volumes);
+void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume,
+                            const struct zoning *before);
+/* Returns true if, since the last call, a zone has begun to accept replicas or a volume has changed
+ * its zone. volumes_can_spread() may then have become true for any key. */
+bool volumes_zone_opened(struct volumes *volumes);
 
 #endif

@@ -498,6 +498,8 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     struct volume_facts *facts = &volume->facts;
     volume->missed_checks = 0;
     volume->kind = report->kind;
+    memcpy(volume->host, report->host, sizeof volume->host);
+    volume->machine = report->machine;
     volume->free = report->free;
     volume->total = report->total;
     volume->scrub_objects = report->scrub_objects;
@@ -541,6 +543,11 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     } else {
         first = report->id[0] && !facts->id[0];
         memcpy(facts->id, report->id, sizeof facts->id);
+        /* A new volume must not get objects before its zone and weight apply. They are saved
+         * together with its identity. Later changes go through the registry (health_check.c). */
+        struct zoning before = facts->zoning;
+        if ((first || facts->fresh) && zoning_merge(&facts->zoning, &report->zoning))
+            volumes_zoning_changed(volumes, volume, &before);
         volumes_set_state(volume, VOLUME_UP, "it responds");
     }
     disks_seen(volume, volume->state == VOLUME_UP ? report : NULL);

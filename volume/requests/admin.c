@@ -17,6 +17,7 @@
 #include "common/base/version.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
+#include "volume/config.h"
 #include "volume/disk/owner.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/access_list.h"
@@ -113,6 +114,20 @@ static uint64_t device_id(dev_t device)
     if (fd >= 0)
         (void)close(fd);
     return hash_bytes((uint64_t)device, text, len > 0 ? (size_t)len : 0);
+}
+
+/* Appends the machine's host name, and an ID that is the same for all volume servers that run on
+ * one kernel, even in containers with different host names. */
+static void add_machine(struct buf *text)
+{
+    char host[ZONE_MAX + 1] = "";
+    (void)gethostname(host, sizeof host - 1);
+    for (char *at = host; *at; at++) /* The master's parser rejects bytes that are not UTF-8. */
+        if (*at < ' ' || *at > '~')
+            *at = '?';
+    buf_adds(text, ",\"host\":");
+    json_add_string(text, host, strlen(host));
+    buf_addf(text, ",\"machine\":\"%" PRIx64 "\"", device_id(0));
 }
 
 /* Appends two JSON members. The first is called `name`, and holds the owner in the format of the
@@ -273,6 +288,9 @@ void admin_health_start(struct service *service, struct http_request *req)
     if (secret_is_set())
         buf_adds(text, ",\"secret\":true");
     add_base_path(text, req);
+    zoning_describe(text, &service->config->zoning);
+    if (health.owners)
+        add_machine(text);
     buf_addf(text, ",\"version\":\"%s\",\"subvolumes\":{", LARDER_VERSION);
     subvolumes_each(service->disks, add_health, &health);
     /* If DIR is the only disk, the objects are stored there, so report its space. */

@@ -1,0 +1,161 @@
+/*
+ * This file answers questions about zones (larder-placement(7)): which zone a replica is in, and
+ * whether the replicas of a key could be spread over the zones more evenly.
+ */
+#include <string.h>
+
+#include "common/format/record.h"
+#include "master/volumes/volumes_state.h"
+
+void volumes_number_zones(struct volumes *volumes)
+{
+    size_t zones = 0;
+    volumes->weighted = false;
+    for (size_t i = 0; i < volumes->count; i++) {
+        struct volume *volume = volumes->list[i];
+        const struct zoning *zoning = &volume->facts.zoning;
+        volume->zone = i;
+        for (size_t j = 0; zoning->zone[0] && j < i && volume->zone == i; j++)
+            if (strcmp(volumes->list[j]->facts.zoning.zone, zoning->zone) == 0)
+                volume->zone = j;
+        zones += volume->zone == i;
+        volumes->weighted |=
+            zoning_weight(zoning) != zoning_weight(&volumes->list[0]->facts.zoning);
+    }
+    volumes->zoned = zones > 1 && zones < volumes->count;
+}
+
+void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume,
+                            const struct zoning *before)
+{
+    if (zoning_equal(before, &volume->facts.zoning))
+        return;
+    volumes->zoning_changes++;
+    volumes_number_zones(volumes);
+    if (strcmp(before->zone, volume->facts.zoning.zone) != 0)
+        for (size_t i = 0; i < volumes->count; i++)
+            volumes->list[i]->zone_was_open = false;
+}
+
+size_t volumes_zone(struct volumes *volumes, const char *place, char name[ZONE_MAX + 1])
+{
+    const char *disk;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_place(volumes, place, &disk);
+    size_t zone = volume ? volume->zone : VOLUMES_NO_ZONE;
+    if (name)
+        (void)stpcpy(name, volume ? volume->facts.zoning.zone : "");
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return zone;
+}
+
+/* --- Spreading replicas over zones --- */
+
+static bool keeps_replicas(const struct volume *volume)
+{
+    return volumes_keeps_replicas(volume, NULL);
+}
+
+static bool accepts_replicas(const struct volume *volume)
+{
+    return volume->checked && keeps_replicas(volume) &&
+           volume_writable(volumes_state_of(volume, ""));
+}
+
+bool volumes_zone_opened(struct volumes *volumes)
+{
+    bool opened = false;
+    for (size_t zone = 0; zone < volumes->count; zone++) {
+        bool open = false;
+        for (size_t i = zone; volumes->zoned && i < volumes->count && !open; i++)
+            open = volumes->list[i]->zone == zone && accepts_replicas(volumes->list[i]);
+        opened = opened || (open && !volumes->list[zone]->zone_was_open);
+        volumes->list[zone]->zone_was_open = open;
+    }
+    return opened;
+}
+
+/* The volumes that hold those replicas of a key that count. */
+struct holders {
+    const struct volume *list[RECORD_REPLICAS_MAX];
+    size_t count;
+    size_t zones; /* The number of zones that they span. */
+    size_t most;  /* The largest number of them in one zone. */
+};
+
+static size_t holders_in_zone(const struct holders *holders, size_t zone)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < holders->count; i++)
+        count += holders->list[i]->zone == zone;
+    return count;
+}
+
+static bool is_holder(const struct holders *holders, const struct volume *volume)
+{
+    for (size_t i = 0; i < holders->count; i++)
+        if (holders->list[i] == volume)
+            return true;
+    return false;
+}
+
+static void find_holders(const struct volumes *volumes, const char *const *places, size_t count,
+                         struct holders *holders)
+{
+    holders->count = holders->zones = holders->most = 0;
+    for (size_t i = 0; i < count && i < RECORD_REPLICAS_MAX; i++) {
+        const char *disk;
+        const struct volume *volume = volumes_by_place(volumes, places[i], &disk);
+        if (!volume || !volumes_keeps_replicas(volume, disk) || is_holder(holders, volume))
+            continue;
+        holders->list[holders->count++] = volume;
+        size_t together = holders_in_zone(holders, volume->zone);
+        holders->zones += together == 1;
+        holders->most = together > holders->most ? together : holders->most;
+    }
+}
+
+/* Returns true if the key's disk on this volume accepts a replica. */
+static bool accepts_key(const struct volumes *volumes, const struct volume *volume,
+                        const struct key *key)
+{
+    const char *name = volume->name;
+    struct place place;
+    if (placement_rank(key, &name, 1, volumes->subvolumes, &place))
+        return false;
+    const char *disk = place.name + volume->name_len;
+    return volume_writable(volumes_state_of(volume, disk + (*disk == '/')));
+}
+
+bool volumes_lack_zones(struct volumes *volumes, const char *const *places, size_t count,
+                        size_t wanted)
+{
+    struct holders holders;
+    bool lacks = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    find_holders(volumes, places, volumes->zoned ? count : 0, &holders);
+    if (holders.most > 1 && holders.zones < wanted)
+        for (size_t i = 0; i < volumes->count && !lacks; i++)
+            lacks = keeps_replicas(volumes->list[i]) &&
+                    !holders_in_zone(&holders, volumes->list[i]->zone);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return lacks;
+}
+
+bool volumes_can_spread(struct volumes *volumes, const struct key *key, const char *const *places,
+                        size_t count, size_t wanted)
+{
+    struct holders holders;
+    bool can = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    find_holders(volumes, places, volumes->zoned ? count : 0, &holders);
+    if (holders.most > 1 && holders.zones < wanted)
+        for (size_t i = 0; i < volumes->count && !can; i++) {
+            const struct volume *volume = volumes->list[i];
+            can = holders_in_zone(&holders, volume->zone) + 1 < holders.most &&
+                  !is_holder(&holders, volume) && accepts_replicas(volume) &&
+                  accepts_key(volumes, volume, key);
+        }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return can;
+}
