@@ -295,7 +295,7 @@ static char *clean_value(const struct option_program *program, const struct opti
 /* Applies one line of a config file. The line has the form "name = value", or for a flag just
  * "name" or "no-name". Returns false after printing an error. */
 static bool config_line(const struct option_program *program, char *line, const char *origin,
-                        unsigned number)
+                        unsigned number, bool subset)
 {
     line = text_trim(line);
     if (!*line || *line == '#')
@@ -321,7 +321,8 @@ static bool config_line(const struct option_program *program, char *line, const 
         option = NULL;
     }
     if (!option)
-        return fail(program, where, "unknown option (see --help); write each line as NAME = VALUE");
+        return subset ||
+               fail(program, where, "unknown option (see --help); write each line as NAME = VALUE");
     if (!value && !is_flag(option))
         return fail(program, where, "the value is missing; write NAME = VALUE");
     if (value && !(value = clean_value(program, option, where, value)))
@@ -331,8 +332,8 @@ static bool config_line(const struct option_program *program, char *line, const 
 
 /* Parsing stops at the first invalid line. The options that were set before it do not matter,
  * because the program will not start. */
-bool options_config(const struct option_program *program, const char *text, size_t len,
-                    const char *origin)
+static bool config_lines(const struct option_program *program, const char *text, size_t len,
+                         const char *origin, bool subset)
 {
     struct buf utf8 = BUF_INIT;
     bool ok = text_decode(&utf8, text, len) || fail(program, origin, "out of memory");
@@ -348,10 +349,26 @@ bool options_config(const struct option_program *program, const char *text, size
         }
         char *next = stop + (stop[0] == '\r' && stop[1] == '\n') + 1;
         *stop = 0;
-        ok = config_line(program, line, origin, number);
+        ok = config_line(program, line, origin, number, subset);
         line = next;
     }
     buf_free(&utf8);
+    return ok;
+}
+
+bool options_config(const struct option_program *program, const char *text, size_t len,
+                    const char *origin)
+{
+    return config_lines(program, text, len, origin, false);
+}
+
+bool options_config_subset(const struct option_program *program, const char *text, size_t len,
+                           const char *origin)
+{
+    bool saved[OPTIONS_MAX];
+    memcpy(saved, was_set, sizeof saved);
+    bool ok = config_lines(program, text, len, origin, true);
+    memcpy(was_set, saved, sizeof saved);
     return ok;
 }
 

@@ -83,6 +83,11 @@ enum options_result options_parse(const struct option_program *program, int argc
 bool options_config(const struct option_program *program, const char *text, size_t len,
                     const char *origin) MUST_CHECK;
 
+/* Like options_config(), for the config file of another program. It ignores the lines that name
+ * none of the options, and does not affect options_was_set(). */
+bool options_config_subset(const struct option_program *program, const char *text, size_t len,
+                           const char *origin) MUST_CHECK;
+
 /* Returns whether the option was set by the last options_parse(), or by an options_config() since
  * then. */
 bool options_was_set(const struct option_program *program, const char *name) MUST_CHECK;

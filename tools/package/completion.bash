@@ -32,7 +32,7 @@ _larder()
     elif [[ ${argument-} ]]; then
         return
     elif [[ $word == -* && $commands && ! $command ]]; then
-        words="--master --tls-ca --credentials --secret --proxy --help --version"
+        words="--master --store --tls-ca --credentials --secret --proxy --help --version"
     elif [[ $word == -* ]]; then
         words=$(sed -nE 's/^ {2,6}(-., )?(--[a-z0-9-]+).*/\2/p' <<<"$help"; grep -oE -e '--no-[a-z0-9-]+' <<<"$help")
     elif [[ $command == help || (! $command && $before != -*) ]]; then

@@ -10,6 +10,7 @@ help=$($program --help 2>/dev/null) || return
 
 if [[ $service == larder ]]; then
     _arguments -C {-m,--master=}'[address of the master]:URL: ' --{tls-ca,credentials,secret}'=:FILE:_files' \
+        '--store=[directory of the store]:DIR:_path_files -/' \
         '--proxy=[HTTP or SOCKS proxy]:URL: ' --help --version '(-): :->command' '(-)*:: :->arguments' && return
     if [[ $state == command || $words[1] == help ]]; then
         for row in ${(f)help}; do

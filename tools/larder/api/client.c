@@ -35,8 +35,10 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
+#include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
@@ -272,15 +274,11 @@ static enum found find_master(struct client *client)
 
 struct client *client_new(const char *masters)
 {
-    if (!masters || !*masters)
-        masters = getenv("LARDER_MASTER");
-    if (!masters || !*masters)
-        masters = "127.0.0.1:3000";
     struct client *client = calloc(1, sizeof *client);
     if (!client)
         return NULL;
     client->fetcher = http_fetcher_new();
-    if (!client->fetcher || !add_masters(client, masters)) {
+    if (!client->fetcher || !add_masters(client, arguments_master(masters))) {
         client_free(client);
         return NULL;
     }
@@ -661,6 +659,8 @@ static void explain_no_master(const struct client *client, struct buf *out)
     if (!proxy_failed && !running)
         buf_adds(out, advice_for(client->why[0]));
     buf_adds(out, advice);
+    if (running)
+        local_config_advise(out);
 }
 
 void client_why(const struct client *client, enum status st, struct buf *out)
@@ -689,7 +689,9 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         buf_addf(out, ": %s responded with %d (%s)", master, http, status_reason(http));
         if (client_reason(client, &reason))
             buf_addf(out, ": %s", buf_text(&reason));
-        if (http == 307 || http == 409)
+        if (http == 401)
+            local_config_advise(out);
+        else if (http == 307 || http == 409)
             buf_adds(out, "; try again in a moment");
         else if (http == 503 && !strstr(buf_text(&reason), "shard"))
             buf_adds(out, "; check the volumes with 'larder status'");

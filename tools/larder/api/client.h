@@ -20,7 +20,7 @@ struct key;
 
 /*
  * Creates a client. `masters` is a comma-separated list of URLs, in which the scheme is optional.
- * If it is NULL or empty, the default is $LARDER_MASTER, and then 127.0.0.1:3000.
+ * If it is NULL or empty, arguments_master() supplies the default.
  *
  * Prints an error and returns NULL if a URL is invalid, or if all the servers respond but none is a
  * master. If the masters are merely unreachable, the first request reports that.

@@ -33,6 +33,7 @@
 #include "common/base/options.h"
 #include "common/base/text.h"
 #include "common/base/thread.h"
+#include "common/format/address.h"
 #include "common/format/scheme.h"
 #include "common/format/shard_map.h"
 #include "common/http/http_fetch.h"
@@ -44,6 +45,7 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
@@ -402,10 +404,12 @@ static bool make_plan(struct settings *settings, const char *url)
             "one. To connect directly, use --proxy ''");
         return false;
     }
-    if (!url)
-        url = settings->master ? settings->master : getenv("LARDER_MASTER");
-    if (!url || !*url)
-        url = "127.0.0.1:3000";
+    static char first[ADDRESS_URL_SIZE]; /* The plan points into the URL. */
+    url = arguments_master(url ? url : settings->master);
+    if (url == local_config_master()) { /* The local configuration may list several masters. */
+        (void)snprintf(first, sizeof first, "%.*s", (int)strcspn(url, ","), url);
+        url = first;
+    }
     arguments_scheme(url);
     if ((why = benchplan_url(plan, url))) {
         output_error("bench: '%s' is not a valid URL: %s. Use http[s]://HOST:PORT[/PATH]",

@@ -88,3 +88,8 @@ bool access_key_setup(const char *path)
         http_signing_add(&signer);
     return ok;
 }
+
+bool access_key_is_set(void)
+{
+    return *name != 0;
+}

@@ -10,5 +10,7 @@
  * LARDER_SECRET_KEY, if they are set. Call this before any thread starts. On failure, it prints an
  * error and returns false. */
 bool access_key_setup(const char *path) MUST_CHECK;
+/* Returns whether access_key_setup() has loaded an access key. */
+bool access_key_is_set(void);
 
 #endif

@@ -19,6 +19,7 @@
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
@@ -166,57 +167,114 @@ static const char *path_option(const char *option, const char *variable)
     return path && *path ? path : NULL;
 }
 
+/* Returns the variable of the command's option `name`, or NULL if it has no such option. */
+static void *target_of(const struct option_program *program, const char *name,
+                       enum option_kind kind)
+{
+    for (size_t i = 0; i < program->count; i++)
+        if (strcmp(program->options[i].name, name) == 0 && program->options[i].kind == kind)
+            return program->options[i].target;
+    return NULL;
+}
+
+static bool is_command(const struct option_program *program, const char *name)
+{
+    return strcmp(program->name + strlen("larder "), name) == 0;
+}
+
+/*
+ * Loads the configuration of the local store, unless the command is meant for another store, which
+ * must not get requests that are signed with the local secret. `first` is the first argument, or
+ * NULL. On failure, it prints an error and returns false.
+ */
+static bool set_up_local(const struct option_program *program, const char *store, const char *first)
+{
+    char **option = target_of(program, "master", OPTION_TEXT);
+    bool names_master = (option && *option && **option) || (first && is_command(program, "bench"));
+    bool names_store = store && *store;
+    if (names_master && names_store) {
+        output_error("--store and the address of a master both select a store; use only one");
+        return false;
+    }
+    if (names_store)
+        (void)unsetenv("LARDER_MASTER"); /* An option overrides the environment. */
+    if (names_master || path_option(NULL, "LARDER_MASTER"))
+        return true;
+    if ((store = path_option(store, "LARDER_STORE")))
+        return local_config_load_store(store);
+    /* The volumes that `rebuild` is given may belong to any store, and through a proxy, a loopback
+     * address leads to another machine. */
+    if (!is_command(program, "rebuild") && !proxy_is_used())
+        local_config_discover();
+    return true;
+}
+
+const char *arguments_master(const char *option)
+{
+    const char *master = option && *option ? option : path_option(NULL, "LARDER_MASTER");
+    master = master ? master : local_config_master();
+    return master ? master : "127.0.0.1:3000";
+}
+
 /* Returns the addresses that determine whether the command uses TLS: its masters, its --join URL,
- * or else the first of its --volumes. */
+ * or else the first of its --volumes. With --store, that store's master decides. */
 static const char *first_servers(const struct option_program *program)
 {
-    const char *servers = "";
-    for (size_t i = 0; i < program->count; i++) {
-        const struct option_spec *option = &program->options[i];
-        if (strcmp(option->name, "master") == 0) {
-            servers = *(char **)option->target;
-            servers = servers && *servers ? servers : getenv("LARDER_MASTER");
-            return servers ? servers : "";
-        }
-        if (strcmp(option->name, "join") == 0 && *(char **)option->target)
-            return *(char **)option->target;
-        if (strcmp(option->name, "volumes") == 0 && option->kind == OPTION_LIST) {
-            const struct option_list *volumes = option->target;
-            servers = volumes->count ? volumes->items[0] : "";
-        }
-    }
-    return servers;
+    char **master = target_of(program, "master", OPTION_TEXT);
+    char **join = target_of(program, "join", OPTION_TEXT);
+    const struct option_list *volumes = target_of(program, "volumes", OPTION_LIST);
+    if (master || local_config_master())
+        return arguments_master(master ? *master : NULL);
+    if (join && *join)
+        return *join;
+    return volumes && volumes->count ? volumes->items[0] : "";
 }
 
 /* Chooses the URL scheme and loads the CA certificates. On failure, it prints an error and returns
- * false. */
+ * false. Without the local CA file, the system's certificates may still do. */
 static bool set_up_tls(const struct option_program *program, char *option)
 {
     char why[HTTP_TLS_WHY_SIZE];
     char *ca = option ? option : getenv("LARDER_TLS_CA");
     has_ca = ca && *ca;
     arguments_scheme(first_servers(program));
+    char *local = ca ? NULL : (char *)local_config_ca();
+    if (local && !http_tls_setup(&(struct http_tls_files){.ca = local}, why))
+        local_config_skip(local);
     if (!has_ca || http_tls_setup(&(struct http_tls_files){.ca = ca}, why))
         return true;
     output_error("%s%s", option ? "" : "LARDER_TLS_CA or ", why);
     return false;
 }
 
-/* Loads the cluster secret and the access key. On failure, it prints an error and returns false. */
-static bool set_up_signing(const char *credentials, const char *secret)
+/* Loads the cluster secret and the access key. On failure, it prints an error and returns false.
+ *
+ * The local secret is not used together with an access key, which it would override. Nor does the
+ * console use it, because every user of the machine can open the console. */
+static bool set_up_signing(const struct option_program *program, const char *credentials,
+                           const char *secret)
 {
     char why[SECRET_WHY];
-    if (secret_setup(path_option(secret, "LARDER_SECRET_FILE"), why))
-        return access_key_setup(path_option(credentials, "LARDER_CREDENTIALS"));
-    output_error("%s%s", secret ? "" : "LARDER_SECRET_FILE or ", why);
-    return false;
+    if (!secret_setup(path_option(secret, "LARDER_SECRET_FILE"), why)) {
+        output_error("%s%s", secret ? "" : "LARDER_SECRET_FILE or ", why);
+        return false;
+    }
+    if (!access_key_setup(path_option(credentials, "LARDER_CREDENTIALS")))
+        return false;
+    bool use_local =
+        !secret && !secret_is_set() && !access_key_is_set() && !is_command(program, "console");
+    if (use_local && !secret_setup(local_config_secret(), why))
+        local_config_skip(local_config_secret());
+    return true;
 }
 
 enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
                                     int *rest)
 {
-    char *ca = NULL, *credentials = NULL, *secret = NULL, *proxy = NULL;
+    char *ca = NULL, *credentials = NULL, *secret = NULL, *proxy = NULL, *store = NULL;
     const struct option_spec shared[] = {
+        {"store", 0, OPTION_TEXT, &store, 0, 0, NULL, "DIR",
+         "use the store that 'larder server' runs on DIR (default: LARDER_STORE)"},
         {"tls-ca", 0, OPTION_TEXT, &ca, 0, 0, NULL, "FILE",
          "CA certificates (default: LARDER_TLS_CA, otherwise the system's)"},
         {"credentials", 0, OPTION_TEXT, &credentials, 0, 0, NULL, "FILE",
@@ -239,7 +297,8 @@ enum options_result arguments_parse(const struct option_program *program, int ar
     combined.options = options;
     enum options_result parsed = options_parse(&combined, argc, argv, rest);
     if (parsed == OPTIONS_OK &&
-        !(set_up_tls(program, ca) && set_up_signing(credentials, secret) && proxy_setup(proxy)))
+        !(proxy_setup(proxy) && set_up_local(program, store, *rest < argc ? argv[*rest] : NULL) &&
+          set_up_tls(program, ca) && set_up_signing(program, credentials, secret)))
         parsed = OPTIONS_BAD;
     free(options);
     options_free(&(struct option_program){.options = shared, .count = shared_count});

@@ -19,9 +19,13 @@ struct buf;
 struct key;
 
 /* Calls options_parse() with the command's options and those that all commands share, and then sets
- * up TLS, signing and the proxy. The URL scheme is taken from the command's masters or volumes. */
+ * up the proxy, the local configuration, TLS and signing. The URL scheme is taken from the
+ * command's masters or volumes. */
 enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
                                     int *rest) MUST_CHECK;
+/* Returns the masters to use: `option` if it is not NULL or empty, otherwise LARDER_MASTER, the
+ * local store's master, or 127.0.0.1:3000. */
+const char *arguments_master(const char *option);
 /* Sets url_scheme() from server addresses as the user typed them. If they have no scheme, TLS is
  * used only if a CA file was given. */
 void arguments_scheme(const char *servers);

@@ -1,0 +1,248 @@
+/* Reads the configuration of the store on this machine; see local_config.h. */
+#include "tools/larder/terminal/local_config.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+#include "common/base/durable.h"
+#include "common/base/options.h"
+#include "common/format/address.h"
+#include "tools/larder/terminal/output.h"
+
+#define LOOPBACK "127.0.0.1"
+
+enum { DEFAULT_PORT = 3000 };
+
+/* The options that matter to a client, from any of the configuration files. */
+struct settings {
+    struct option_list dirs, masters;
+    char *listen, *advertise, *cert, *ca, *secret, *credentials, *accounts;
+    unsigned port;
+};
+
+static struct settings parsed; /* The file that was read last. */
+static const struct option_spec options[] = {
+    {.name = "dir", .kind = OPTION_LIST, .target = &parsed.dirs},
+    {.name = "master", .kind = OPTION_LIST, .target = &parsed.masters},
+    {.name = "listen", .kind = OPTION_TEXT, .target = &parsed.listen},
+    {.name = "advertise", .kind = OPTION_TEXT, .target = &parsed.advertise},
+    {.name = "port", .kind = OPTION_UNSIGNED, .target = &parsed.port, .max = 65535},
+    {.name = "tls-cert", .kind = OPTION_TEXT, .target = &parsed.cert},
+    {.name = "tls-ca", .kind = OPTION_TEXT, .target = &parsed.ca},
+    {.name = "secret", .kind = OPTION_TEXT, .target = &parsed.secret},
+    {.name = "credentials", .kind = OPTION_TEXT, .target = &parsed.credentials},
+    {.name = "accounts", .kind = OPTION_TEXT, .target = &parsed.accounts},
+};
+static const struct option_program program = {
+    .name = "larder", .options = options, .count = sizeof options / sizeof *options};
+
+/* The results. An empty buffer means that there is none. */
+static struct buf master, ca, secret, accounts, skipped;
+
+static bool is_set(const char *text)
+{
+    return text && *text;
+}
+
+/* Reads DIR/NAME into `parsed`. Returns 0, or an errno that is EINVAL if the file is invalid. */
+static int read_file(const char *dir, const char *name)
+{
+    struct buf path = BUF_INIT, text = BUF_INIT;
+    buf_addf(&path, "%s/%s", dir, name);
+    options_free(&program);
+    parsed.port = DEFAULT_PORT;
+    enum status st = durable_read(AT_FDCWD, buf_text(&path), &text);
+    int error = !st ? 0 : st == ST_CORRUPT ? EFBIG : errno;
+    if (!st && !options_config_subset(&program, buf_text(&text), text.len, buf_text(&path)))
+        error = EINVAL;
+    if (error == EACCES)
+        local_config_skip(buf_text(&path));
+    buf_free(&path);
+    buf_free(&text);
+    return error;
+}
+
+/* A relative path starts at the root, which is the working directory of a service. */
+static void keep_path(struct buf *result, const char *path)
+{
+    if (is_set(path))
+        buf_addf(result, "%s%s", *path == '/' ? "" : "/", path);
+}
+
+static void add_master(const char *address)
+{
+    bool needs_scheme = is_set(parsed.cert) && !strstr(address, "://");
+    buf_addf(&master, "%s%s%s", master.len ? "," : "", needs_scheme ? "https://" : "", address);
+}
+
+/* Keeps the files of the store that was found. A server without a certificate may still have CA
+ * certificates, for etcd, but they must not turn on TLS here. */
+static void keep_files(const char *accounts_path)
+{
+    if (strcasestr(buf_text(&master), "https://"))
+        keep_path(&ca, parsed.ca);
+    keep_path(&secret, parsed.secret);
+    keep_path(&accounts, accounts_path);
+    buf_free(&skipped);
+}
+
+/* Keeps the settings of client.conf or volume.conf. Returns false if it names no master. */
+static bool keep_masters(void)
+{
+    for (size_t i = 0; i < parsed.masters.count; i++)
+        add_master(parsed.masters.items[i]);
+    if (parsed.masters.count)
+        keep_files(parsed.accounts);
+    return parsed.masters.count > 0;
+}
+
+bool local_config_load_store(const char *dir)
+{
+    int error = read_file(dir, "client.conf");
+    bool found = !error && keep_masters();
+    if (error == ENOENT || error == ENOTDIR)
+        output_error("--store or LARDER_STORE: %s has no client.conf. Name a directory on which "
+                     "'larder server' has run, or name a master with -m URL",
+                     dir);
+    else if (error && error != EINVAL)
+        output_error("--store or LARDER_STORE: cannot read %s/client.conf: %s%s", dir,
+                     strerror(error), error == EACCES ? ". Run the command with sudo" : "");
+    else if (!found)
+        output_error("--store or LARDER_STORE: %s/client.conf is invalid or names no master. "
+                     "Restart 'larder server' to write it again",
+                     dir);
+    options_free(&program);
+    return found;
+}
+
+static bool try_server(const char *config_dir)
+{
+    if (read_file(config_dir, "server.conf"))
+        return false;
+    struct option_list dirs = parsed.dirs;
+    parsed.dirs = (struct option_list){0};
+    bool found = false;
+    for (size_t i = 0; i < dirs.count; i++) {
+        found = found || (!read_file(dirs.items[i], "client.conf") && keep_masters());
+        free(dirs.items[i]);
+    }
+    free(dirs.items);
+    return found;
+}
+
+/* The package installs master.conf on every machine, so the file counts only if it has a setting
+ * that makes a difference to clients. */
+static bool try_master(const char *config_dir)
+{
+    if (read_file(config_dir, "master.conf") || !parsed.port)
+        return false;
+    if (parsed.listen)
+        address_trim_host(parsed.listen);
+    const char *host = parsed.listen ? parsed.listen : LOOPBACK;
+    if (strcmp(host, LOOPBACK) == 0 && parsed.port == DEFAULT_PORT && !is_set(parsed.cert) &&
+        !is_set(parsed.secret) && !is_set(parsed.credentials))
+        return false;
+    if (!*host || !strcmp(host, "*") || !strcmp(host, "0.0.0.0") || !strcmp(host, "::"))
+        host = LOOPBACK;
+    /* A certificate is normally for the advertised name. That name may belong to a proxy that is
+     * not reachable from here, so the listening address is tried too. */
+    if (is_set(parsed.cert) && is_set(parsed.advertise))
+        add_master(parsed.advertise);
+    char address[ADDRESS_URL_SIZE];
+    (void)address_format(address, sizeof address, host, parsed.port);
+    if (!master.len || strcmp(address, parsed.advertise) != 0)
+        add_master(address);
+    keep_files(parsed.credentials);
+    return true;
+}
+
+/* Like master.conf, volume.conf counts only if it makes a difference to clients. */
+static bool try_volume(const char *config_dir)
+{
+    if (read_file(config_dir, "volume.conf"))
+        return false;
+    bool is_default = parsed.masters.count == 1 &&
+                      strcmp(parsed.masters.items[0], LOOPBACK ":3000") == 0 &&
+                      !is_set(parsed.cert) && !is_set(parsed.secret);
+    return !is_default && keep_masters();
+}
+
+/* Appends the directory of the configuration files. If that is not /etc/larder, `make install`
+ * records it in PREFIX/share/larder/config-dir, so that the program need not be compiled again. */
+static void find_config_dir(struct buf *dir)
+{
+    const char *variable = getenv("LARDER_CONFIG_DIR");
+    if (variable) {
+        buf_adds(dir, variable);
+        return;
+    }
+    char self[PATH_MAX] = "";
+    const char *name =
+        readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
+    struct buf path = BUF_INIT;
+    if (name)
+        buf_addf(&path, "%.*s/../share/larder/config-dir", (int)(name - self), self);
+    if (durable_read(AT_FDCWD, buf_text(&path), dir)) {
+        buf_clear(dir);
+        buf_adds(dir, "/etc/larder");
+    }
+    buf_truncate(dir, strcspn(buf_text(dir), "\n"));
+    buf_free(&path);
+}
+
+void local_config_discover(void)
+{
+    struct buf dir = BUF_INIT;
+    find_config_dir(&dir);
+    if (dir.len && !try_server(dir.data) && !try_master(dir.data))
+        (void)try_volume(dir.data);
+    options_free(&program);
+    buf_free(&dir);
+}
+
+static const char *text_or_null(const struct buf *result)
+{
+    return result->len ? buf_text(result) : NULL;
+}
+
+const char *local_config_master(void)
+{
+    return text_or_null(&master);
+}
+
+const char *local_config_ca(void)
+{
+    return text_or_null(&ca);
+}
+
+const char *local_config_secret(void)
+{
+    return text_or_null(&secret);
+}
+
+const char *local_config_accounts(void)
+{
+    return text_or_null(&accounts);
+}
+
+/* Only the first file is reported, because the others usually have the same cause. */
+void local_config_skip(const char *path)
+{
+    if (skipped.len)
+        return;
+    int error = access(path, R_OK) == 0 ? 0 : errno;
+    buf_addf(&skipped, ". This machine's %s could not be %s (%s); %s, or use an access key", path,
+             error ? "read" : "used", error ? strerror(error) : "its content is invalid",
+             error == EACCES ? "run the command with sudo" : "restore the file");
+}
+
+void local_config_advise(struct buf *message)
+{
+    buf_adds(message, buf_text(&skipped));
+}

@@ -1,0 +1,37 @@
+/*
+ * Finds the store on this machine, so that commands need no options there. The settings come from
+ * DIR/client.conf of a `larder server` store, or from the configuration files of the package.
+ *
+ * arguments_parse() loads them, unless the user has named a master. Until then, and for a setting
+ * that was not found, the functions that return a setting return NULL.
+ */
+#ifndef LARDER_TOOLS_LOCAL_CONFIG_H
+#define LARDER_TOOLS_LOCAL_CONFIG_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+
+/* Loads DIR/client.conf. On failure, it prints an error and returns false. */
+bool local_config_load_store(const char *dir) MUST_CHECK;
+/* Loads the first of server.conf, master.conf and volume.conf that describes a store. It skips
+ * files that are missing, unreadable or invalid. */
+void local_config_discover(void);
+
+/* Returns the masters, in the syntax of --master. */
+const char *local_config_master(void);
+/* These return the paths of the CA certificates, the cluster secret and the master's credentials
+ * file. The files may be unreadable or missing. */
+const char *local_config_ca(void);
+const char *local_config_secret(void);
+const char *local_config_accounts(void);
+
+/* Records that the command continues without the local file `path`, which it could not use. */
+void local_config_skip(const char *path);
+/* Appends a sentence that names the skipped file, if there is one, to the message of a request that
+ * failed for lack of an address, a certificate or credentials. */
+void local_config_advise(struct buf *message);
+
+#endif
