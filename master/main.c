@@ -2,7 +2,7 @@
  * The entry point of larder-master. It parses the options, starts the server and waits for a signal
  * to stop it.
  *
- * Signals are blocked in all threads, and the main thread receives them with sigwaitinfo(). There
+ * Signals are blocked in all threads, and the main thread receives them with sigtimedwait(). There
  * are no signal handlers, so no code has to be async-signal-safe.
  *
  * This file also implements minikeyvalue's commands (server, rebuild and rebalance), so that
@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/file_watch.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
 #include "common/base/reload.h"
@@ -172,14 +173,17 @@ static void rewrite_ambiguous_options(int argc, char **argv)
 
 /* Waits for a signal to stop, or for `child` to exit if it is not 0, and returns the exit status.
  * SIGHUP reopens the log and reloads the credentials and TLS files, but does not stop the
- * master. */
+ * master. Between signals, this function reloads those files if they change. */
 static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t child)
 {
+    const struct timespec interval = {.tv_nsec = FILE_WATCH_POLL_MS * 1000000L};
     for (;;) {
         siginfo_t info;
-        int number = sigwaitinfo(signals, &info);
-        if (number < 0)
+        int number = sigtimedwait(signals, &info, &interval);
+        if (number < 0) {
+            server_reload_if_changed(server);
             continue;
+        }
         if (number == SIGHUP) {
             struct buf failures = BUF_INIT;
             log_reopen();

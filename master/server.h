@@ -21,6 +21,9 @@ void server_wait_ready(struct server *server, unsigned timeout_ms);
 /* Reloads the certificates and credentials, and logs the result. Each failure is also appended to
  * `failures` as an indented line. This function blocks. */
 void server_reload(struct server *server, struct buf *failures);
+/* Reloads the certificates or the credentials if their files have changed and then stopped
+ * changing. Call it every FILE_WATCH_POLL_MS. This function blocks. */
+void server_reload_if_changed(struct server *server);
 /* Stops accepting connections, gives requests in progress 10 seconds to finish, commits all queued
  * changes and frees the server. Returns false if some requests did not finish. The server is then
  * not freed, and the process must exit immediately. */

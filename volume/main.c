@@ -13,6 +13,7 @@
 
 #include "common/access/secret.h"
 #include "common/base/buf.h"
+#include "common/base/file_watch.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
 #include "common/base/reload.h"
@@ -56,12 +57,13 @@ static void prepare_signals(sigset_t *wanted)
 }
 
 /* Waits for SIGTERM or SIGINT, and returns the signal. On SIGHUP it reopens the log, reloads the
- * TLS files and keeps waiting. */
+ * TLS files and keeps waiting. It also reloads those files if they change. */
 static int wait_for_stop(const struct config *config, const sigset_t *wanted)
 {
+    const struct timespec interval = {.tv_nsec = FILE_WATCH_POLL_MS * 1000000L};
     siginfo_t info;
     int number;
-    while ((number = sigwaitinfo(wanted, &info)) < 0 || number == SIGHUP)
+    while ((number = sigtimedwait(wanted, &info, &interval)) < 0 || number == SIGHUP)
         if (number == SIGHUP) {
             struct buf failures = BUF_INIT;
             log_reopen();
@@ -69,6 +71,8 @@ static int wait_for_stop(const struct config *config, const sigset_t *wanted)
             secret_check_file(config->secret, &failures);
             reload_respond(&info, &failures);
             buf_free(&failures);
+        } else {
+            http_tls_reload_if_changed(&config->tls);
         }
     return number;
 }

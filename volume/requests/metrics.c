@@ -13,6 +13,7 @@
 #include "common/http/http_latency.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
+#include "common/http/http_tls.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/requests/flow.h"
@@ -178,6 +179,7 @@ void admin_metrics_start(struct service *service, struct http_request *req)
                "Log lines that could not be written to standard error.", log_lost());
     add_metric(&text, "start_time_seconds", "gauge", "Unix time at which the process started.",
                service->started_ms / 1000);
+    http_tls_metrics("larder_volume_", &text);
     http_text_reply(req, 200, HTTP_TEXT_METRICS, &text);
     buf_free(&text);
 }

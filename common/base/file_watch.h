@@ -1,0 +1,45 @@
+/*
+ * Detects when a group of files has changed and then stopped changing, so that a server can reload
+ * them without a signal. The files of a group are loaded together, like a certificate and its key.
+ *
+ * The owner polls, and each poll compares the results of stat(). This follows symbolic links and
+ * works on any file system. It notices edits in place, renames, swapped links, and changes of owner
+ * or mode. The functions block, and only one thread may use a watch.
+ */
+#ifndef LARDER_COMMON_FILE_WATCH_H
+#define LARDER_COMMON_FILE_WATCH_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+
+enum {
+    FILE_WATCH_FILES = 3,
+    FILE_WATCH_POLL_MS = 250,  /* How often the owner should call file_watch_is_due(). */
+    FILE_WATCH_QUIET_MS = 1000 /* How long all files must stay unchanged after a change. */
+};
+
+/* One version of a file. The members have the same size, so that memcmp() meets no padding. */
+struct file_version {
+    uint64_t error, device, inode, mode, size, modified_ns, changed_ns;
+};
+
+/* Set `paths`, of which any may be NULL, and leave the other members zero. */
+struct file_watch {
+    const char *paths[FILE_WATCH_FILES];
+    struct file_version seen[FILE_WATCH_FILES];
+    bool pending;     /* The files have changed since file_watch_mark(). */
+    uint64_t seen_ms; /* When the latest change was noticed. */
+};
+
+/* Records the current versions of the files. Call it just before every attempt to load them. An
+ * invalid file is then tried only once, and a change during the attempt is not missed. */
+void file_watch_mark(struct file_watch *watch);
+
+/* Returns whether the files have changed since file_watch_mark(), and have then stayed unchanged
+ * for FILE_WATCH_QUIET_MS. A group with a pipe is never due, because a pipe cannot be read
+ * twice. */
+bool file_watch_is_due(struct file_watch *watch) MUST_CHECK;
+
+#endif
