@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,10 +74,12 @@ static int help(void)
     say("\n"
         "Options for connecting, and the environment variables that set their defaults:\n"
         "  -m, --master URL        LARDER_MASTER       default: http://127.0.0.1:3000\n"
+        "      --store DIR         LARDER_STORE        a directory of 'larder server'\n"
         "      --tls-ca FILE       LARDER_TLS_CA       CA certificates to trust\n"
         "      --credentials FILE  LARDER_CREDENTIALS  access key for signing requests\n"
         "      --secret FILE       LARDER_SECRET_FILE  cluster secret; grants full access\n"
         "      --proxy URL         LARDER_PROXY        proxy (http_proxy is ignored)\n"
+        "Without -m or --store, the configuration in /etc/larder is used, if there is one.\n"
         "You can list several masters, separated by commas; the first that responds is used.\n"
         "Instead of --credentials, you can set LARDER_ACCESS_KEY and LARDER_SECRET_KEY.\n\n"
         "Write a KEY as in a URL: %%XX is the hexadecimal byte XX. The leading '/' is "
@@ -119,6 +122,14 @@ static int run_help(int argc, char **argv)
     return run(argv[1], 2, (char *[]){argv[1], option, NULL});
 }
 
+/* Sets an option's variable. LARDER_MASTER would override LARDER_STORE, so --store removes it. */
+static bool pass_on(const char *variable, const char *value)
+{
+    if (strcmp(variable, "LARDER_STORE") == 0 && *value)
+        (void)unsetenv("LARDER_MASTER");
+    return setenv(variable, value, 1) == 0;
+}
+
 /* Parses argv[1] if it is one of the options that may precede the command, and passes its value on
  * through the corresponding environment variable. Returns the number of arguments consumed, or 0 if
  * there is no such option. */
@@ -127,11 +138,9 @@ static int parse_global_option(int argc, char **argv)
     static const struct {
         const char *name, *variable;
     } options[] = {
-        {"-m", "LARDER_MASTER"},
-        {"-master", "LARDER_MASTER"},
-        {"-tls-ca", "LARDER_TLS_CA"},
-        {"-secret", "LARDER_SECRET_FILE"},
-        {"-credentials", "LARDER_CREDENTIALS"},
+        {"-m", "LARDER_MASTER"},           {"-master", "LARDER_MASTER"},
+        {"-store", "LARDER_STORE"},        {"-tls-ca", "LARDER_TLS_CA"},
+        {"-secret", "LARDER_SECRET_FILE"}, {"-credentials", "LARDER_CREDENTIALS"},
         {"-proxy", "LARDER_PROXY"},
     };
     for (size_t i = 0; i < sizeof options / sizeof options[0] && argc > 1; i++) {
@@ -140,9 +149,9 @@ static int parse_global_option(int argc, char **argv)
         bool is_long = i > 0; /* Long options accept a second dash, and "=VALUE". */
         const char *word = argv[1] + (is_long && strncmp(argv[1], "--", 2) == 0);
         if (strcmp(word, name) == 0 && argc > 2)
-            return setenv(options[i].variable, argv[2], 1) ? 0 : 2;
+            return pass_on(options[i].variable, argv[2]) ? 2 : 0;
         if (is_long && strncmp(word, name, len) == 0 && word[len] == '=')
-            return setenv(options[i].variable, word + len + 1, 1) ? 0 : 1;
+            return pass_on(options[i].variable, word + len + 1) ? 1 : 0;
     }
     return 0;
 }
