@@ -9,6 +9,7 @@ set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 # These would be those of another store.
 unset "${!LARDER_@}"
+export LARDER_CONFIG_DIR=
 
 once=
 masters=

@@ -89,7 +89,7 @@ class ClientTest(ClusterTest):
             os.environ, clear=True, PATH=VENV + "/bin:" + os.environ["PATH"], LC_ALL="C.UTF-8",
             HOME=str(self.home), TMPDIR=tempfile.gettempdir(), AWS_EC2_METADATA_DISABLED="true",
             AWS_ENDPOINT_URL=self.cluster.s3_url, AWS_DEFAULT_REGION=REGION, AWS_MAX_ATTEMPTS="1",
-            AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET))
+            AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET, LARDER_CONFIG_DIR=""))
 
     def program(self, *argv, data=b"", fails=False):
         """What it printed; its errors where it is meant to fail."""

@@ -32,6 +32,10 @@ SMALL = bool(os.environ.get("CLUSTER_SMALL")) or SANITIZED
 SLOW = 5 if SANITIZED else 1  # how much longer things may take
 COMPLAINTS = re.compile(r"ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|runtime error:|Assertion `")
 
+# The command must not find a store that is installed on this machine.
+os.environ["LARDER_CONFIG_DIR"] = ""
+os.environ.pop("LARDER_STORE", None)
+
 
 def _interrupted(*_):
     raise KeyboardInterrupt
