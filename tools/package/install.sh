@@ -58,6 +58,9 @@ place "$doc/copyright" 644 cat LICENSE
 for example in "$here"/{master,volume}.conf tools/monitoring/*; do
     [[ -d $example || $example == *.[1-8].md ]] || place "$doc/examples/${example##*/}" 644 cat "$example"
 done
+# This file tells the larder command where the configuration is.
+[ "$SYSCONFDIR" = /etc ] && [ "$action" = install ] ||
+    place "$top/share/larder/config-dir" 644 echo "$SYSCONFDIR/larder"
 configuration master.conf
 configuration volume.conf
 
@@ -67,7 +70,7 @@ if [ "$action" = uninstall ]; then
         rm -f "$top/share/man/man${page##*.}/$page"
     done
     find "$doc" -type d -empty -delete 2>/dev/null || true
-    rmdir "$etc" 2>/dev/null || true
+    rmdir "$etc" "$top/share/larder" 2>/dev/null || true
 elif command -v lowdown >/dev/null; then
     tools/man.sh "$top/share/man" $PAGES
 else
