@@ -14,6 +14,7 @@
 #include "common/http/http_latency.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
+#include "common/http/http_tls.h"
 #include "master/admin/admin.h"
 #include "master/admin/status_shards.h"
 #include "master/cluster/cluster.h"
@@ -347,6 +348,8 @@ static void add_master_metrics(struct master *master, struct buf *out)
         {"larder_work_keys", "Keys with pending work for the janitor.", waiting},
         {"larder_work_settled_total", "Keys whose work the janitor has completed.", settled},
         {"larder_log_lines_lost_total", "Log lines that could not be written.", log_lost()},
+        {"larder_credentials_reload_failed", "1 if the credentials file could not be reloaded.",
+         atomic_load(&master->credentials_reload_failed)},
     };
     add_metrics(out, 0, metrics, sizeof metrics / sizeof *metrics);
     buf_adds(out, "# HELP larder_requests_total Responses by status class.\n"
@@ -365,6 +368,7 @@ void status_page_metrics(struct worker *worker, struct http_request *req)
     add_store_metrics(master, &text);
     add_master_metrics(master, &text);
     add_latency_metrics(master, &text);
+    http_tls_metrics("larder_", &text);
     janitor_metrics(master->janitor, &text);
     cluster_metrics(master->cluster, &text);
     volumes_metrics(master->volumes, &text);

@@ -13,6 +13,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/http/http_tls.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
 #include "master/config.h"
@@ -641,6 +642,17 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
     report_replicas(&census->internal, "buckets and upload parts", wanted, down, health);
 }
 
+static void check_reloads(const struct master *master, struct health *health)
+{
+    static const char advice[] = "Find the cause in the master's log, and correct the file";
+    if (atomic_load(&master->credentials_reload_failed))
+        health_add(health, HEALTH_WARNING, advice,
+                   "the credentials file could not be reloaded, so the old accounts still apply");
+    if (http_tls_reload_failed())
+        health_add(health, HEALTH_WARNING, advice,
+                   "the TLS files could not be reloaded, so the old certificates are still in use");
+}
+
 void health_of_master(struct master *master, struct health *health)
 {
     struct shard_view view;
@@ -655,6 +667,7 @@ void health_of_master(struct master *master, struct health *health)
         check_volumes(master, health);
     else
         check_doubt(shards_doubt(master->shards), HEALTH_SOME_READS, health);
+    check_reloads(master, health);
 }
 
 void health_assess(struct master *master, struct health *health)
