@@ -2,8 +2,8 @@
  * The entry point of the S3 endpoint. It takes each request through the checks that all operations
  * share, and then starts the operation.
  *
- * 1. endpoint_open() checks the signature, parses the bucket and key, chooses the operation, and
- *    checks the account's permissions.
+ * 1. endpoint_open() recognizes health probes (probe.h), checks the signature, parses the bucket
+ *    and key, chooses the operation, and checks the account's permissions.
  * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
  *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
  * 3. index_current() waits if the index still has to be checked against the volume servers, and
@@ -27,6 +27,7 @@
 #include "master/s3/dispatch.h"
 #include "master/s3/host.h"
 #include "master/s3/operations.h"
+#include "master/s3/probe.h"
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
 
@@ -164,6 +165,11 @@ static void endpoint_open(struct s3 *s3)
      * master found in the host name. */
     if (!s3->hops)
         s3_bucket_of_host(s3->worker->master->config->s3_domain, s3->head, s3->host_bucket);
+    s3->probe = s3_probe_of(s3);
+    if (s3->probe && !s3->probe->may_be_object) {
+        s3_probe_respond(s3);
+        return;
+    }
     if (!authenticate(s3) || !merge_query_headers(s3))
         return;
     enum s3_error error = read_target(s3);

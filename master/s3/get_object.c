@@ -45,6 +45,7 @@ static enum status narrow(void *arg, const struct stored *object, struct conditi
 {
     struct s3 *s3 = arg;
     struct part_request *part = s3->state;
+    s3->probe = NULL; /* The object exists, so the request is meant for it. */
     conditions->if_match = s3_quoted(conditions->if_match, s3->match);
     conditions->if_none_match = s3_quoted(conditions->if_none_match, s3->none_match);
     if (!part)

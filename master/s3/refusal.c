@@ -8,6 +8,7 @@
 #include "common/base/log.h"
 #include "master/context.h"
 #include "master/s3/host.h"
+#include "master/s3/probe.h"
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
 
@@ -85,6 +86,10 @@ static void add_condition(struct s3 *s3)
 
 void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
 {
+    if (s3->probe) {
+        s3_probe_respond(s3);
+        return;
+    }
     char advised[MESSAGE_SIZE];
     const char *message = why ? why : s3_errors[error].text;
     if ((error == S3_NoSuchBucket || error == S3_InvalidBucketName) &&

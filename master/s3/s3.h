@@ -33,6 +33,7 @@ struct s3 {
     /* How many masters have forwarded the request. It is counted only in a store with shards. */
     unsigned hops;
     char host_bucket[KEY_BUCKET_MAX + 1]; /* The bucket in the host name, or "". */
+    const struct s3_probe *probe;         /* The health probe that the request may be, or NULL. */
     struct signer signer;
     struct key key;       /* The key "/BUCKET/NAME", or "/BUCKET/" for a request on a bucket. */
     size_t bucket_len;    /* The length of "/BUCKET/", or 0 if the request names no bucket. */
@@ -119,7 +120,8 @@ void s3_may_take_long(struct s3 *s3);
 
 /* Sends the response, with `xml` as its body. */
 void s3_respond(struct s3 *s3, int status);
-/* Sends an S3 error. `why` replaces the default message. */
+/* Sends an S3 error. `why` replaces the default message. If s3->probe is set, responds to the
+ * probe instead. */
 void s3_refuse(struct s3 *s3, enum s3_error error, const char *why);
 /* Sends the S3 error that corresponds to one of larder's status codes. */
 void s3_fail(struct s3 *s3, enum status st, const char *why);

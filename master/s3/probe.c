@@ -1,0 +1,56 @@
+/*
+ * Implements the health probes of the S3 port, under larder's paths and under MinIO's.
+ *
+ * Like every S3 response, the response to a probe has the header x-amz-request-id, by which a
+ * client can tell this port from the native one.
+ */
+#include "master/s3/probe.h"
+
+#include <string.h>
+
+#include "master/context.h"
+#include "master/objects/health.h"
+#include "master/s3/s3.h"
+
+/* No bucket can be named "admin" (s3_read_path()), but one can be named "minio". */
+static const struct s3_probe probes[] = {
+    {.path = "/admin/health"},
+    {.path = "/admin/ready", .needs_ready = true},
+    {.path = "/minio/health/live", .may_be_object = true},
+    {.path = "/minio/health/ready", .needs_ready = true, .may_be_object = true},
+    {.path = "/minio/health/cluster", .needs_ready = true, .may_be_object = true},
+};
+
+/* Returns whether a request for one of MinIO's paths is more than a probe. A signed request is
+ * meant for the object. With "maintenance", a client asks whether it is safe to stop this machine,
+ * which a 200 must not seem to confirm. */
+static bool asks_for_more(const struct s3 *s3)
+{
+    return s3_header(s3, "Authorization") || s3_has_parameter(s3, "X-Amz-Signature") ||
+           s3_has_parameter(s3, "Signature") || s3_has_parameter(s3, "maintenance");
+}
+
+const struct s3_probe *s3_probe_of(const struct s3 *s3)
+{
+    const struct http_head *head = s3->head;
+    if (!s3_reads(s3) || s3->host_bucket[0])
+        return NULL;
+    for (const struct s3_probe *at = probes; at < probes + sizeof probes / sizeof *probes; at++)
+        if (strlen(at->path) == head->path_len && !memcmp(at->path, head->path, head->path_len))
+            return at->may_be_object && asks_for_more(s3) ? NULL : at;
+    return NULL;
+}
+
+void s3_probe_respond(struct s3 *s3)
+{
+    if (s3->probe->needs_ready) {
+        struct health health;
+        char text[HEALTH_TEXT];
+        health_assess(s3->worker->master, &health);
+        health_summary(&health, text);
+        http_reply_status(s3->req, health_is_ready(&health) ? ST_OK : ST_UNAVAILABLE, text);
+    } else {
+        http_reply_status(s3->req, ST_OK, NULL);
+    }
+    s3_free(s3);
+}
