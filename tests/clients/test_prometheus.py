@@ -60,7 +60,7 @@ class Prometheus(ShardsTest):
             for target in panel["targets"]:
                 query = target["expr"].replace("$store", "main").replace("$__rate_interval", "1m")
                 self.wait_for(query, write)
-        for selector in re.findall(r"larder_(?!shard)\w+(?:{.*?})?|up{.*?}", RULES):
+        for selector in re.findall(r"larder_(?!shard|\w*expiry)\w+(?:{.*?})?|up{.*?}", RULES):
             self.wait_for(selector)
         # The machine may be full, or slow.
         self.wait_for('absent(ALERTS{alertname!~"LarderRoomLow|LarderReadsSlow"})')
@@ -97,3 +97,7 @@ class Prometheus(ShardsTest):
             server.start()
         self.expect(fetch("GET", c.url + "/admin/metrics"), 401)
         self.scrape(c, "prometheus-secure.yml")
+        # The certificates are valid for two days.
+        self.wait_for('count(ALERTS{alertname="LarderCertificateExpiring",alertstate="firing"}) == 2')
+        pathlib.Path(ca.cert).write_text("not a certificate")
+        self.wait_for('count(ALERTS{alertname="LarderReloadFailed",alertstate="firing"}) == 2')

@@ -210,9 +210,11 @@ class SetupTest(ClusterTest):
                 old.write(new.read())
 
         def reload(text):
-            for server in c.servers():
+            """Signals twice, because the changed files alone would cause one reload."""
+            for server in c.servers() * 2:
+                before = server.log_text().count(text)
                 server.process.send_signal(signal.SIGHUP)
-                wait_log(server, text)
+                poll(text, 30 * SLOW, lambda s=server, n=before: s.log_text().count(text) > n)
 
         replace(1)
         reload("does not match")

@@ -95,6 +95,25 @@ groups:
           summary: "Volume {{ $labels.instance }} has found corrupt replicas"
           description: "Each one is replaced if an intact replica exists. Check the volume's disks, which may be failing."
 
+      - alert: LarderCertificateExpiring
+        expr: |
+          (larder_certificate_expiry_timestamp_seconds
+            or larder_volume_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Renew the certificate, or its CA if that expires first. The server reloads the files automatically."
+
+      - alert: LarderReloadFailed
+        expr: |
+          larder_credentials_reload_failed == 1 or larder_certificate_reload_failed == 1
+            or larder_volume_certificate_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not reload its credentials or certificates"
+          description: "The old ones are still in use. Find the cause in the server's log, and correct the file."
+
       - alert: LarderRequestsFailing
         expr: |
           sum without (class) (rate(larder_requests_total{class="5xx"}[5m]))

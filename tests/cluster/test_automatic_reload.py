@@ -1,0 +1,107 @@
+"""Servers reload changed credentials and certificates without a signal, and report the result."""
+import os
+import re
+import shutil
+import ssl
+import time
+from pathlib import Path
+
+from access import basic, file_with
+from certificates import Authority, openssl
+from harness import SLOW, ClusterTest, fetch, poll
+
+EXPIRY = "certificate_expiry_timestamp_seconds"
+QUIET = 2  # A server notices a change and finds the file quiet within this many seconds.
+
+
+def metric(server, name):
+    text = fetch("GET", server.url + "/admin/metrics", None, basic("root:pw")).body.decode()
+    return int(re.search(r"^larder_(?:volume_)?%s (\d+)$" % name, text, re.MULTILINE)[1])
+
+
+def expiry_of(path):
+    line = openssl("x509", "-noout", "-enddate", "-in", path).decode()
+    return ssl.cert_time_to_seconds(line.strip().partition("=")[2])
+
+
+class AutomaticReloadTest(ClusterTest):
+    def wait_metric(self, servers, name, value):
+        poll("%s is %d" % (name, value), 10 * SLOW, lambda: all(metric(s, name) == value for s in servers))
+
+    def test_credentials(self):
+        path = Path(file_with("root pw admin\n"))
+        c = self.new_cluster(volumes=1, master_options=["--credentials", str(path)])
+
+        def status(user, key):
+            return fetch("GET", c.url + key, None, basic(user + ":pw")).status
+
+        # The writer takes longer than QUIET, and each incomplete version would let "app" read any key.
+        with path.open("w") as file:
+            file.write("root pw admin\napp pw read")
+            deadline = time.monotonic() + QUIET
+            while time.monotonic() < deadline:
+                print(end=" ", file=file, flush=True)
+                self.assertNotEqual(status("app", "/private"), 404)
+                time.sleep(0.02)
+            file.write("/app/\n")
+        poll("the account exists", 10 * SLOW, lambda: status("app", "/app/a") == 404)
+        self.assertEqual(status("app", "/private"), 403)
+
+        path.unlink()
+        self.wait_metric([c.master], "credentials_reload_failed", 1)
+        self.assertIn(b"credentials file could not be reloaded", fetch("GET", c.url + "/admin/ready").body)
+        time.sleep(QUIET)  # A repeated attempt would be logged in this time.
+        self.assertEqual(c.master.log_text().count("event=bad-credentials"), 1)
+        self.assertEqual(status("app", "/app/a"), 404)
+
+        new = path.with_name(path.name + ".new")
+        new.write_text("root pw admin\n")
+        new.rename(path)
+        self.wait_metric([c.master], "credentials_reload_failed", 0)
+        self.assertEqual(status("app", "/app/a"), 403)
+
+        poll("both reloads are logged", 10 * SLOW, lambda: c.master.log_text().count("credentials-read") == 2)
+        os.chown(path, os.getuid(), os.getgid())  # This changes neither the contents nor the mode.
+        poll("chown causes a reload", 10 * SLOW, lambda: c.master.log_text().count("credentials-read") == 3)
+
+    def test_certificates(self):
+        ca = Authority()
+        live = Path(ca.dir, "live")
+
+        def publish(name, cert, key):
+            """Swaps a link to a directory, as Kubernetes does."""
+            directory = Path(ca.dir, name)
+            directory.mkdir()
+            for source, target in ((cert, "cert"), (key, "key"), (ca.cert, "ca")):
+                shutil.copy(source, directory / target)
+            Path(ca.dir, "next").symlink_to(name)
+            Path(ca.dir, "next").rename(live)
+
+        first, second, third = (ca.issue(days=days) for days in (2, 3, 400))
+        publish("first", *first)
+        tls = ["--tls-cert", str(live / "cert"), "--tls-key", str(live / "key"), "--tls-ca", str(live / "ca")]
+        c = self.new_cluster(volumes=1, master_options=tls, volume_options=tls)
+
+        def check_served(cert):
+            for server in c.servers():
+                served = ssl.get_server_certificate(("127.0.0.1", server.port))
+                self.assertEqual(served, Path(cert).read_text())
+
+        self.wait_metric(c.servers(), EXPIRY, expiry_of(first[0]))
+        shutil.copy(second[0], live / "cert")
+        self.wait_metric(c.servers(), "certificate_reload_failed", 1)
+        self.assertIn(b"TLS files could not be reloaded", fetch("GET", c.url + "/admin/ready").body)
+        self.wait_metric(c.servers(), EXPIRY, expiry_of(first[0]))
+        check_served(first[0])
+
+        shutil.copy(second[1], live / "key")
+        self.wait_metric(c.servers(), "certificate_reload_failed", 0)
+        self.wait_metric(c.servers(), EXPIRY, expiry_of(second[0]))
+        check_served(second[0])
+
+        publish("third", *third)  # This certificate outlives its CA.
+        self.wait_metric(c.servers(), EXPIRY, expiry_of(ca.cert))
+        check_served(third[0])
+
+        shutil.copy(Authority().cert, live / "ca")
+        self.wait_metric(c.servers(), EXPIRY, expiry_of(third[0]))
