@@ -246,8 +246,9 @@ class SetUpTest(ClusterTest):
                                        ("new pw read", "credentials-read", "new", "root")):
             with open(path, "w") as f:
                 f.write(text)
-            c.master.process.send_signal(signal.SIGHUP)
-            wait_log(c.master, event)
+            for count in (1, 2):  # The changed file alone would cause one reload.
+                c.master.process.send_signal(signal.SIGHUP)
+                poll(event, 30 * SLOW, lambda e=event, n=count: c.master.log_text().count(e) >= n)
             self.expect(ask(c, good, "GET", "/a"), 200)
             self.expect(ask(c, bad, "GET", "/a"), 403)
         self.assertEqual(c.master.log_text().count("event=open-volumes"), 1)

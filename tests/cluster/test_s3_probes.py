@@ -44,6 +44,9 @@ class ProbeTest(S3Test):
     def test_objects_of_an_open_store_come_first(self):
         c = self.store("--s3-domain", "s3.example", volumes=1)
         self.check_probes(self.s3, LIVE + READY, 200)
+        added = c.larder("add-volume", self.s3.host)
+        self.assertNotEqual(added.returncode, 0)
+        self.assertIn(b"master", added.stderr)
         self.ok(self.s3.put("/minio"))
         self.ok(self.s3.put(LIVE[1], b"object"))
         self.has(LIVE[1], b"object")
