@@ -1,13 +1,14 @@
 /*
- * Placement decides which volumes store an object. It uses rendezvous hashing, exactly as
- * minikeyvalue does. Each volume gets the score MD5(key + volume name), and the N volumes with the
- * highest scores store the N replicas.
+ * Placement decides which volumes store an object. It uses rendezvous hashing. Each volume gets the
+ * score MD5(key + volume name). Without zones and weights, the N volumes with the highest scores
+ * store the N replicas, exactly as in minikeyvalue. larder-placement(7) describes the general case.
  */
 #ifndef LARDER_COMMON_PLACEMENT_H
 #define LARDER_COMMON_PLACEMENT_H
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 #include "common/base/md5.h"
@@ -39,24 +40,43 @@ struct place {
  */
 enum status placement_rank(const struct key *key, const char *const *volumes, size_t count,
                            unsigned subvolumes, struct place *places) MUST_CHECK;
+/* Like placement_rank(), with each volume's weight (zoning_weight()) in `weights`. A volume ranks
+ * first for a share of the keys that is proportional to its weight. If the weights are equal, or
+ * `weights` is NULL, the result is that of placement_rank(). */
+enum status placement_rank_weighted(const struct key *key, const char *const *volumes,
+                                    const uint64_t *weights, size_t count, unsigned subvolumes,
+                                    struct place *places) MUST_CHECK;
 
-/* The highest-ranking volumes among those passed to placement_offer() so far, best first. */
+/* What decides a volume's rank for a key. The lower cost wins, and then the higher score. */
+struct placement_rating {
+    uint64_t cost;
+    unsigned char score[MD5_SIZE];
+};
+
+/* A volume, as placement_offer() needs it. */
+struct placement_volume {
+    const char *name; /* The caller owns the string. */
+    size_t len;
+    size_t zone;     /* Any number that is equal for the volumes of one zone. */
+    uint64_t weight; /* It may be 0 for all volumes if their weights are equal, which saves time. */
+};
+
+/* The volumes that get a key's replicas, among those passed to placement_offer() so far. They are
+ * spread over the zones as evenly as possible, and are listed in the order of their ranks. */
 struct placement_best {
     size_t limit; /* How many volumes to keep, at most PLACEMENT_BEST_MAX. */
     size_t count; /* The number of entries in `list`. */
     struct {
-        unsigned char score[MD5_SIZE];
-        const char *volume; /* The volume's name, which the caller owns. */
-        size_t len;
-    } list[PLACEMENT_BEST_MAX];
+        struct placement_rating rating;
+        struct placement_volume volume;
+    } list[PLACEMENT_BEST_MAX + 1];
 };
 
-/* Adds a volume to `best` if it ranks high enough. Offering every volume yields the first entries
- * of placement_rank()'s result without allocating memory. Before the first call, zero `best` and
- * set its `limit`. The name must outlive `best`. Returns ST_INTERNAL if the MD5 could not be
- * computed. */
-enum status placement_offer(struct placement_best *best, const struct key *key, const char *volume,
-                            size_t len) MUST_CHECK;
+/* Adds a volume to `best` if it ranks high enough, without allocating memory. Before the first
+ * call, zero `best` and set its `limit`. The name must outlive `best`. Returns ST_INTERNAL if the
+ * MD5 could not be computed. */
+enum status placement_offer(struct placement_best *best, const struct key *key,
+                            const struct placement_volume *volume) MUST_CHECK;
 /* Returns whether `place` is the replica location of entry `i` in `best`. */
 bool placement_matches(const struct placement_best *best, size_t i, unsigned subvolumes,
                        const char *place) MUST_CHECK;

@@ -20,6 +20,9 @@
  * address, even if their identities differ. ?replace is ignored if the server's identity belongs to
  * a volume at another address.
  *
+ * ?zone and ?weight set the zone and the weight of a new or existing volume. They are refused if
+ * they contradict the volume's own options.
+ *
  * The steps are:
  *
  * 1. add_volume_start() probes the address.
@@ -77,6 +80,9 @@ struct join {
     char name[VOLUME_NAME_MAX + 1]; /* The name of the volume being changed. */
     /* The volume's previous address, or "" if it has not moved. */
     char old_address[VOLUME_NAME_MAX + 1];
+    struct zoning requested; /* The values of ?zone and ?weight. */
+    bool clears_zone;        /* ?zone is present and empty. */
+    struct zoning own;       /* The options of the server at `address`. */
     struct registry_change change;
     const char *event; /* The event to log when the change is recorded. */
     struct loop_timer *timer;
@@ -111,6 +117,24 @@ static void probe(struct join *join, const char *address, probe_handler *on_prob
         join_finish(join, ST_NO_MEMORY, NULL);
 }
 
+/* Parses ?zone or ?weight, if it is present. If it is invalid, ends the request and returns
+ * false. */
+static bool read_parameter(struct join *join, const char *name,
+                           const char *(*parse)(struct zoning *zoning, const char *text))
+{
+    char text[2 * ZONE_MAX];
+    size_t query_len;
+    const char *query = http_request_query(join->req, &query_len);
+    long len = key_query(query, query_len, name, text, sizeof text);
+    if (len == -1)
+        return true;
+    const char *problem = len < 0 || strlen(text) != (size_t)len ? "is malformed or too long"
+                                                                 : parse(&join->requested, text);
+    if (problem)
+        join_finish(join, ST_BAD_REQUEST, "the value of ?%s %s", name, problem);
+    return !problem;
+}
+
 void add_volume_start(struct worker *worker, struct http_request *req, const char *address)
 {
     struct join *join = calloc(1, sizeof *join);
@@ -126,6 +150,10 @@ void add_volume_start(struct worker *worker, struct http_request *req, const cha
     join->change =
         (struct registry_change){.done = join_recorded, .arg = join, .loop = worker->loop};
     memcpy(join->address, address, strlen(address) + 1);
+    if (!read_parameter(join, "zone", zoning_parse_zone) ||
+        !read_parameter(join, "weight", zoning_parse_weight))
+        return;
+    join->clears_zone = http_request_has(req, "zone") && !join->requested.zone[0];
     probe(join, address, join_probed);
 }
 
@@ -153,6 +181,25 @@ static bool is_barred(const struct join *join)
            volumes_removed_id(join->worker->master->volumes, join->id);
 }
 
+static bool requests_zoning(const struct join *join)
+{
+    return join->clears_zone || join->requested.zone[0] || join->requested.weight;
+}
+
+static void apply_zoning(const struct join *join, struct volume_facts *facts)
+{
+    if (join->clears_zone)
+        facts->zoning.zone[0] = 0;
+    (void)zoning_merge(&facts->zoning, &join->requested);
+    (void)zoning_merge(&facts->zoning, &join->own);
+}
+
+static enum status decide_zoning(void *arg, bool known, struct volume_facts *facts)
+{
+    apply_zoning(arg, facts);
+    return known && !facts->removed ? ST_OK : ST_CONFLICT;
+}
+
 /* Adds a new volume, or one that was removed earlier. */
 static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
 {
@@ -167,6 +214,8 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
     facts->added_ms = loop_wall_ms();
     memcpy(facts->address, join->address, sizeof facts->address);
     memcpy(facts->id, join->id, sizeof facts->id);
+    facts->zoning = (struct zoning){.weight = 0};
+    apply_zoning(join, facts);
     facts->forgets_id = true;
     return ST_OK;
 }
@@ -180,6 +229,7 @@ static enum status decide_replaced(void *arg, bool known UNUSED, struct volume_f
     facts->id[0] = 0; /* The next health check records the new identity. */
     facts->fresh = false;
     facts->replaced_ms = loop_wall_ms(); /* None of its replicas can be assumed to exist. */
+    apply_zoning(join, facts);
     facts->forgets_id = true;
     return ST_OK;
 }
@@ -190,6 +240,7 @@ static enum status decide_moved(void *arg, bool known, struct volume_facts *fact
     if (!known || facts->removed || strcmp(facts->id, join->id) != 0 ||
         strcmp(facts->address, join->old_address) != 0)
         return ST_CONFLICT; /* The entry has changed since the probe. */
+    apply_zoning(join, facts);
     memcpy(facts->address, join->address, sizeof facts->address);
     return ST_OK;
 }
@@ -232,6 +283,31 @@ static void replace(struct join *join)
         submit(join, join->name, "replaced", decide_replaced);
 }
 
+/* Handles a volume that is already in the store, at the same address. */
+static void keep(struct join *join)
+{
+    if (requests_zoning(join))
+        submit(join, join->name, "zoning-changed", decide_zoning);
+    else
+        join_finish(join, ST_OK, "the volume is already in the store");
+}
+
+/* If ?zone or ?weight contradicts the volume's own option, ends the request and returns true. */
+static bool refuse_conflict(struct join *join)
+{
+    const struct zoning *own = &join->own, *requested = &join->requested;
+    char text[WEIGHT_TEXT];
+    bool zone = own->zone[0] && (requested->zone[0] || join->clears_zone) &&
+                strcmp(own->zone, requested->zone) != 0;
+    bool weight = own->weight && requested->weight && own->weight != requested->weight;
+    if (zone || weight)
+        join_finish(join, ST_CONFLICT,
+                    "the volume server runs with --%s %s, which takes precedence. Change or remove "
+                    "that option, and restart the volume server",
+                    zone ? "zone" : "weight", zone ? own->zone : zoning_weight_text(own, text));
+    return zone || weight;
+}
+
 /* Adds a server whose identity is new or absent. Only its address can match an existing volume. */
 static void add(struct join *join)
 {
@@ -240,10 +316,16 @@ static void add(struct join *join)
     if (volumes_at(volumes, join->address, join->name)) {
         (void)volumes_facts(volumes, join->name, &facts);
         bool differs = facts.id[0] && join->responds && strcmp(facts.id, join->id) != 0;
-        join_finish(join, ST_OK, "the volume is already in the store%s",
-                    differs ? ", but the server at its address has a different identity and is not "
-                              "used; see 'Replaced' in larder-volume(8)"
-                            : "");
+        if (differs && requests_zoning(join))
+            join_finish(join, ST_CONFLICT,
+                        "the server at this address has a different identity and is not used; see "
+                        "'Replaced' in larder-volume(8)");
+        else if (differs)
+            join_finish(join, ST_OK,
+                        "the volume is already in the store, but the server at its address has a "
+                        "different identity and is not used; see 'Replaced' in larder-volume(8)");
+        else
+            keep(join);
     } else if (volumes_facts(volumes, join->address, &facts) && !facts.removed) {
         join_finish(join, ST_CONFLICT,
                     "%s is already the name of a volume, which has moved to %s. Use another "
@@ -262,6 +344,9 @@ static void join_probed(struct join *join, const struct volume_report *report,
     join->responds = report->responded;
     join->unowned = report->owners && !report->owners->owner.store[0];
     memcpy(join->id, report->id, sizeof join->id);
+    join->own = report->zoning;
+    if (refuse_conflict(join))
+        return;
     /* A volume that registers itself must be found at the address that it gives. */
     const char *claim = http_request_header(join->req, "Larder-Identity");
     join->registers = claim != NULL;
@@ -284,7 +369,7 @@ static void join_probed(struct join *join, const struct volume_report *report,
     } else if (http_request_has(join->req, "replace")) {
         replace(join);
     } else if (known) {
-        join_finish(join, ST_OK, "the volume is already in the store");
+        keep(join);
     } else if (is_barred(join)) {
         join_finish(join, ST_CONFLICT,
                     "this volume was removed from the store with 'larder remove-volume', so it "
@@ -368,6 +453,21 @@ static void join_probed_again(struct join *join, const struct volume_report *rep
 
 /* --- Finishing --- */
 
+static void finish_zoning(struct join *join)
+{
+    struct volume_facts facts;
+    char weight[WEIGHT_TEXT];
+    (void)volumes_facts(join->worker->master->volumes, join->name, &facts);
+    const char *zone = facts.zoning.zone;
+    (void)zoning_weight_text(&facts.zoning, weight);
+    log_event(LOG_INFO, "volumes", "volume=%s event=%s zone=\"%s\" weight=%s", join->name,
+              join->event, zone, weight);
+    join_finish(join, ST_OK,
+                "the volume is now in %s%s, with the weight %s; run 'larder rebalance' to move "
+                "existing objects",
+                *zone ? "the zone " : "a zone of its own", zone, weight);
+}
+
 /* Runs when the registry has applied or rejected the change. After a success, the next round of
  * health checks uses the new address and claims the volume's disks. */
 static void join_recorded(void *arg, enum status st)
@@ -377,6 +477,8 @@ static void join_recorded(void *arg, enum status st)
         join_finish(join, st, "another request changed the volume; try again");
     } else if (st) {
         join_finish(join, st, NULL);
+    } else if (join->change.decide == decide_zoning) {
+        finish_zoning(join);
     } else if (!join->event) { /* move() has removed the duplicate entry. */
         move(join);
     } else {

@@ -24,6 +24,7 @@
 #include "master/copies/copy.h"
 #include "master/copies/fanout.h"
 #include "master/index/index.h"
+#include "master/volumes/spread.h"
 #include "master/volumes/volumes.h"
 
 /* The timeout for HEAD and UNLINK requests. */
@@ -91,8 +92,15 @@ static bool has_location(const struct place_copies *job, const char *place)
     return false;
 }
 
-/* Fills `locations`. The wanted ones are the first --replicas locations in placement order that
- * have a replica already or can accept one. */
+static enum spread_fit has_or_accepts_replica(const void *rec, const struct ranked *location)
+{
+    bool fits = volume_writable(location->state) ||
+                (location->keeps && record_has_place(rec, location->place));
+    return fits ? SPREAD_FIT : SPREAD_UNFIT;
+}
+
+/* Fills `locations`. The --replicas wanted ones are chosen among the locations that have a replica
+ * already or can accept one. */
 static enum status choose_locations(struct place_copies *job)
 {
     const struct record *rec = job->rec;
@@ -106,10 +114,11 @@ static enum status choose_locations(struct place_copies *job)
     job->sources = calloc(replicas + rec->place_count + 1, sizeof *job->sources);
     job->targets = calloc(replicas + rec->place_count + 1, sizeof *job->targets);
     if (job->locations && job->sources && job->targets) {
-        for (size_t i = 0; i < count && job->count < replicas; i++)
-            if (volume_writable(ranked[i].state) ||
-                (ranked[i].keeps && record_has_place(rec, ranked[i].place)))
-                add_location(job, ranked[i].place, true);
+        struct spread spread = {
+            .ranked = ranked, .ranked_count = count, .fit = has_or_accepts_replica, .arg = rec};
+        spread_choose(&spread, replicas);
+        for (size_t i = 0; i < spread.count; i++)
+            add_location(job, spread.chosen[i]->place, true);
         for (size_t i = 0; i < rec->place_count; i++)
             if (!has_location(job, rec->places[i]))
                 add_location(job, rec->places[i], false);
@@ -268,7 +277,8 @@ static enum status move_places(struct record *rec, const char *const *list, size
  * a confirmed one to be removed.
  *
  * `under_replicated` is set if there are too few replicas. It is also set if one of them does not
- * count towards --replicas, because that one has to be moved.
+ * count towards --replicas, because that one has to be moved, and while a volume is available that
+ * would spread them over the zones more evenly.
  *
  * `suspect` makes the janitor check all replicas again. It stays set until all are confirmed. It is
  * also set if the key has surplus replicas and some replicas are unconfirmed, because it is not yet
@@ -300,7 +310,9 @@ static enum status update_record(struct place_copies *job)
     if (st)
         return st;
     update_bad_replicas(job);
-    rec->under_replicated = kept < config->replicas || kept < count;
+    rec->under_replicated =
+        kept < config->replicas || kept < count ||
+        volumes_can_spread(job->volumes, job->key, list, count, config->replicas);
     rec->suspect = unconfirmed && (rec->suspect || count > config->replicas);
     if (!rec->under_replicated && !rec->suspect)
         rec->since = 0;
@@ -474,7 +486,8 @@ bool place_copies_would_help(struct worker *worker, const struct key *key, const
     if (volumes_rank(worker->master->volumes, key, &ranked, &count))
         return false;
     /* If the record already lists enough locations, the job may only have to clear
-     * `under_replicated`. That happens if --replicas was lowered after the flag was set. */
+     * `under_replicated`. That happens if --replicas was lowered after the flag was set, or if the
+     * zone that was to get a replica no longer accepts one. */
     bool helps = rec->place_count >= worker->master->config->replicas;
     for (size_t i = 0; i < count && !helps; i++)
         helps = volume_writable(ranked[i].state) && !record_has_place(rec, ranked[i].place);

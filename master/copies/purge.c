@@ -27,6 +27,7 @@
 #include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/index/index.h"
+#include "master/volumes/spread.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -155,8 +156,14 @@ static enum status erase(struct purge *purge)
     return st ? st : send_deletes(purge, NULL, purge_erased);
 }
 
-/* Writes the tombstone to the first --replicas larder-volumes in placement order that accept
- * deletes. New maybes are committed first. No commit is needed if an earlier attempt has already
+static enum spread_fit accepts_tombstone(const void *arg UNUSED, const struct ranked *location)
+{
+    return location->kind == VOLUME_LARDER && volume_erasable(location->state) ? SPREAD_FIT
+                                                                               : SPREAD_UNFIT;
+}
+
+/* Writes the tombstone to --replicas larder-volumes that accept deletes, in different zones if
+ * possible. New maybes are committed first. No commit is needed if an earlier attempt has already
  * recorded them all. */
 static enum status mark(struct purge *purge)
 {
@@ -168,13 +175,12 @@ static enum status mark(struct purge *purge)
     if (st)
         return st;
     purge->count = 0;
-    for (size_t i = 0; i < count && purge->count < purge->worker->master->config->replicas && !st;
-         i++) {
-        if (ranked[i].kind != VOLUME_LARDER || !volume_erasable(ranked[i].state))
-            continue;
-        st = add_target(purge, ranked[i].place, 0, NAMING_LARDER);
+    struct spread spread = {.ranked = ranked, .ranked_count = count, .fit = accepts_tombstone};
+    spread_choose(&spread, purge->worker->master->config->replicas);
+    for (size_t i = 0; i < spread.count && !st; i++) {
+        st = add_target(purge, spread.chosen[i]->place, 0, NAMING_LARDER);
         if (!st)
-            st = record_add_maybe(rec, ranked[i].place);
+            st = record_add_maybe(rec, spread.chosen[i]->place);
     }
     free(ranked);
     if (st)

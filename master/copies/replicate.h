@@ -18,14 +18,17 @@
 struct replicate;
 struct worker;
 
-/* The description of a write. `request`, `candidates` and `expected_md5` must stay valid until
- * replicate_free(). */
+/* The description of a write. `request`, `candidates`, `zones` and `expected_md5` must stay valid
+ * until replicate_free(). */
 struct replicate_spec {
     struct worker *worker;
     const char *request;           /* The request ID, for the log. */
     const char *path;              /* The file's path below each location: "/aa/bb/NAME". */
     const char *const *candidates; /* The replica locations, best first. */
     size_t candidate_count;
+    /* Each candidate's zone (volumes_zone()), or NULL. If it is given, a replica that fails is
+     * replaced by a candidate in a zone that has the fewest replicas. */
+    const size_t *zones;
     size_t wanted;       /* The number of replicas to write. */
     size_t minimum;      /* The number of replicas required for success. */
     int64_t length;      /* The object's length, or -1 if it is unknown. */

@@ -39,6 +39,7 @@
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
 #include "master/shards/map/shards.h"
+#include "master/volumes/spread.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -48,7 +49,6 @@ enum {
      * periods of PAUSE_MS without data. */
     MOVE_PAUSES = 5,
     RELOCK_MS = 60000, /* the time that a yielded PUT's intent allows for locking the key again */
-    SPARES = 2,        /* extra candidates beyond --replicas, to replace any that fail */
     /* A PUT is refused if the key has more replicas than this waiting to be removed. */
     GARBAGE_MAX = 2000
 };
@@ -60,9 +60,10 @@ struct put {
     uint64_t generation; /* the generation of the new version */
     enum naming naming;  /* the naming scheme of the new version's files */
     struct ranked *ranked;
-    /* The candidate locations, which point into `ranked`. There are at most --replicas + SPARES of
-     * them. They fit in the array, because --replicas is at most 16. */
-    const char *candidates[RECORD_REPLICAS_MAX];
+    /* The candidate locations, which point into `ranked`, and their zones. The first --replicas are
+     * followed by spares, which replace any that fail. */
+    const char *candidates[SPREAD_MAX];
+    size_t zones[SPREAD_MAX];
     size_t candidate_count;
     struct replicate *rep;
     struct buf why; /* a specific error message for the client, or empty */
@@ -149,15 +150,18 @@ static enum status put_check(void *arg)
     return too_large ? ST_TOO_LARGE : st;
 }
 
-static bool can_store(const struct put *put, const struct ranked *volume)
+static enum spread_fit can_store(const void *arg, const struct ranked *volume)
 {
-    return volume_writable(volume->state) &&
-           (!put->op.parts ||
-            (volume->kind == VOLUME_LARDER && record_has_place(put->op.parts_at, volume->place)));
+    const struct put *put = arg;
+    if (!volume_writable(volume->state) ||
+        (put->op.parts &&
+         (volume->kind != VOLUME_LARDER || !record_has_place(put->op.parts_at, volume->place))))
+        return SPREAD_UNFIT;
+    return volume->state == VOLUME_SLOW ? SPREAD_LAST_RESORT : SPREAD_FIT;
 }
 
-/* Chooses the locations that can store a replica now, in order of placement. Slow volumes come
- * last. */
+/* Chooses the locations that can store a replica now, in different zones if possible. Slow volumes
+ * come last. */
 static enum status choose_candidates(struct put *put)
 {
     const struct master *master = put->edit.worker->master;
@@ -167,14 +171,17 @@ static enum status choose_candidates(struct put *put)
     enum status st = volumes_rank(master->volumes, key, &put->ranked, &count);
     if (st || !put->ranked)
         return st ? st : ST_UNAVAILABLE;
-    size_t limit = master->config->replicas + SPARES;
-    for (int slow = 0; slow < 2; slow++)
-        for (size_t i = 0; i < count && put->candidate_count < limit; i++) {
-            enum volume_state state = put->ranked[i].state;
-            if (can_store(put, &put->ranked[i]) && (state == VOLUME_SLOW) == slow)
-                put->candidates[put->candidate_count++] = put->ranked[i].place;
-            full = full || state == VOLUME_FULL;
-        }
+    struct spread spread = {
+        .ranked = put->ranked, .ranked_count = count, .fit = can_store, .arg = put};
+    spread_choose(&spread, master->config->replicas);
+    spread_add_spares(&spread);
+    for (size_t i = 0; i < spread.count; i++) {
+        put->candidates[i] = spread.chosen[i]->place;
+        put->zones[i] = spread.chosen[i]->zone;
+    }
+    put->candidate_count = spread.count;
+    for (size_t i = 0; i < count; i++)
+        full = full || put->ranked[i].state == VOLUME_FULL;
     if (put->candidate_count >= master->config->min_replicas)
         return ST_OK;
     return full ? ST_NO_SPACE : ST_UNAVAILABLE;
@@ -256,6 +263,7 @@ static enum status start_replicas(struct put *put)
         .path = buf_text(path),
         .candidates = put->candidates,
         .candidate_count = put->candidate_count,
+        .zones = put->zones,
         .wanted = config->replicas,
         .minimum = config->min_replicas,
         .length = put->length,
@@ -654,7 +662,8 @@ static enum status retire_old_version(struct put *put)
  *
  * A replica does not count towards --replicas if its volume began to drain or was lost during the
  * upload. The key is then marked as under-replicated here, because the sweep (sweep.h) that looks
- * for that volume's keys may already have passed it.
+ * for that volume's keys may already have passed it. The same applies if the replicas could be
+ * spread over the zones more evenly by now.
  */
 static enum status update_record(struct put *put)
 {
@@ -681,7 +690,9 @@ static enum status update_record(struct put *put)
     record_move(rec, KEY_LIVE);
     rec->generation = put->generation;
     rec->naming = put->naming;
-    rec->under_replicated = kept < master->config->replicas;
+    rec->under_replicated = kept < master->config->replicas ||
+                            volumes_can_spread(master->volumes, &put->edit.key, stored, count,
+                                               master->config->replicas);
     rec->suspect = false;
     rec->since = rec->under_replicated ? loop_wall_ms() : 0;
     const char *md5 = put->rep ? replicate_md5(put->rep) : put->staged->rec.md5;
@@ -734,7 +745,7 @@ static void put_committed(void *arg, enum status st)
 {
     struct put *put = arg;
     const struct record *rec = &put->edit.rec;
-    if (!st && rec->under_replicated)
+    if (!st && rec->place_count < put->edit.worker->master->config->replicas)
         log_event(LOG_WARN, "put", "request=%s event=few-copies stored=%zu wanted=%u",
                   put->edit.op.request_id, rec->place_count,
                   put->edit.worker->master->config->replicas);

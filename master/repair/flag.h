@@ -12,7 +12,7 @@ struct key;
 struct worker;
 
 enum flag_reason {
-    /* The key has too few replicas; see volumes_keeps() for which ones count. */
+    /* The key has too few replicas that count (volumes_keeps()), or too many in one zone. */
     FLAG_UNDER_REPLICATED,
     FLAG_SUSPECT /* A reader or a scrub found a replica that is missing or corrupt. */
 };

@@ -44,8 +44,8 @@ enum {
 };
 
 /* The reasons for flagging a key. FEW means that it has too few replicas, or one that no longer
- * counts (volumes_keeps()). IN_DOUBT means that it has a replica on a replaced disk
- * (volumes_in_doubt()). */
+ * counts (volumes_keeps()), or too many in one zone. IN_DOUBT means that it has a replica on a
+ * replaced disk (volumes_in_doubt()). */
 enum { FEW = KEY_WALK_FIRST, IN_DOUBT };
 
 /* A flag that is being set, or is waiting to be retried. */
@@ -79,8 +79,18 @@ struct sweep {
     _Atomic uint64_t finished_ms; /* The wall-clock time at which the last sweep ended, or 0. */
 };
 
-/* Selects a key if it has too few replicas, or has one that no longer counts or may be missing.
- * Runs on the thread pool. */
+static bool can_spread(const struct sweep *sweep, const struct index_cursor *entry,
+                       const struct record_view *view)
+{
+    const struct master *master = sweep->worker->master;
+    struct key key;
+    return key_from_bytes(&key, entry->key, entry->key_len) == ST_OK &&
+           volumes_can_spread(master->volumes, &key, view->places, view->place_count,
+                              master->config->replicas);
+}
+
+/* Selects a key if it has too few replicas, has one that no longer counts or may be missing, or has
+ * too many in one zone. Runs on the thread pool. */
 static unsigned needs_repair(void *arg, const struct index_cursor *entry)
 {
     struct sweep *sweep = arg;
@@ -94,7 +104,8 @@ static unsigned needs_repair(void *arg, const struct index_cursor *entry)
         kept += volumes_keeps(sweep->worker->master->volumes, view.places[i]);
         doubt = doubt || volumes_in_doubt(sweep->worker->master->volumes, view.places[i], 0);
     }
-    if (!doubt && kept == view.place_count && kept >= sweep->wanted)
+    if (!doubt && kept == view.place_count && kept >= sweep->wanted &&
+        !can_spread(sweep, entry, &view))
         return KEY_WALK_SKIP;
     atomic_fetch_add(&sweep->flagged, 1);
     return doubt ? IN_DOUBT : FEW;

@@ -36,7 +36,8 @@ static enum status rule_out(struct numbers *numbers, const struct volumes *volum
     const struct volume *volume = volumes_by_place(volumes, place, &disk);
     if (!volume)
         return ST_OK;
-    enum status st = placement_offer(&best, key, volume->name, volume->name_len);
+    const struct placement_volume offered = {.name = volume->name, .len = volume->name_len};
+    enum status st = placement_offer(&best, key, &offered);
     for (unsigned n = 1; n <= PLACEMENT_SUBVOLUMES_MAX && !st; n++)
         if (numbers->possible[n] && !placement_matches(&best, 0, n, place)) {
             numbers->possible[n] = false;

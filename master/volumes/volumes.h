@@ -49,7 +49,8 @@ struct ranked {
     char place[VOLUME_NAME_MAX + 16];
     enum volume_state state;
     enum volume_kind kind;
-    bool keeps; /* The result of volumes_keeps(). */
+    bool keeps;  /* The result of volumes_keeps(). */
+    size_t zone; /* The result of volumes_zone(). */
 };
 
 /* A disk's write stamps; see volume/disk/write_stamp.h. All are 0 if the volume reports none. */
@@ -216,8 +217,8 @@ const char *volumes_name(struct volumes *volumes, size_t i);
 enum status volumes_rank(struct volumes *volumes, const struct key *key, struct ranked **list,
                          size_t *count) MUST_CHECK;
 
-/* Returns the locations where a key's replicas belong: the first `wanted` in placement order for
- * which volumes_keeps() is true. The caller frees `*list`. */
+/* Returns the locations where a key's replicas belong: the `wanted` that spread.h chooses among
+ * those for which volumes_keeps() is true. The caller frees `*list`. */
 enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
                            struct ranked **list, size_t *count) MUST_CHECK;
 
@@ -267,6 +268,9 @@ size_t volumes_keeping(struct volumes *volumes);
  * - A volume is removed, or its drain starts or stops.
  * - A volume becomes foreign because it reports an identity that no volume of the store has.
  *   Becoming foreign for any other reason does not raise the counter.
+ * - A zone begins to accept replicas, or a volume changes its zone, so that keys may span fewer
+ *   zones than they could. This applies only if there are several zones, and one has several
+ *   volumes.
  *
  * This call also marks volumes and disks as lost once --down-after has passed.
  */
@@ -347,7 +351,7 @@ struct replica_status {
  * The comparison costs one MD5 per volume, so its result is cached in `*stamp` (which is unrelated
  * to a disk's write stamp). Set `*stamp` to 0 at first. A later call with the same key, `places`
  * and `wanted` uses the cached result, unless the set of volumes whose replicas count
- * (volumes_keeps()) has changed.
+ * (volumes_keeps()), a zone or a weight has changed.
  */
 bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wanted,
                     const char *const *places, size_t count, struct buf *text,

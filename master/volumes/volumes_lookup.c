@@ -52,13 +52,21 @@ static uint64_t keeping_bits(const struct volumes *volumes)
     return bits;
 }
 
+/* Returns a number of at most 63 bits that changes with keeping_bits() and with any zone or weight,
+ * or 0 if there are too many volumes. The caller holds the lock. */
+static uint64_t placement_inputs(const struct volumes *volumes)
+{
+    uint64_t bits = keeping_bits(volumes);
+    return bits ? bits ^ volumes->zoning_changes * 0x9e3779b97f4a7c15ULL >> 1 : 0;
+}
+
 /* Returns true if `places` are the key's wanted locations. `*stamp` caches the result in its lowest
- * bit, with keeping_bits() above it, and is recomputed if those bits have changed. The caller holds
+ * bit, with placement_inputs() above it, and is recomputed if those have changed. The caller holds
  * the lock. */
 static bool check_stamp(const struct volumes *volumes, const struct key *key, size_t wanted,
                         const char *const *places, size_t count, uint64_t *stamp)
 {
-    uint64_t now = keeping_bits(volumes);
+    uint64_t now = placement_inputs(volumes);
     if (now && *stamp >> 1 == now)
         return *stamp & 1;
     struct placement_best best = {.limit = wanted, .count = 0};
@@ -66,8 +74,12 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
     *stamp = 0;
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
-        if (volumes_keeps_replicas(volume, NULL) &&
-            placement_offer(&best, key, volume->name, volume->name_len))
+        const struct placement_volume offered = {
+            .name = volume->name,
+            .len = volume->name_len,
+            .zone = volume->zone,
+            .weight = volumes->weighted ? zoning_weight(&volume->facts.zoning) : 0};
+        if (volumes_keeps_replicas(volume, NULL) && placement_offer(&best, key, &offered))
             return false; /* A failed MD5 must not fail the read. This result is not cached. */
     }
     bool balanced = best.count == count;

@@ -23,6 +23,7 @@
 #include "common/http/http_tls.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/layout.h"
+#include "master/volumes/spread.h"
 
 enum { SETTLED_MS = 3000, CLAIMS_MS = 10 * 1000 };
 
@@ -234,15 +235,23 @@ bool volumes_settled(struct volumes *volumes, const char *place)
     return status_of(volumes, place).settled;
 }
 
+static enum spread_fit fits_if_kept(const void *arg UNUSED, const struct ranked *location)
+{
+    return location->keeps ? SPREAD_FIT : SPREAD_UNFIT;
+}
+
 enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
                            struct ranked **list, size_t *count)
 {
-    size_t all;
-    *count = 0;
-    enum status st = volumes_rank(volumes, key, list, &all);
-    for (size_t i = 0; !st && i < all && *count < wanted; i++)
-        if ((*list)[i].keeps)
-            (*list)[(*count)++] = (*list)[i];
+    struct spread spread = {.fit = fits_if_kept};
+    enum status st = volumes_rank(volumes, key, list, &spread.ranked_count);
+    spread.ranked = *list;
+    if (!st)
+        spread_choose(&spread, wanted);
+    /* The chosen entries are in list order, so none is overwritten before it has been moved. */
+    for (size_t i = 0; i < spread.count; i++)
+        (*list)[i] = *spread.chosen[i];
+    *count = spread.count;
     return st;
 }
 
@@ -255,14 +264,17 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): this is an array of pointers */
     const struct volume **members = malloc(volumes->count * sizeof *members);
     const char **names = malloc(volumes->count * sizeof *names);
-    enum status st = list && places && members && names ? ST_OK : ST_NO_MEMORY;
+    uint64_t *weights = malloc(volumes->count * sizeof *weights);
+    enum status st = list && places && members && names && weights ? ST_OK : ST_NO_MEMORY;
     for (size_t i = 0; !st && i < volumes->count; i++)
         if (!volumes->list[i]->facts.removed) {
             members[*count] = volumes->list[i];
+            weights[*count] = zoning_weight(&volumes->list[i]->facts.zoning);
             names[(*count)++] = volumes->list[i]->name;
         }
     if (!st)
-        st = placement_rank(key, names, *count, volumes->subvolumes, places);
+        st = placement_rank_weighted(key, names, volumes->weighted ? weights : NULL, *count,
+                                     volumes->subvolumes, places);
     for (size_t i = 0; !st && i < *count; i++) {
         const struct volume *volume = members[places[i].volume];
         const char *disk = places[i].name + volume->name_len;
@@ -270,11 +282,13 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
         memcpy(list[i].place, places[i].name, sizeof list[i].place);
         list[i].state = volumes_state_of(volume, disk);
         list[i].kind = volume->kind;
+        list[i].zone = volume->zone;
         list[i].keeps = volumes_keeps_replicas(volume, disk);
     }
     free(places);
     free(members);
     free(names);
+    free(weights);
     return st;
 }
 
@@ -348,6 +362,7 @@ uint64_t volumes_loss_count(struct volumes *volumes)
         volume->lost =
             volume->lost || becomes_lost(volumes, volume, "", volume->down_since_ms, now);
     }
+    volumes->loss_count += volumes_zone_opened(volumes);
     uint64_t loss_count = volumes->loss_count;
     (void)pthread_rwlock_unlock(&volumes->lock);
     return loss_count;

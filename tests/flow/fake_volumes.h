@@ -116,6 +116,13 @@ bool volumes_keeps(struct volumes *volumes UNUSED, const char *place)
     return !volume_at(place)->discounted;
 }
 
+/* All volumes are in one zone. */
+bool volumes_can_spread(struct volumes *volumes UNUSED, const struct key *key UNUSED,
+                        const char *const *places UNUSED, size_t count UNUSED, size_t wanted UNUSED)
+{
+    return false;
+}
+
 uint64_t volumes_reach_stamp(struct volumes *volumes UNUSED)
 {
     uint64_t stamp = 1;

@@ -223,7 +223,8 @@ START_TEST(the_best_few_begin_the_order)
         struct placement_best best = {.limit = 1 + i % (VOLUMES + 2)};
         for (unsigned v = 0; v < VOLUMES; v++) {
             const char *name = names[(v * 4 + i) % VOLUMES];
-            ck_assert_int_eq(placement_offer(&best, &key, name, strlen(name)), ST_OK);
+            const struct placement_volume volume = {.name = name, .len = strlen(name)};
+            ck_assert_int_eq(placement_offer(&best, &key, &volume), ST_OK);
         }
         ck_assert_uint_eq(best.count, best.limit < VOLUMES ? best.limit : VOLUMES);
         for (size_t v = 0; v < best.count; v++) {

@@ -289,7 +289,8 @@ static enum status write_volumes(struct rebuild *rebuild)
     (void)inventory_volumes(rebuild->inventory, &volumes);
     for (size_t i = 0; i < volumes && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(rebuild->inventory, i);
-        st = newindex_add_volume(rebuild->index, volume->name, volume->address, volume->identity);
+        st = newindex_add_volume(rebuild->index, volume->name, volume->address, volume->identity,
+                                 &volume->zoning);
     }
     return st;
 }

@@ -17,6 +17,7 @@
 #include "common/base/options.h"
 #include "common/format/key.h"
 #include "common/format/placement.h"
+#include "common/format/zoning.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/terminal/arguments.h"
@@ -36,6 +37,8 @@ struct change {
     /* Does the command's work. On failure, it prints an error and returns false. */
     bool (*run)(struct change *change);
     char *master;
+    char *zone, *weight;              /* The options as given, or NULL. */
+    struct zoning zoning;             /* Their parsed form. */
     bool replace, lost, stops, waits; /* --replace, --lost, --stop and --wait. */
     unsigned patience_ms;
     struct client *client;
@@ -86,8 +89,18 @@ static bool post(struct change *change, const char *path, const char *doing)
  * identity. */
 static bool add_volume(struct change *change)
 {
-    return post(change, change->replace ? "/admin/add-volume?replace" : "/admin/add-volume",
-                "add the volume");
+    char path[ZONE_MAX + 128];
+    char weight[WEIGHT_TEXT];
+    char *end = stpcpy(path, "/admin/add-volume?");
+    if (change->replace)
+        end = stpcpy(end, "replace&");
+    if (change->zone) /* The characters of a zone's name need no escaping. */
+        end = stpcpy(stpcpy(stpcpy(end, "zone="), change->zoning.zone), "&");
+    if (change->weight)
+        end = stpcpy(stpcpy(stpcpy(end, "weight="), zoning_weight_text(&change->zoning, weight)),
+                     "&");
+    end[-1] = 0;
+    return post(change, path, "add the volume");
 }
 
 /* Removes the volume. The master returns 409 if records still refer to it. With ?lost, the master
@@ -218,11 +231,23 @@ static bool drain_volume(struct change *drain)
 
 /* --- The commands --- */
 
+/* Parses --zone or --weight, if it was given. Prints an error and returns false on failure. */
+static bool parse_zoning(struct change *change, const char *option, const char *text,
+                         const char *(*parse)(struct zoning *zoning, const char *text))
+{
+    const char *problem = text ? parse(&change->zoning, text) : NULL;
+    if (problem)
+        output_error("--%s: '%s' %s", option, options_redact(text), problem);
+    return !problem;
+}
+
 /* Runs one of the commands. The volume's name is validated before any request is sent. */
 static int run(void *arg, char *const *args, int count UNUSED)
 {
     struct change *change = arg;
-    if (!arguments_volume(args[0], change->name))
+    if (!arguments_volume(args[0], change->name) ||
+        !parse_zoning(change, "zone", change->zone, zoning_parse_zone) ||
+        !parse_zoning(change, "weight", change->weight, zoning_parse_weight))
         return EXIT_TROUBLE;
     change->client = client_new(change->master);
     if (!change->client)
@@ -239,11 +264,17 @@ int add_volume_run(int argc, char **argv)
         {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "address of the master"},
         {"replace", 0, OPTION_FLAG, &change.replace, 0, 0, NULL, NULL,
          "accept the server at this address, even if its identity changed"},
+        {"zone", 0, OPTION_TEXT, &change.zone, 0, 0, NULL, "NAME",
+         "volumes that can fail together, such as a host; '' for none"},
+        {"weight", 0, OPTION_TEXT, &change.weight, 0, 0, NULL, "WEIGHT",
+         "share of the data, as a number or a size such as 4T"},
     };
     const struct option_program program = {
         "larder add-volume", "[OPTION]... HOST:PORT[/PATH]",
         "Adds a volume server to the store. New objects are stored on it immediately; run\n"
         "'larder rebalance' to move existing ones.\n\n"
+        "--zone and --weight also change a volume that is already in the store, unless the volume\n"
+        "server has these options itself; see larder-placement(7).\n\n"
         "A volume whose disks were lost or swapped is 'foreign' in 'larder status' and is not\n"
         "used. With --replace, the master accepts it and copies back the replicas that it lacks.\n"
         "'larder repair --wait' waits for that to finish.\n"

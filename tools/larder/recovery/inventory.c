@@ -236,6 +236,14 @@ enum status inventory_add_known(struct inventory *inventory, const char *name, c
     return ST_OK;
 }
 
+void inventory_set_zoning(struct inventory *inventory, const char *name, const char *address,
+                          const struct json *object)
+{
+    struct inventory_volume *volume = find_volume(inventory, name, address);
+    if (volume)
+        zoning_read(&volume->zoning, object);
+}
+
 /* --- The master's list of volumes --- */
 
 /* Copies the details of a volume from the master's list. Older masters report only the name. */
@@ -250,6 +258,7 @@ static void copy_master_entry(struct inventory_volume *volume, const struct json
     volume->state = string_member(reported, "state");
     volume->expected_identity = string_member(reported, "id");
     volume->why = string_member(reported, "why");
+    zoning_read(&volume->zoning, reported);
     volume->added_ms = json_int(json_member(reported, "added"), 0);
 }
 
@@ -371,6 +380,9 @@ static enum status apply_health(struct probe *probe, const struct json *health)
         memcpy(volume->name, name, sizeof name);
     }
     volume->is_larder = true;
+    struct zoning own;
+    zoning_read(&own, health);
+    (void)zoning_merge(&volume->zoning, &own);
     const char *id = string_member(health, "id");
     if (strlen(id) == IDENTITY_SIZE && strspn(id, "0123456789abcdef") == IDENTITY_SIZE)
         memcpy(volume->identity, id, sizeof volume->identity);

@@ -18,9 +18,11 @@
 #include "common/base/durable.h"
 #include "common/base/status.h"
 #include "common/format/placement.h"
+#include "common/format/zoning.h"
 
 struct client;
 struct inventory;
+struct json;
 struct option_list;
 struct owner_list;
 struct epoch;
@@ -38,6 +40,9 @@ struct inventory_volume {
     char identity[IDENTITY_SIZE + 1];
     /* Set by inventory_probe() if the server is a larder-volume, and not a plain WebDAV server. */
     bool is_larder;
+    /* The zone and weight, from the master, the old index or the member list. inventory_probe()
+     * also applies the volume's own options. */
+    struct zoning zoning;
     const char *kind;  /* The kind of server, such as "larder". */
     const char *state; /* The state, such as "up". */
     const char *expected_identity;
@@ -63,6 +68,11 @@ void inventory_free(struct inventory *inventory);
  * remembered. A later inventory_probe() then fails, unless --without excludes the volume. */
 enum status inventory_add_known(struct inventory *inventory, const char *name,
                                 const char *address) MUST_CHECK;
+
+/* Sets the zone and weight of the volume that has this name or address, if the inventory lists it,
+ * from the JSON object that describes it in an index or a member list. */
+void inventory_set_zoning(struct inventory *inventory, const char *name, const char *address,
+                          const struct json *object);
 
 /* Prepares for the rebuild of one shard. inventory_probe() then ignores the masters of other
  * shards, which may keep running. */

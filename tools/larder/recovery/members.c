@@ -94,19 +94,22 @@ static void lists_free(struct lists *lists)
     http_fetcher_free(lists->fetcher);
 }
 
-/* Returns whether the inventory contains a member. A volume that has a new address is recognized by
- * the name that its own list gives as "self". */
-static bool is_present(const struct lists *lists, const struct json *member)
+/* Returns the inventory's entry for a member, or NULL. A volume that has a new address is
+ * recognized by the name that its own list gives as "self". Names take priority over addresses. */
+static const struct inventory_volume *find_member(const struct lists *lists,
+                                                  const struct json *member)
 {
     const char *name = string_member(member, "name");
+    const struct inventory_volume *found = NULL;
     for (size_t i = 0; i < lists->count; i++) {
         const struct inventory_volume *volume = inventory_volume(lists->inventory, i);
         if (strcmp(volume->name, name) == 0 ||
-            strcmp(string_member(lists->by_volume[i], "self"), name) == 0 ||
-            strcmp(volume->address, string_member(member, "address")) == 0)
-            return true;
+            strcmp(string_member(lists->by_volume[i], "self"), name) == 0)
+            return volume;
+        if (strcmp(volume->address, string_member(member, "address")) == 0)
+            found = volume;
     }
-    return false;
+    return found;
 }
 
 /* Returns true if `directory` and all its subdirectories could be listed and contain no files.
@@ -145,7 +148,10 @@ enum status members_require(struct inventory *inventory)
         const struct json *member = json_item(members, i);
         const char *name = string_member(member, "name"),
                    *address = string_member(member, "address");
-        if (!is_present(&lists, member) && !has_no_files(lists.fetcher, address, "", NULL, 0))
+        const struct inventory_volume *volume = find_member(&lists, member);
+        if (volume)
+            inventory_set_zoning(inventory, volume->name, volume->address, member);
+        else if (!has_no_files(lists.fetcher, address, "", NULL, 0))
             st = inventory_add_known(inventory, name, address);
     }
     lists_free(&lists);
@@ -202,8 +208,28 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
     return st;
 }
 
-/* Adds the members that the master lacks, and counts them in `*added`. If there are none, removes
- * the volumes that are no longer members. */
+/* Gives a volume the zone and weight that it has in the newest list, if they have changed since the
+ * index was saved. The master responds with 409 if the volume's own options take precedence. */
+static enum status restore_zoning(struct client *client, const struct lists *lists,
+                                  const struct json *member)
+{
+    const struct inventory_volume *volume = find_member(lists, member);
+    char path[ZONE_MAX + 128];
+    char weight[WEIGHT_TEXT];
+    struct zoning listed;
+    zoning_read(&listed, member);
+    if (!volume || zoning_equal(&listed, &volume->zoning))
+        return ST_OK;
+    (void)snprintf(path, sizeof path, "/admin/add-volume?zone=%s&weight=%s", listed.zone,
+                   zoning_weight_text(&listed, weight));
+    enum status st = client_post(client, path, volume->address);
+    if (!st && client_status(client) == 409)
+        return ST_OK;
+    return response_expect(client, st, 200, "restore the zone and weight of a volume");
+}
+
+/* Adds the members that the master lacks, and counts them in `*added`. If there are none, restores
+ * their zones and weights, and removes the volumes that are no longer members. */
 static enum status update_once(struct client *client, const struct option_list *without,
                                const char *store, size_t *added)
 {
@@ -215,10 +241,12 @@ static enum status update_once(struct client *client, const struct option_list *
     st = lists_read(&lists, inventory, store);
     const struct json *members = json_member(lists.newest, "volumes");
     for (size_t i = 0; i < json_count(members) && !st; i++)
-        if (!is_present(&lists, json_item(members, i))) {
+        if (!find_member(&lists, json_item(members, i))) {
             st = add_volume(client, string_member(json_item(members, i), "address"));
             ++*added;
         }
+    for (size_t i = 0; i < json_count(members) && !st && !*added; i++)
+        st = restore_zoning(client, &lists, json_item(members, i));
     if (!st && !*added)
         st = remove_unlisted(client, &lists);
     lists_free(&lists);

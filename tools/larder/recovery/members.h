@@ -13,12 +13,14 @@ struct inventory;
 struct option_list;
 
 /* Updates the volumes of a master whose index was restored. Adds the volumes that joined the store
- * after the backup, and removes those that left it. Prints an error on failure. */
+ * after the backup, and removes those that left it. Also updates their zones and weights. Prints an
+ * error on failure. */
 enum status members_update(struct client *client, const struct option_list *without) MUST_CHECK;
 
 /* Looks for volumes that are on the member list but not in the inventory. If there is one, a later
  * inventory_probe() fails, unless the user has excluded that volume with --without. A volume that
- * responds and holds no objects, such as a drained one, is not required. */
+ * responds and holds no objects, such as a drained one, is not required. The volumes in the
+ * inventory get their zones and weights from the list. */
 enum status members_require(struct inventory *inventory) MUST_CHECK;
 
 #endif

@@ -305,6 +305,7 @@ static enum status read_volumes(struct ldb_iter *iter, void *to)
         struct json *json = json_parse(value, len, NULL);
         const char *address = json_text(json_member(json, "address"));
         st = inventory_add_known(to, name, address ? address : name);
+        inventory_set_zoning(to, name, address ? address : name, json);
         json_free(json);
     }
     return st;
@@ -460,12 +461,13 @@ enum status newindex_add(struct newindex *index, const struct key *key, const st
 /* The JSON must match what master/volumes/volumes_facts.c reads. `added` is the time of this
  * rebuild. */
 enum status newindex_add_volume(struct newindex *index, const char *name, const char *address,
-                                const char *identity)
+                                const char *identity, const struct zoning *zoning)
 {
     struct buf value = BUF_INIT;
     buf_addf(&value, "{\"id\":\"%s\",\"added\":%llu", identity, (unsigned long long)index->now_ms);
     if (strcmp(address, name) != 0)
         buf_addf(&value, ",\"address\":\"%s\"", address);
+    zoning_describe(&value, zoning);
     buf_addc(&value, '}');
     enum status st = put(index, INDEX_VOLUME, name, strlen(name), &value);
     buf_free(&value);

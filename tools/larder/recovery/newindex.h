@@ -16,6 +16,7 @@ struct inventory;
 struct json;
 struct key;
 struct newindex;
+struct zoning;
 struct record;
 struct shard_map;
 struct epoch;
@@ -42,9 +43,9 @@ struct checkpoint_load *newindex_load(struct newindex *index);
  * once. */
 enum status newindex_add(struct newindex *index, const struct key *key,
                          const struct record *record) MUST_CHECK;
-/* Adds a volume with its name and address. `identity` is "" if the volume has none. */
+/* Adds a volume with its name, address and zoning. `identity` is "" if the volume has none. */
 enum status newindex_add_volume(struct newindex *index, const char *name, const char *address,
-                                const char *identity) MUST_CHECK;
+                                const char *identity, const struct zoning *zoning) MUST_CHECK;
 /* Records the store's ID ("" if unknown), and the epochs in which that store wrote to the volumes.
  * A master needs these epochs to take over the disks with the new index (common/format/owner.h). */
 enum status newindex_add_owners(struct newindex *index, const char *store,

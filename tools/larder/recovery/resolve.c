@@ -26,6 +26,7 @@
 struct resolver {
     struct resolve_options options;
     const char *const *volumes;
+    uint64_t *weights;
     size_t volume_count;
     /* The remaining members describe the current key. */
     struct place *ranked; /* The key's location on each volume, in placement order. */
@@ -50,7 +51,10 @@ struct resolver *resolver_new(const struct resolve_options *options)
     resolver->volumes = inventory_volumes(options->inventory, &resolver->volume_count);
     resolver->ranked = calloc(resolver->volume_count + 1, sizeof *resolver->ranked);
     resolver->ranks = calloc(resolver->volume_count + 1, sizeof *resolver->ranks);
-    if (resolver->ranked && resolver->ranks)
+    resolver->weights = calloc(resolver->volume_count + 1, sizeof *resolver->weights);
+    for (size_t i = 0; resolver->weights && i < resolver->volume_count; i++)
+        resolver->weights[i] = zoning_weight(&inventory_volume(options->inventory, i)->zoning);
+    if (resolver->ranked && resolver->ranks && resolver->weights)
         return resolver;
     resolver_free(resolver);
     return NULL;
@@ -62,14 +66,16 @@ void resolver_free(struct resolver *resolver)
         return;
     free(resolver->ranked);
     free(resolver->ranks);
+    free(resolver->weights);
     free(resolver);
 }
 
-/* Computes the key's placement order. */
+/* Computes the key's placement order. Zones affect which volumes are chosen, but not the order. */
 static enum status rank_volumes(struct resolver *resolver, const struct key *key)
 {
-    enum status st = placement_rank(key, resolver->volumes, resolver->volume_count,
-                                    resolver->options.subvolumes, resolver->ranked);
+    enum status st =
+        placement_rank_weighted(key, resolver->volumes, resolver->weights, resolver->volume_count,
+                                resolver->options.subvolumes, resolver->ranked);
     for (size_t i = 0; i < resolver->volume_count && !st; i++)
         resolver->ranks[resolver->ranked[i].volume] = i;
     return st;
