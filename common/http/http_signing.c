@@ -10,6 +10,8 @@
 #include "common/http/http_head.h"
 
 static struct http_signer *signers;
+static _Thread_local http_thread_signer *override;
+static _Thread_local void *override_arg;
 
 void http_signing_add(struct http_signer *signer)
 {
@@ -19,11 +21,17 @@ void http_signing_add(struct http_signer *signer)
     *link = signer;
 }
 
+void http_signing_override(http_thread_signer *sign, void *arg)
+{
+    override = sign;
+    override_arg = arg;
+}
+
 /* `head` holds the request line and the headers. If a larder server would refuse them, the request
  * is left unsigned. */
 void http_signing_apply(struct buf *head)
 {
-    if (!signers || !buf_ok(head) || head->len > HTTP_HEAD_MAX)
+    if ((!signers && !override) || !buf_ok(head) || head->len > HTTP_HEAD_MAX)
         return;
     char copy[HTTP_HEAD_MAX];
     struct http_head parsed;
@@ -33,7 +41,10 @@ void http_signing_apply(struct buf *head)
         http_head_parse(&parsed, copy, head->len))
         return;
     buf_truncate(head, head->len - 2);
-    for (const struct http_signer *signer = signers; signer; signer = signer->next)
-        signer->sign(head, &parsed);
+    if (override)
+        override(override_arg, head, &parsed);
+    else
+        for (const struct http_signer *signer = signers; signer; signer = signer->next)
+            signer->sign(head, &parsed);
     buf_adds(head, "\r\n");
 }
