@@ -14,7 +14,7 @@ MIB = 1 << 20
 
 
 def request(path, host="localhost"):
-    return f"GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n".encode()
+    return f"GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n".encode()
 
 
 class PagesTest(ClusterTest):
@@ -173,7 +173,7 @@ class StoreTest(ClusterTest):
         if not SANITIZED:
             self.assertLess(console.peak_memory(), 40 * MIB)
         c.master.kill()
-        self.assertLess(len(rest(readers[2])), len(value))
+        self.assertRaises(ConnectionResetError, rest, readers[2])
         console.stop()
 
     def test_credentials_and_tls(self):

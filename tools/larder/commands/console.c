@@ -4,6 +4,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -11,9 +12,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/http/http_listen.h"
+#include "common/base/file_watch.h"
+#include "common/base/log.h"
+#include "common/base/notify.h"
+#include "common/format/address.h"
+#include "common/http/http_tls.h"
+#include "tools/larder/api/client.h"
 #include "tools/larder/console/routes.h"
-#include "tools/larder/console/store.h"
+#include "tools/larder/console/visit.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -23,6 +29,11 @@ struct console_options {
     char *master;
     unsigned port;
     bool open;
+    bool login;
+    char *listen;
+    enum option_switch tls;
+    struct http_tls_files files;
+    struct file_watch certificate;
 };
 
 static bool is_set(const char *variable)
@@ -53,20 +64,68 @@ static void open_browser(char *url)
     (void)posix_spawnattr_destroy(&attributes);
 }
 
-static int serve(struct console *console, struct console_options *options)
+/* Reloads the certificate whenever its files change, until a signal arrives. */
+static void *renew_certificate(void *arg)
 {
-    char url[32];
-    struct web *web = web_new(&options->port, routes_respond, console);
-    if (!web) {
-        output_error(
-            "could not listen at 127.0.0.1:%u: %s; %s", options->port, strerror(errno),
-            errno == EADDRINUSE
-                ? "choose another port with --port, because another program listens on this one"
-            : errno == EADDRNOTAVAIL ? "the loopback interface is down; run 'ip link set lo up'"
-                                     : http_listen_advice(errno));
+    struct console_options *options = arg;
+    char why[HTTP_TLS_WHY_SIZE];
+    for (; !interrupt_seen(); interrupt_sleep(FILE_WATCH_POLL_MS)) {
+        if (!file_watch_is_due(&options->certificate))
+            continue;
+        file_watch_mark(&options->certificate);
+        if (!http_tls_load_certificate(&options->files, why))
+            output_error("%s. The old certificate stays in use", why);
+    }
+    return NULL;
+}
+
+/* Writes the URL of the console. If it listens on all addresses, the URL has the host's name. */
+static void format_url(char url[ADDRESS_URL_SIZE], const struct web_options *web, unsigned port)
+{
+    char name[ADDRESS_HOST_SIZE] = "";
+    bool everywhere = strcmp(web->listen, "0.0.0.0") == 0 || strcmp(web->listen, "::") == 0;
+    const char *host = everywhere && !gethostname(name, sizeof name - 1) ? name : web->listen;
+    char address[ADDRESS_HOST_SIZE + 16];
+    (void)address_format(address, sizeof address, host, port);
+    (void)snprintf(url, ADDRESS_URL_SIZE, "%s://%s/", web->tls ? "https" : "http", address);
+}
+
+static int run_server(struct web *web, struct console_options *options)
+{
+    pthread_t renewer;
+    int error =
+        options->files.cert ? pthread_create(&renewer, NULL, renew_certificate, options) : 0;
+    if (error) {
+        output_error("could not start a thread: %s", strerror(error));
         return EXIT_FAILED;
     }
-    (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/", options->port);
+    notify_manager("READY=1");
+    web_run(web);
+    if (options->files.cert)
+        (void)pthread_join(renewer, NULL);
+    return EXIT_OK;
+}
+
+static int serve(struct console *console, struct console_options *options, const char *listen)
+{
+    char url[ADDRESS_URL_SIZE];
+    const struct web_options settings = {
+        .listen = listen,
+        .port = options->port,
+        .tls = options->files.cert != NULL,
+        .any_host = options->login && (options->tls == OPTION_OFF || !web_is_loopback(listen)),
+        .handler = routes_respond,
+        .arg = console};
+    errno = 0;
+    struct web *web = web_new(&settings);
+    if (!web) {
+        output_error(
+            "could not listen at %s:%u%s", listen, options->port,
+            errno == EADDRINUSE ? ": the address is in use; choose another port with --port" : "");
+        return EXIT_FAILED;
+    }
+    console->port = web_port(web);
+    format_url(url, &settings, console->port);
     say("%s\n", url);
     bool printed = output_flush();
     if (isatty(STDOUT_FILENO)) {
@@ -74,29 +133,61 @@ static int serve(struct console *console, struct console_options *options)
         if (options->open && (is_set("DISPLAY") || is_set("WAYLAND_DISPLAY")))
             open_browser(url);
     }
-    if (printed)
-        web_run(web);
+    int result = printed ? run_server(web, options) : EXIT_FAILED;
     web_free(web);
-    return printed ? EXIT_OK : EXIT_FAILED;
+    return result;
+}
+
+/* Returns why the options cannot be used together, or NULL if they can. */
+static const char *find_conflict(const struct console_options *options, const char *listen)
+{
+    bool loopback = web_is_loopback(listen);
+    if (options->files.key && !options->files.cert)
+        return "--tls-key needs --tls-cert with the key's certificate";
+    if (options->tls == OPTION_ON && !options->files.cert)
+        return "--tls needs a certificate; add --tls-cert FILE";
+    if (options->tls == OPTION_OFF && options->files.cert)
+        return "--no-tls contradicts --tls-cert; leave out one of them";
+    if (!loopback && !options->login)
+        return "--listen beyond loopback would let other machines act with your permissions; add "
+               "--login";
+    if (!loopback && !options->files.cert && options->tls != OPTION_OFF)
+        return "--listen beyond loopback needs TLS to protect secret keys; add --tls-cert FILE and "
+               "--tls-key FILE, or --no-tls if a reverse proxy provides TLS";
+    return NULL;
 }
 
 static int run(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     struct console_options *options = arg;
     struct console console = {0};
-    unsigned char token[SHA256_SIZE];
-    if (getentropy(token, sizeof token)) {
-        output_error("could not get random bytes: %s", strerror(errno));
+    char why[HTTP_TLS_WHY_SIZE];
+    if (options->listen)
+        address_trim_host(options->listen);
+    const char *listen = options->listen && *options->listen ? options->listen : "127.0.0.1";
+    const char *conflict = find_conflict(options, listen);
+    options->certificate = (struct file_watch){.paths = {options->files.cert, options->files.key}};
+    file_watch_mark(&options->certificate);
+    if (conflict || (options->files.cert && !http_tls_load_certificate(&options->files, why))) {
+        output_error("%s", conflict ? conflict : why);
+        return EXIT_TROUBLE;
+    }
+    if (!login_random_token(console.token) ||
+        (options->login && !(console.logins = logins_new()))) {
+        output_error("could not start the console: %s", strerror(errno));
         return EXIT_FAILED;
     }
-    crypto_hex(token, console.token);
-    /* evhttp may write to a connection that the browser has closed. */
+    /* The HTTP server may write to a connection that the browser has closed. */
     (void)signal(SIGPIPE, SIG_IGN);
+    log_set_level(LOG_WARN);
+    client_raise_fd_limit();
     interrupt_watch();
-    if (!(console.store = store_new(options->master)))
-        return EXIT_TROUBLE;
-    int result = serve(&console, options);
-    store_free(console.store);
+    int result = EXIT_TROUBLE;
+    if ((console.store = store_new(options->master))) {
+        result = serve(&console, options, listen);
+        store_free(console.store);
+    }
+    logins_free(console.logins);
     return result;
 }
 
@@ -106,15 +197,25 @@ int console_run(int argc, char **argv)
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "address of the master"},
         {"port", 'p', OPTION_UNSIGNED, &settings.port, 0, 65535, NULL, "PORT",
-         "port on 127.0.0.1, or 0 for any free port (default: 3080)"},
+         "port to listen on, or 0 for any free port (default: 3080)"},
+        {"login", 0, OPTION_FLAG, &settings.login, 0, 0, NULL, NULL,
+         "ask each user for an access key, and act with its permissions"},
+        {"listen", 0, OPTION_TEXT, &settings.listen, 0, 0, NULL, "ADDRESS",
+         "address to listen on; others than loopback need --login (default: 127.0.0.1)"},
+        {"tls-cert", 0, OPTION_TEXT, &settings.files.cert, 0, 0, NULL, "FILE",
+         "TLS certificate with which to serve the console"},
+        {"tls-key", 0, OPTION_TEXT, &settings.files.key, 0, 0, NULL, "FILE",
+         "TLS private key (default: read from the certificate file)"},
+        {"tls", 0, OPTION_SWITCH, &settings.tls, 0, 0, NULL, NULL,
+         "require TLS (default beyond loopback; use --no-tls behind a reverse proxy)"},
         {"open", 0, OPTION_FLAG, &settings.open, 0, 0, NULL, NULL,
          "open a browser if run in a terminal with a display (default; disable with --no-open)"},
     };
     const struct option_program program = {
         "larder console", "[OPTION]...",
-        "Serves a web console on this machine and prints its URL. It shows the store's health,\n"
-        "starts repairs, scrubs and drains, and lets you browse and download objects.\n"
-        "While it runs, every user of this machine can use it with your credentials.\n"
+        "Serves a web console and prints its URL. It shows the store's health, starts repairs,\n"
+        "scrubs and drains, and lets you browse, upload, download and delete objects.\n"
+        "Without --login, every user of this machine can use it with your credentials.\n"
         "Exit status: 0 if interrupted, 1 if it cannot listen, 2 for a usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 0, run, &settings);

@@ -1,4 +1,4 @@
-/* This file embeds the console's style sheet, script and icon in the program. */
+/* This file embeds the console's style sheet, scripts and icon in the program. */
 /*
  * Defines `name` as the NUL-terminated contents of `file`. The assembler resolves the path from the
  * root of the source tree.
@@ -13,14 +13,16 @@
 
 EMBED("console_css", "console.css");
 EMBED("console_js", "console.js");
+EMBED("upload_js", "upload.js");
 EMBED("console_icon", "icon.svg");
-extern const char console_css[], console_js[], console_icon[];
+extern const char console_css[], console_js[], upload_js[], console_icon[];
 
 const struct asset *asset_find(const char *path)
 {
     static const struct asset assets[] = {
         {"/console.css", "text/css; charset=utf-8", console_css},
         {"/console.js", "text/javascript; charset=utf-8", console_js},
+        {"/upload.js", "text/javascript; charset=utf-8", upload_js},
         {"/icon.svg", "image/svg+xml", console_icon},
     };
     for (size_t i = 0; i < sizeof assets / sizeof *assets; i++)

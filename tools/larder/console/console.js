@@ -1,6 +1,8 @@
 // Keeps a console page up to date. The page is fetched again when a key changes, and also every few
 // seconds, because volumes send no events. Only the nodes that differ are replaced, which preserves
 // the focus, the scroll position, typed text and expanded details.
+import "/upload.js";
+
 const main = document.querySelector("main");
 const live = document.getElementById("live");
 const PAUSE_MS = 500, LATE_MS = 6000, GIVE_UP_MS = 60000, NOTICE_MS = 6000;
@@ -43,6 +45,7 @@ async function refresh() {
   try {
     const response = await fetch(location.href, {signal: AbortSignal.timeout(GIVE_UP_MS)});
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    if (page.getElementById("sign-in")) return location.reload();
     update(main, page.querySelector("main"));
     document.title = page.title;
     if (response.ok) showState("good", "live");
@@ -59,6 +62,7 @@ async function stayLive(every) {
   let events, due = performance.now() + every;
   const changed = () => { due = 0; };
   function listen() {
+    if (!main.querySelector("#figures, [data-watch]")) return; // The user may not list keys here.
     if (document.hidden || (events && events.readyState !== EventSource.CLOSED)) return;
     events = new EventSource("/events" + location.search);
     for (const name of ["open", "put", "overwrite", "delete", "unlink"])
@@ -81,7 +85,9 @@ async function stayLive(every) {
 
 const notice = document.getElementById("notice");
 if (notice) {
-  history.replaceState(null, "", "/");
+  const query = location.pathname === "/" ? "" : location.search.replace(/&done=\w*$/, "");
+  history.replaceState(null, "", location.pathname + query);
   setTimeout(() => notice.remove(), NOTICE_MS);
 }
+document.querySelector("#deleting form")?.submit();
 if (Number(main.dataset.refresh)) stayLive(Number(main.dataset.refresh));

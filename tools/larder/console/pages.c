@@ -1,5 +1,5 @@
 /*
- * This file renders the console's pages as HTML.
+ * This file renders the frame of the console's pages, the overview and the sign-in page.
  *
  * console.js fetches a page periodically and updates the elements that differ. It pairs old and new
  * elements by tag and id.
@@ -13,33 +13,61 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "common/format/key.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/store.h"
 
-static void begin(struct page *page, const char *title)
+static void begin_document(struct page *page, const char *title)
 {
-    static const char *const refresh_ms[] = {
-        [PAGE_ONCE] = "0", [PAGE_OVERVIEW] = "2000", [PAGE_KEYS] = "10000"};
     html(&page->out,
          "<!doctype html>\n<html lang=en><meta charset=utf-8>"
          "<meta name=viewport content='width=device-width,initial-scale=1'>"
          "<title>$t · larder</title><link rel=icon href=/icon.svg>"
          "<link rel=stylesheet href=/console.css><script type=module src=/console.js></script>\n"
-         "<header><b><img src=/icon.svg alt=''>larder</b><nav>"
-         "<a href='/' aria-current=$t>Overview</a> <a href=/keys aria-current=$t>Keys</a></nav>"
-         "<span id=live role=status></span></header>\n",
-         title, page->kind == PAGE_OVERVIEW ? "page" : "false",
+         "<header><b><img src=/icon.svg alt=''>larder</b>",
+         title);
+}
+
+void page_begin(struct page *page, const char *title)
+{
+    static const char *const refresh_ms[] = {
+        [PAGE_ONCE] = "0", [PAGE_OVERVIEW] = "2000", [PAGE_KEYS] = "10000"};
+    struct buf *out = &page->out;
+    begin_document(page, title);
+    html(out, "<nav>");
+    if (!page->keys_only)
+        html(out, "<a href='/' aria-current=$t>Overview</a> ",
+             page->kind == PAGE_OVERVIEW ? "page" : "false");
+    html(out, "<a href=/keys aria-current=$t>Keys</a></nav><span id=live role=status></span>",
          page->kind == PAGE_KEYS ? "page" : "false");
+    if (page->user)
+        html(out,
+             "<form id=user method=post action=/sign-out><input type=hidden name=token value=$t>"
+             "<span>$t</span> <button>Sign out</button></form>",
+             page->token, page->user);
+    html(out, "</header>\n");
     if (page->notice)
-        html(&page->out, "<p id=notice role=status>$t</p>", page->notice);
-    html(&page->out, "<main data-refresh=$t>", refresh_ms[page->kind]);
+        html(out, "<p id=notice role=status>$t</p>", page->notice);
+    html(out, "<main data-refresh=$t>", refresh_ms[page->kind]);
+}
+
+void page_sign_in(struct page *page, const char *problem)
+{
+    begin_document(page, "Sign in");
+    html(&page->out, "</header>\n<main data-refresh=0>"
+                     "<form id=sign-in class=panel method=post action=/sign-in><h1>Sign in</h1>");
+    if (problem)
+        html(&page->out, "<p class='problem bad' role=alert>$s</p>", problem);
+    html(&page->out,
+         "<label>Access key<input name=access-key autocomplete=username autocapitalize=none "
+         "spellcheck=false required autofocus></label>"
+         "<label>Secret key<input name=secret-key type=password autocomplete=current-password "
+         "required></label><button class='primary busy'>Sign in</button></form></main>\n");
 }
 
 static void begin_health(struct page *page, const char *tone, const char *title)
 {
-    begin(page, title);
+    page_begin(page, title);
     html(&page->out, "<section id=verdict class=$t><h1 aria-live=polite>$t</h1>", tone, title);
 }
 
@@ -235,9 +263,10 @@ static void add_drain(struct page *page, const char *name, struct drain_count co
     html(out, "</div>\n");
 }
 
-/* Appends the name, state and free space of a volume or disk. */
+/* Appends the name, zone, state and free space of a volume or disk. */
 static void add_state(struct buf *out, const char *name, const struct json *object)
 {
+    const char *zone = survey_text(object, "zone");
     const char *tone = "bad";
     if (survey_is(object, "up"))
         tone = "good";
@@ -245,8 +274,8 @@ static void add_state(struct buf *out, const char *name, const struct json *obje
         tone = "busy";
     else if (survey_is(object, "full") || survey_is(object, "read-only"))
         tone = "care";
-    html(out, "<b>$t</b> <span class='state $t'>$t</span> ", name, tone,
-         survey_text(object, "state"));
+    html(out, *zone ? "<b>$t <small class=zone>zone $t</small></b>" : "<b>$t</b>", name, zone);
+    html(out, " <span class='state $t'>$t</span> ", tone, survey_text(object, "state"));
     add_space(out, object);
 }
 
@@ -324,66 +353,4 @@ void page_overview(struct page *page, const struct survey *survey)
         html(out, "<p class=empty>The store has no volumes yet.</p>");
     html(out, "</div></section><footer>larder $t at $t</footer></main>\n",
          survey_text(survey->status, "version"), page->master);
-}
-
-/* --- The key browser --- */
-
-/* Decodes a percent-encoded key from a listing into key->bytes. Returns false unless the key starts
- * with `prefix`. */
-static bool read_key(const struct json *json, const char *prefix, struct key *key)
-{
-    const char *text = json_text(json);
-    long len = text ? key_decode(key->bytes, KEY_CAPACITY, text, strlen(text)) : 0;
-    key->bytes[len > 0 ? len : 0] = 0;
-    return strncmp(key->bytes, prefix, strlen(prefix)) == 0;
-}
-
-/* Appends a link for each folder in `prefix`. Returns the length of `prefix` through its last
- * slash. */
-static size_t add_folders(struct buf *out, const char *prefix)
-{
-    char folder[KEY_CAPACITY + 1];
-    size_t len = 0;
-    for (const char *slash; (slash = strchr(prefix + len, '/'));
-         len = (size_t)(slash + 1 - prefix)) {
-        (void)snprintf(folder, sizeof folder, "%.*s", (int)(slash + 1 - prefix), prefix);
-        html(out, "<a href='/keys?prefix=$u'>$t</a> ", folder, len ? folder + len : "All keys /");
-    }
-    return len;
-}
-
-void page_keys(struct page *page, const char *prefix, const struct json *list)
-{
-    struct buf *out = &page->out;
-    const struct json *folders = json_member(list, "folders"),
-                      *objects = json_member(list, "values");
-    struct key key;
-    begin(page, prefix);
-    html(out, "<section id=place><h1>");
-    size_t above = add_folders(out, prefix);
-    html(out,
-         "</h1><form action=/keys role=search><input name=prefix value='$t' "
-         "aria-label='Keys that begin with'> <button>Find</button></form></section>\n"
-         "<section id=keys class=card><table><thead><tr><th>Name<th>Size<th>Stored<tbody>",
-         prefix);
-    for (size_t i = 0; i < json_count(folders); i++)
-        if (read_key(json_item(folders, i), prefix, &key))
-            html(out,
-                 "<tr id='folder:$u'><td><a class=folder href='/keys?prefix=$u'>$t</a><td><td>\n",
-                 key.bytes, key.bytes, key.bytes + above);
-    for (size_t i = 0; i < json_count(objects); i++) {
-        const struct json *value = json_item(objects, i);
-        if (read_key(json_member(value, "key"), prefix, &key))
-            html(out, "<tr id='key:$u'><td><a href='/download?key=$u'>$t</a><td>$b<td>$d\n",
-                 key.bytes, key.bytes, key.bytes[above] ? key.bytes + above : key.bytes,
-                 json_unsigned(value, "size"), json_unsigned(value, "time"));
-    }
-    html(out, "</table>");
-    if (read_key(json_member(list, "next"), "/", &key))
-        html(out,
-             "<p class=empty><a rel=next href='/keys?prefix=$u&amp;start=$u'>Next page</a></p>",
-             prefix, key.bytes);
-    else if (!json_count(folders) && !json_count(objects))
-        html(out, "<p class=empty>No keys here. <code>larder put KEY FILE</code> stores one.</p>");
-    html(out, "</section><footer>$t</footer></main>\n", page->master);
 }

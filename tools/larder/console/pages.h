@@ -6,9 +6,8 @@
 #define LARDER_TOOLS_PAGES_H
 
 #include "common/base/buf.h"
-
-struct json;
-struct survey;
+#include "common/format/key.h"
+#include "tools/larder/console/store.h"
 
 struct page {
     struct buf out;
@@ -17,11 +16,45 @@ struct page {
     const char *master; /* The address of the master, for the footer. */
     const char *token;  /* The CSRF token to include in forms. */
     const char *notice; /* A confirmation of the last action, or NULL. */
+    const char *user;   /* The access key of the user who has signed in, or NULL. */
+    bool keys_only;     /* The user is not an admin, and cannot see the overview. */
 };
 
+/* Starts a page, up to and including the start tag of <main>. */
+void page_begin(struct page *page, const char *title);
+
 void page_overview(struct page *page, const struct survey *survey);
-/* Renders one page of a folder. `list` is the response to ?list&sizes&delimiter=/. */
-void page_keys(struct page *page, const char *prefix, const struct json *list);
 void page_error(struct page *page, const char *title, const char *text);
+/* `problem` says why the user is asked to sign in again, and may be NULL. */
+void page_sign_in(struct page *page, const char *problem);
+
+/* --- The pages about keys (key_pages.c) --- */
+
+/* One page of a folder. */
+struct folder {
+    const char *prefix, *start;
+    struct permissions may;
+    struct json *list;  /* The response to ?list&sizes&delimiter=/, or NULL if it is not allowed. */
+    struct buf buckets; /* The result of buckets_list(). */
+};
+
+void page_keys(struct page *page, const struct folder *folder);
+
+/* An object, a folder or a bucket that the user wants to delete. */
+struct deletion {
+    const char *key; /* The key, or the prefix of the folder. */
+    bool folder;
+    char bucket[KEY_BUCKET_MAX + 1]; /* If the folder is a bucket, its name. */
+    /* The objects that are in the folder or, during the deletion, that have been deleted. */
+    uint64_t objects, bytes;
+    bool more;                   /* The folder has more objects than that. */
+    const struct json *examples; /* The first objects of the folder, from a listing. */
+};
+
+/* Returns the length of the prefix of the folder that contains what is to be deleted. */
+size_t deletion_parent_length(const struct deletion *deletion);
+void page_confirm_delete(struct page *page, const struct deletion *deletion);
+/* Renders the progress of a folder's deletion, with a form that continues it. */
+void page_deleting(struct page *page, const struct deletion *deletion);
 
 #endif

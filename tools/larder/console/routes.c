@@ -6,6 +6,10 @@
  *   GET  /download?key=         sends an object as an attachment
  *   GET  /events?prefix=        forwards the master's ?watch stream
  *   POST /repair, /scrub, ...   performs an action and redirects to the overview
+ *   /upload, /delete, ...       change objects and buckets (edits.h)
+ *   POST /sign-in, /sign-out    begin and end a login (sign_in.h)
+ *
+ * Every request other than a GET, except for /sign-in, must carry the CSRF token of the page.
  *
  * The table `changes` lists the actions. Keys are passed in the query, because browsers would
  * resolve "." and ".." in a path.
@@ -21,14 +25,13 @@
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/console/assets.h"
-#include "tools/larder/console/pages.h"
-#include "tools/larder/console/store.h"
+#include "tools/larder/console/buckets.h"
+#include "tools/larder/console/edits.h"
+#include "tools/larder/console/sign_in.h"
+#include "tools/larder/console/visit.h"
 
 enum {
     PAGE_ENTRIES = 200,
-    /* The limit on concurrent downloads, and separately on concurrent watches. Each stream occupies
-     * a thread, so the limit keeps some threads free for pages. */
-    STREAMS_MAX = WEB_REQUESTS * 3 / 8,
     STALL_MS = 40 * 1000 /* The idle timeout of streams. A watch sends a heartbeat every 15 s. */
 };
 
@@ -46,75 +49,57 @@ static const struct change {
 };
 enum { CHANGES = sizeof changes / sizeof *changes };
 
-/* The state of one request from a browser. */
-struct visit {
-    struct console *console;
-    struct web_request *request;
-    struct session session;
-    struct page page;           /* The page to send, unless its output is empty. */
-    char key[KEY_CAPACITY + 1]; /* The requested key or prefix. */
-    struct buf path;            /* The path and query to request from the master. */
-    bool streaming;             /* The response headers have been sent. */
-};
+/* --- Pages --- */
 
-static void refuse(struct visit *visit, int status, const char *title, const char *text)
+/* Fetches one page of a folder. At the top level, it also fetches the buckets, because an empty
+ * bucket has no keys. Renders an error page and returns false on failure. */
+static bool read_folder(struct visit *visit, struct folder *folder)
 {
-    visit->request->status = status;
-    page_error(&visit->page, title, text);
-}
-
-/* Renders an error page that explains why the session's last request failed. */
-static void fail(struct visit *visit, const char *doing)
-{
-    struct buf text = BUF_INIT;
-    int status = visit->session.status;
-    const char *title = status ? "The request failed" : "The master does not respond";
-    buf_addf(&text, "Could not %s%s.", doing, buf_text(&visit->session.why));
-    if (status == 401 || status == 403) {
-        title = "The master denied access";
-        buf_adds(&text,
-                 " Run 'larder console --credentials FILE' with an access key that permits this.");
-    }
-    refuse(visit, status == 404 ? 404 : 502, title, buf_text(&text));
-    buf_free(&text);
-}
-
-/* Decodes a query or form parameter into `to`, which becomes "" if the parameter is absent. Returns
- * false if it is malformed, too long or contains a NUL. */
-static bool parameter(const struct visit *visit, const char *name, char *to, size_t max)
-{
-    const struct buf *form = &visit->request->form;
-    long len = key_query(buf_text(form), form->len, name, to, max);
-    if (len < 0)
-        *to = 0;
-    return len == -1 || (size_t)len == strlen(to);
-}
-
-/* Sets visit->key from the parameter `name`, and visit->path to the encoded key followed by
- * `query`. If the key is invalid, renders an error page and returns false. Keys under /admin/ are
- * invalid, because they would reach the master's admin routes. */
-static bool parse_key(struct visit *visit, const char *name, const char *query)
-{
-    char *key = visit->key;
-    bool good = parameter(visit, name, key, KEY_CAPACITY);
-    if (*key != '/') {
-        memmove(key + 1, key, strlen(key) + 1);
-        *key = '/';
-    }
-    key_encode(&visit->path, key, strlen(key));
-    buf_adds(&visit->path, query);
-    if (good && !key_is_admin(key, strlen(key)) && buf_ok(&visit->path))
+    struct session *session = &visit->session;
+    buf_addf(&visit->path, "&limit=%d&start=", PAGE_ENTRIES);
+    key_encode(&visit->path, folder->start, strlen(folder->start));
+    if (!(folder->list = store_json(session, visit->path.data)))
+        visit_fail(visit, "list the keys");
+    else if (!json_member(folder->list, "values"))
+        visit_refuse(visit, 502, "The master is too old",
+                     "It cannot list folders. Use 'larder ls'.");
+    else if (folder->may.known && !strchr(visit->key + 1, '/') &&
+             !buckets_list(session, visit->key + 1, &folder->buckets))
+        visit_fail(visit, "list the buckets");
+    else
         return true;
-    refuse(visit, 400, "Invalid key",
-           "A key must not exceed 1,024 bytes, contain a NUL, or begin with /admin/.");
     return false;
 }
 
-/* --- Pages --- */
+static void show_keys(struct visit *visit)
+{
+    char start[KEY_CAPACITY + 1], done[8];
+    struct folder folder = {.prefix = visit->key, .start = start};
+    if (!visit_parse_key(visit, "prefix", "?list&sizes&delimiter=/"))
+        return;
+    if (!visit_parameter(visit, "start", start, sizeof start))
+        *start = 0;
+    if (visit_parameter(visit, "done", done, sizeof done) && *done)
+        visit->page.notice = strcmp(done, "create") == 0 ? "The bucket was created." : "Deleted.";
+    visit->page.kind = PAGE_KEYS;
+    if (!store_permissions(&visit->session, visit->key, &folder.may)) {
+        visit_fail(visit, "list the keys");
+    } else if (!folder.may.list || read_folder(visit, &folder)) {
+        visit->page.master = *client_masters(visit->session.client);
+        page_keys(&visit->page, &folder);
+    }
+    permissions_free(&folder.may);
+    json_free(folder.list);
+    buf_free(&folder.buckets);
+}
 
 static void show_overview(struct visit *visit)
 {
     struct survey survey;
+    if (visit->page.keys_only) {
+        show_keys(visit);
+        return;
+    }
     visit->page.kind = PAGE_OVERVIEW;
     for (size_t i = 0; i < CHANGES; i++)
         if (strcmp(buf_text(&visit->request->form), changes[i].location + strlen("/?")) == 0)
@@ -123,29 +108,9 @@ static void show_overview(struct visit *visit)
         visit->page.master = *client_masters(visit->session.client);
         page_overview(&visit->page, &survey);
     } else {
-        fail(visit, "get the status");
+        visit_fail(visit, "get the status");
     }
     survey_free(&survey);
-}
-
-static void show_keys(struct visit *visit)
-{
-    char start[KEY_CAPACITY + 1];
-    if (!parse_key(visit, "prefix", "?list&sizes&delimiter=/"))
-        return;
-    visit->page.kind = PAGE_KEYS;
-    buf_addf(&visit->path, "&limit=%d&start=", PAGE_ENTRIES);
-    if (parameter(visit, "start", start, sizeof start))
-        key_encode(&visit->path, start, strlen(start));
-    struct json *list = store_json(&visit->session, visit->path.data);
-    visit->page.master = *client_masters(visit->session.client);
-    if (!list)
-        fail(visit, "list the keys");
-    else if (json_member(list, "values"))
-        page_keys(&visit->page, visit->key, list);
-    else
-        refuse(visit, 502, "The master is too old", "It cannot list folders. Use 'larder ls'.");
-    json_free(list);
 }
 
 /* --- Streams --- */
@@ -153,6 +118,10 @@ static void show_keys(struct visit *visit)
 static bool forward_chunk(void *arg, const char *data, size_t len)
 {
     struct visit *visit = arg;
+    struct logins *logins = visit->console->logins;
+    struct login login;
+    if (logins && !logins_find(logins, visit->login.id, loop_wall_ms(), &login))
+        return false; /* A stream ends with its login. */
     visit->streaming = client_status(visit->session.client) == 200;
     return !visit->streaming || web_send(visit->request, data, len);
 }
@@ -173,10 +142,11 @@ static void stream(struct visit *visit, atomic_uint *count, const char *header, 
         session->status = st ? 0 : client_status(session->client);
         if (!visit->streaming && session->status != 200) {
             client_why(session->client, st, &session->why);
-            fail(visit, doing);
+            visit_fail(visit, doing);
         }
     } else {
-        refuse(visit, 503, "Too many downloads or open pages", "Try again when one has ended.");
+        visit_refuse(visit, 503, "Too many downloads or open pages",
+                     "Try again when one has ended.");
     }
     atomic_fetch_sub(count, 1);
 }
@@ -189,11 +159,11 @@ static void download(struct visit *visit)
     struct web_request *request = visit->request;
     struct client *client = visit->session.client;
     struct buf condition = BUF_INIT;
-    if (!parse_key(visit, "key", "?relay"))
+    if (!visit_parse_key(visit, "key", "?relay"))
         return;
     if (!store_request(&visit->session, "HEAD", visit->path.data, NULL) ||
         !client_header(client, "Content-Length")) {
-        fail(visit, "read the object");
+        visit_fail(visit, "read the object");
         return;
     }
     const char *name = strrchr(visit->key, '/') + 1;
@@ -210,7 +180,7 @@ static void download(struct visit *visit)
 static void watch(struct visit *visit)
 {
     visit->request->type = "text/event-stream";
-    if (parse_key(visit, "prefix", "?watch"))
+    if (visit_parse_key(visit, "prefix", "?watch"))
         stream(visit, &visit->console->watches, NULL, "watch the keys");
 }
 
@@ -218,51 +188,88 @@ static void watch(struct visit *visit)
 
 static void apply_change(struct visit *visit, const struct change *change)
 {
-    char token[SHA256_HEX + 1] = "", volume[VOLUME_NAME_MAX + 1];
-    if (!parameter(visit, "token", token, sizeof token) ||
-        !crypto_equal(token, visit->console->token, SHA256_HEX) ||
-        !parameter(visit, "volume", volume, sizeof volume)) {
-        refuse(visit, 403, "Nothing was changed",
-               "The form is not from this run of the console. Open the overview and try again.");
-    } else if (change->master_path ? store_request(&visit->session, "POST", change->master_path,
-                                                   *volume ? volume : NULL)
-                                   : store_scrub(&visit->session)) {
-        visit->request->status = 303;
-        visit->request->location = change->location;
-    } else {
-        fail(visit, change->doing);
-    }
+    char volume[VOLUME_NAME_MAX + 1];
+    if (!visit_parameter(visit, "volume", volume, sizeof volume))
+        visit_refuse(visit, 400, "Nothing was changed", "The name of the volume is invalid.");
+    else if (change->master_path ? store_request(&visit->session, "POST", change->master_path,
+                                                 *volume ? volume : NULL)
+                                 : store_scrub(&visit->session))
+        visit_redirect(visit, change->location);
+    else
+        visit_fail(visit, change->doing);
 }
 
 /* --- Routing --- */
 
+static bool is_route(const struct visit *visit, enum http_method method, const char *path)
+{
+    return visit->request->method == method && strcmp(buf_text(&visit->request->path), path) == 0;
+}
+
 static void route(struct visit *visit)
 {
     static const struct {
+        enum http_method method;
         const char *path;
         void (*handle)(struct visit *visit);
-    } reads[] = {
-        {"/", show_overview}, {"/keys", show_keys}, {"/download", download}, {"/events", watch}};
-    const char *path = buf_text(&visit->request->path);
-    for (size_t i = 0; i < sizeof reads / sizeof *reads && !visit->request->post; i++)
-        if (strcmp(path, reads[i].path) == 0) {
-            reads[i].handle(visit);
+    } routes[] = {{HTTP_GET, "/", show_overview},
+                  {HTTP_GET, "/keys", show_keys},
+                  {HTTP_GET, "/download", download},
+                  {HTTP_GET, "/events", watch},
+                  {HTTP_GET, "/upload", edit_check_upload},
+                  {HTTP_PUT, "/upload", edit_upload},
+                  {HTTP_GET, "/delete", edit_confirm_delete},
+                  {HTTP_POST, "/delete", edit_delete},
+                  {HTTP_POST, "/create-bucket", edit_create_bucket}};
+    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++)
+        if (is_route(visit, routes[i].method, routes[i].path)) {
+            routes[i].handle(visit);
             return;
         }
-    for (size_t i = 0; i < CHANGES && visit->request->post; i++)
-        if (strcmp(path, changes[i].path) == 0) {
+    for (size_t i = 0; i < CHANGES; i++)
+        if (is_route(visit, HTTP_POST, changes[i].path)) {
             apply_change(visit, &changes[i]);
             return;
         }
-    refuse(visit, 404, "Page not found", "Use the links at the top of this page.");
+    visit_refuse(visit, 404, "Page not found", "Use the links at the top of this page.");
 }
 
-static void reply(struct web_request *request, const char *type, const char *text)
+/* A form has the CSRF token in a field, and an upload has it in a header. */
+static bool has_token(const struct visit *visit)
 {
-    buf_free(&request->disposition);
-    request->type = type;
-    request->length = (int64_t)strlen(text);
-    (void)web_send(request, text, (size_t)request->length);
+    char field[SHA256_HEX + 1];
+    const char *token = http_head_header(visit->request->head, "Larder-Token");
+    if (!token && visit_parameter(visit, "token", field, sizeof field))
+        token = field;
+    return token && strlen(token) == SHA256_HEX &&
+           crypto_equal(token, visit->page.token, SHA256_HEX);
+}
+
+/* Checks who sends the request, and then routes it. */
+static void admit(struct visit *visit)
+{
+    bool login = visit->console->logins != NULL;
+    if (login && is_route(visit, HTTP_POST, "/sign-in")) {
+        sign_in(visit);
+        return;
+    }
+    if (login && is_route(visit, HTTP_GET, "/sign-in")) {
+        visit_redirect(visit, "/");
+        return;
+    }
+    if (login && !sign_in_find(visit))
+        return;
+    if (visit->request->method != HTTP_GET && !has_token(visit))
+        visit_refuse(visit, 403, "Nothing was changed",
+                     "The page is from an earlier run of the console or an earlier sign-in. Reload "
+                     "it and try again.");
+    else if (login && is_route(visit, HTTP_POST, "/sign-out"))
+        sign_out(visit);
+    else if (!session_begin(visit->console->store, login ? &visit->login.key : NULL,
+                            &visit->session))
+        visit_fail(visit, "contact the master");
+    else if (!login || sign_in_confirm(visit))
+        route(visit);
 }
 
 void routes_respond(void *arg, struct web_request *request)
@@ -271,20 +278,16 @@ void routes_respond(void *arg, struct web_request *request)
     struct visit visit = {.console = console, .request = request, .page.token = console->token};
     const struct asset *asset = asset_find(buf_text(&request->path));
     if (asset) {
-        reply(request, asset->type, asset->text);
+        request->type = asset->type;
+        buf_adds(&request->body, asset->text);
         return;
     }
-    if (session_begin(console->store, &visit.session))
-        route(&visit);
-    else
-        fail(&visit, "contact the master");
+    admit(&visit);
     session_end(&visit.session);
-    if (!buf_ok(&visit.page.out)) {
-        request->status = 500;
-        reply(request, "text/plain", "The console is out of memory.\n");
-    } else if (visit.page.out.len) {
-        reply(request, "text/html; charset=utf-8", visit.page.out.data);
+    if (visit.page.out.len || !buf_ok(&visit.page.out)) {
+        buf_free(&request->disposition);
+        request->type = "text/html; charset=utf-8";
     }
-    buf_free(&visit.page.out);
+    request->body = visit.page.out;
     buf_free(&visit.path);
 }

@@ -13,12 +13,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/signature.h"
 #include "common/base/json.h"
 #include "common/base/pool.h"
 #include "common/format/key.h"
 #include "common/format/placement.h"
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
+#include "common/http/http_signing.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/interrupt.h"
 
@@ -36,7 +38,8 @@ struct drain {
     struct store *store;
     char volume[VOLUME_NAME_MAX + 1];
     struct drain_count count;
-    uint64_t due_ms; /* The time of the next count, or UINT64_MAX while one is in progress. */
+    uint64_t due_ms;     /* The time of the next count, or UINT64_MAX while one is in progress. */
+    struct user_key key; /* The key of the admin who caused the count, or empty without --login. */
     struct pool_job job;
     struct drain *next;
 };
@@ -50,6 +53,33 @@ struct store {
     struct drain *drains; /* One entry for each volume that has been seen draining. */
 };
 
+/* Signs with the struct user_key in `arg`. If `arg` is NULL, the request stays unsigned. */
+static void sign_as_user(void *arg, struct buf *lines, const struct http_head *head)
+{
+    const struct user_key *key = arg;
+    char target[HTTP_HEAD_MAX];
+    if (!key)
+        return;
+    (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
+                   (int)head->query_len, head->query);
+    signature_sign(lines, key->name, key->secret, head->method_name, http_head_header(head, "Host"),
+                   target, loop_wall_ms());
+}
+
+static void sign_for(const struct session *session)
+{
+    http_signing_override(session->key ? sign_as_user : NULL, session->key);
+}
+
+/* Creates the first client. Its probe of the master needs no signature, and belongs to no user. */
+static struct client *first_client(const char *masters)
+{
+    http_signing_override(sign_as_user, NULL);
+    struct client *client = client_new(masters);
+    http_signing_override(NULL, NULL);
+    return client;
+}
+
 struct store *store_new(const char *masters)
 {
     struct store *store = malloc(sizeof *store);
@@ -58,7 +88,7 @@ struct store *store_new(const char *masters)
     *store = (struct store){.masters = masters,
                             .counter = pool_new(1, 1),
                             .lock = PTHREAD_MUTEX_INITIALIZER,
-                            .idle = {client_new(masters)},
+                            .idle = {first_client(masters)},
                             .idle_count = 1};
     if (store->counter && store->idle[0])
         return store;
@@ -80,9 +110,10 @@ void store_free(struct store *store)
 
 /* --- Requests to the master --- */
 
-bool session_begin(struct store *store, struct session *session)
+bool session_begin(struct store *store, struct user_key *key, struct session *session)
 {
-    *session = (struct session){.store = store};
+    *session = (struct session){.store = store, .key = key};
+    sign_for(session);
     (void)pthread_mutex_lock(&store->lock);
     if (store->idle_count)
         session->client = store->idle[--store->idle_count];
@@ -95,6 +126,9 @@ bool session_begin(struct store *store, struct session *session)
 void session_end(struct session *session)
 {
     struct store *store = session->store;
+    if (!store)
+        return;
+    http_signing_override(NULL, NULL);
     (void)pthread_mutex_lock(&store->lock);
     if (session->client && store->idle_count < IDLE_MAX)
         store->idle[store->idle_count++] = session->client;
@@ -104,6 +138,16 @@ void session_end(struct session *session)
     buf_free(&session->why);
 }
 
+bool store_send(struct session *session, const struct http_call_spec *spec, const char *path)
+{
+    enum status st = interrupt_seen() ? ST_CLOSED : client_send(session->client, spec, path);
+    session->status = st ? 0 : client_status(session->client);
+    buf_clear(&session->why);
+    if (session->status / 100 != 2)
+        client_why(session->client, st, &session->why);
+    return session->status / 100 == 2;
+}
+
 bool store_request(struct session *session, const char *method, const char *path, const char *body)
 {
     const struct http_call_spec spec = {.method = method,
@@ -111,12 +155,7 @@ bool store_request(struct session *session, const char *method, const char *path
                                         .body_length = body ? (int64_t)strlen(body) : 0,
                                         .body = body,
                                         .timeout_ms = MASTER_MS};
-    enum status st = interrupt_seen() ? ST_CLOSED : client_send(session->client, &spec, path);
-    session->status = st ? 0 : client_status(session->client);
-    buf_clear(&session->why);
-    if (session->status / 100 != 2)
-        client_why(session->client, st, &session->why);
-    return session->status / 100 == 2;
+    return store_send(session, &spec, path);
 }
 
 struct json *store_json(struct session *session, const char *path)
@@ -128,6 +167,29 @@ struct json *store_json(struct session *session, const char *path)
         buf_adds(&session->why,
                  ": cannot parse the master's response; check that the versions match");
     return json;
+}
+
+bool store_permissions(struct session *session, const char *prefix, struct permissions *may)
+{
+    struct buf path = BUF_INIT;
+    buf_adds(&path, "/admin/account?prefix=");
+    key_encode(&path, prefix, strlen(prefix));
+    struct json *account = buf_ok(&path) ? store_json(session, path.data) : NULL;
+    buf_free(&path);
+    *may = (struct permissions){.known = account != NULL,
+                                .authenticated = *survey_text(account, "name"),
+                                .admin = json_bool(json_member(account, "admin"), true),
+                                .list = json_bool(json_member(account, "list"), true),
+                                .download = json_bool(json_member(account, "download"), true),
+                                .write = json_bool(json_member(account, "write"), true),
+                                .overwrite = json_bool(json_member(account, "overwrite"), true),
+                                .account = account};
+    return account || session->status / 100 == 4;
+}
+
+void permissions_free(struct permissions *may)
+{
+    json_free(may->account);
 }
 
 const char *survey_text(const struct json *object, const char *name)
@@ -150,9 +212,12 @@ static bool can_scrub(const struct json *volume)
 }
 
 /* Sends one /admin/scrub request to a volume server and returns the parsed response, or NULL.
- * Unlike volume_scrub(), it uses the short timeout `ms`. */
-static struct json *request_scrub(struct http_fetcher *fetcher, const struct json *volume,
-                                  const char *method, unsigned ms)
+ * Unlike volume_scrub(), it uses the short timeout `ms`.
+ *
+ * This is the only request that a user's session signs with the cluster secret. `volume` comes from
+ * the session's own request for /admin/volumes, so the master has just accepted it as an admin. */
+static struct json *request_scrub(const struct session *session, struct http_fetcher *fetcher,
+                                  const struct json *volume, const char *method, unsigned ms)
 {
     char url[VOLUME_NAME_MAX + 32];
     size_t len;
@@ -160,7 +225,10 @@ static struct json *request_scrub(struct http_fetcher *fetcher, const struct jso
                    survey_text(volume, "address"));
     const struct http_call_spec spec = {
         .method = method, .url = url, .name_timeout_ms = ms, .timeout_ms = ms};
-    if (interrupt_seen() || http_fetch(fetcher, &spec) || http_fetch_status(fetcher) != 200)
+    http_signing_override(NULL, NULL);
+    enum status st = interrupt_seen() ? ST_CLOSED : http_fetch(fetcher, &spec);
+    sign_for(session);
+    if (st || http_fetch_status(fetcher) != 200)
         return NULL;
     const char *body = http_fetch_body(fetcher, &len);
     return json_parse(body, len, NULL);
@@ -176,7 +244,7 @@ bool store_scrub(struct session *session)
         const struct json *volume = json_item(volumes, i);
         if (!can_scrub(volume))
             continue;
-        struct json *scrub = request_scrub(fetcher, volume, "POST", SCRUB_START_MS);
+        struct json *scrub = request_scrub(session, fetcher, volume, "POST", SCRUB_START_MS);
         const char *why = http_fetch_why(fetcher);
         if (!scrub)
             buf_addf(&session->why, "%s on %s: %s", session->why.len ? ";" : "",
@@ -200,8 +268,8 @@ static void count_keys(void *arg)
     uint64_t began = loop_now_ms();
     buf_adds(&path, "/admin/volume-keys?volume=");
     key_encode(&path, drain->volume, strlen(drain->volume));
-    if (session_begin(drain->store, &session) && buf_ok(&path) && !interrupt_seen() &&
-        !client_request(session.client, "GET", path.data))
+    if (session_begin(drain->store, *drain->key.name ? &drain->key : NULL, &session) &&
+        buf_ok(&path) && !interrupt_seen() && !client_request(session.client, "GET", path.data))
         json = client_json(session.client);
     session_end(&session);
     (void)pthread_mutex_lock(&drain->store->lock);
@@ -215,8 +283,9 @@ static void count_keys(void *arg)
 }
 
 /* Returns the latest key count of a draining volume, and starts the next count if it is due. */
-static struct drain_count poll_drain(struct store *store, const struct json *volume)
+static struct drain_count poll_drain(const struct session *session, const struct json *volume)
 {
+    struct store *store = session->store;
     struct drain_count count = {.left = -1};
     const char *name = survey_text(volume, "name");
     bool draining = survey_is(volume, "draining");
@@ -238,6 +307,8 @@ static struct drain_count poll_drain(struct store *store, const struct json *vol
         count = drain->count;
         if (drain->due_ms <= loop_now_ms()) {
             drain->due_ms = UINT64_MAX;
+            if (session->key)
+                drain->key = *session->key;
             pool_continue(store->counter, &drain->job);
         }
     }
@@ -274,9 +345,9 @@ bool store_survey(struct session *session, struct survey *survey)
     for (size_t i = 0; i < survey->count; i++) {
         struct survey_volume *entry = &survey->volumes[i];
         entry->volume = json_item(volumes, i);
-        entry->drain = poll_drain(session->store, entry->volume);
+        entry->drain = poll_drain(session, entry->volume);
         if (fetcher && can_scrub(entry->volume) && loop_now_ms() < until)
-            entry->scrub = request_scrub(fetcher, entry->volume, "GET", SCRUB_QUERY_MS);
+            entry->scrub = request_scrub(session, fetcher, entry->volume, "GET", SCRUB_QUERY_MS);
     }
     http_fetcher_free(fetcher);
     return true;

@@ -10,7 +10,15 @@
 
 #include "common/base/buf.h"
 
+struct http_call_spec;
 struct store;
+
+enum { USER_KEY_SIZE = 1024 };
+
+/* The access key of a user who has signed in. */
+struct user_key {
+    char name[USER_KEY_SIZE], secret[USER_KEY_SIZE];
+};
 
 /* Creates a struct store, which holds the console's clients. `masters` is passed to client_new()
  * and must outlive the struct. Returns NULL if memory runs out, or after printing an error if
@@ -22,21 +30,44 @@ void store_free(struct store *store);
 struct session {
     struct store *store;
     struct client *client;
+    struct user_key *key;
     int status;     /* The HTTP status, or 0 if there was no response. */
     struct buf why; /* The reason for a failure, worded to follow "Could not …". */
 };
 
-/* Starts a session. The caller must call session_end() even if this returns false. */
-bool session_begin(struct store *store, struct session *session) MUST_CHECK;
+/* Starts a session. Until it ends, this thread signs its requests to masters only with `key`. If
+ * `key` is NULL, it uses the credentials of the process. The caller must call session_end() even if
+ * this returns false. */
+bool session_begin(struct store *store, struct user_key *key, struct session *session) MUST_CHECK;
+/* Ends a session. It also accepts a zeroed session that has not begun. */
 void session_end(struct session *session);
 
 /* Sends a request to the master, and returns true if the status is 2xx. `body` may be NULL. */
 bool store_request(struct session *session, const char *method, const char *path, const char *body);
+/* Like store_request(), but the method, headers, body and timeouts come from `spec`. */
+bool store_send(struct session *session, const struct http_call_spec *spec, const char *path);
 /* Sends a GET and returns the parsed response, or NULL on failure. Free it with json_free(). */
 struct json *store_json(struct session *session, const char *path) MUST_CHECK;
 /* Starts a scrub on each available volume server, and the master's audit, which compares the index
  * with the files on the volumes. Returns false if any of them failed to start. */
 bool store_scrub(struct session *session) MUST_CHECK;
+
+/* What the session may do with the keys that start with some prefix. It only shapes the pages,
+ * because the master checks every request itself. */
+struct permissions {
+    /* If the master is too old to say, or refuses the credentials, `known` and `authenticated` are
+     * false and everything else is true. */
+    bool known;
+    bool authenticated; /* The master has verified the access key. */
+    bool admin, list, download, write;
+    bool overwrite;       /* The master lets a PUT replace an object. */
+    struct json *account; /* The response to /admin/account, or NULL. */
+};
+
+/* Fills in `may`. The caller must call permissions_free() even if this returns false. */
+bool store_permissions(struct session *session, const char *prefix,
+                       struct permissions *may) MUST_CHECK;
+void permissions_free(struct permissions *may);
 
 struct drain_count {
     int64_t left; /* The number of keys on the volume, or -1 if unknown. */

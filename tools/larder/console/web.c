@@ -1,312 +1,418 @@
 /*
- * This file implements the console's HTTP server with libevent's evhttp. An exchange is one request
- * and its response.
+ * This file implements the console's HTTP server on top of common/http, because evhttp cannot
+ * stream an upload. An exchange is one request and its response.
  *
- * evhttp is used only on the event loop, while handlers run on a thread pool. A handler posts each
- * piece of its response to the loop, and sleeps until the piece is written or the connection
- * closes. Thus only one piece per request is in memory, and the two threads never use a piece at
- * the same time.
- *
- * Each connection carries one request and is then closed. If a response is shorter than its
- * Content-Length, the browser therefore sees the connection close, and does not wait for the rest.
+ * The HTTP server is used only on the event loop, while handlers run on a thread pool. To send or
+ * receive a piece of a body, a handler posts a message to the loop and sleeps until the loop has
+ * moved the piece. Thus only one piece per request is in memory, and the two threads never use a
+ * piece at the same time.
  */
 #include "tools/larder/console/web.h"
 
-#include <errno.h>
-#include <event2/buffer.h>
-#include <event2/bufferevent.h>
-#include <event2/http.h>
-#include <inttypes.h>
-#include <netinet/in.h>
+#include <arpa/inet.h>
 #include <semaphore.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 
 #include "common/base/loop.h"
 #include "common/base/pool.h"
+#include "common/format/address.h"
+#include "common/http/http_server.h"
 #include "tools/larder/terminal/interrupt.h"
 
 enum {
-    /* The limit is high because browsers also send the cookies of all other servers on
-     * localhost. */
-    HEADERS_MAX = 64 * 1024,
-    BODY_MAX = 4096,
-    REQUEST_TIMEOUT_S = 10,
-    WRITE_TIMEOUT_S = 120,
+    CONNECTIONS_MAX = 512,
+    FORM_MAX = 8192,
+    FORM_PAUSE_MS = 10 * 1000,
+    STREAM_PAUSE_MS = 120 * 1000,
     SIGNAL_MS = 100
 };
 
+struct exchange {
+    /* This must be first, because web_send() and web_receive() cast it to the exchange. */
+    struct web_request request;
+    struct web *web;
+    struct http_request *req;
+    struct pool_job job;
+    LIST_ENTRY(exchange) entry;
+    bool begun;     /* The response headers have been sent. */
+    int64_t sent;   /* The number of bytes of a streamed response so far. */
+    bool receiving; /* The body of a PUT is being read. */
+    bool received;  /* That body has ended, with `received_status`. */
+    enum status received_status;
+    /* The piece that the handler waits for. Only the event loop uses `waiting`. It sets `result`
+     * and posts `done` to wake the handler. */
+    enum { FOR_NOTHING, FOR_SENDING, FOR_RECEIVING } waiting;
+    const char *from;
+    char *to;
+    size_t len;
+    long result;
+    sem_t done;
+};
+
 struct web {
+    struct web_options options;
     struct loop *loop;
     struct loop_timer *timer;
     struct pool *pool;
-    struct evhttp *http; /* The server, or NULL after a signal has stopped it. */
-    struct evbuffer *piece;
-    web_handler *handler;
-    void *arg;
-    unsigned exchanges;
+    struct http_server *server;
+    bool stopping;
+    unsigned handlers; /* The number of handlers that are queued or running. */
+    LIST_HEAD(, exchange) exchanges;
 };
 
-struct exchange {
-    /* This must be first, because web_send() casts it to the exchange. */
-    struct web_request request;
-    struct web *web;
-    struct evhttp_request *req; /* The evhttp request, or NULL if the connection has closed. */
-    struct pool_job job;
-    bool begun;   /* The response headers have been sent. */
-    bool writing; /* evhttp is writing a piece. Only the event loop uses this flag. */
-    /* The piece being sent. The loop sets `sent` and posts `done_sem` to wake the handler. */
-    const char *data;
-    size_t len;
-    bool sent;
-    sem_t done_sem;
-};
+/* --- Moving pieces between a handler and the event loop --- */
 
-/* --- Responses --- */
-
-static void add_header(struct evhttp_request *req, const char *name, const char *value)
+static long wait_for_loop(struct exchange *exchange, void (*move)(void *arg))
 {
-    if (value)
-        (void)evhttp_add_header(evhttp_request_get_output_headers(req), name, value);
+    struct loop_message message = {.fn = move, .arg = exchange};
+    loop_post(exchange->web->loop, &message);
+    while (sem_wait(&exchange->done))
+        continue;
+    return exchange->result;
 }
 
-static void begin_response(struct exchange *exchange)
+static void wake_handler(struct exchange *exchange, long result)
+{
+    exchange->waiting = FOR_NOTHING;
+    exchange->result = result;
+    (void)sem_post(&exchange->done);
+}
+
+static void add_headers(struct exchange *exchange)
 {
     const struct web_request *request = &exchange->request;
-    char length[24];
-    if (exchange->begun)
-        return;
+    const char *const headers[][2] = {{"Content-Type", request->type},
+                                      {"Content-Disposition", request->disposition.data},
+                                      {"Location", request->location.data},
+                                      {"Set-Cookie", request->cookie.data}};
+    for (size_t i = 0; i < sizeof headers / sizeof *headers; i++)
+        if (headers[i][1])
+            http_reply_header(exchange->req, headers[i][0], headers[i][1]);
+}
+
+static void begin_stream(struct exchange *exchange)
+{
+    const struct web_request *request = &exchange->request;
     exchange->begun = true;
-    (void)snprintf(length, sizeof length, "%" PRId64, request->length);
-    add_header(exchange->req, "Content-Length", request->length < 0 ? NULL : length);
-    add_header(exchange->req, "Content-Type", request->type);
-    add_header(exchange->req, "Content-Disposition", request->disposition.data);
-    add_header(exchange->req, "Location", request->location);
-    evhttp_send_reply_start(exchange->req, request->status, NULL);
+    add_headers(exchange);
+    if (request->length < 0)
+        http_reply_start(exchange->req, request->status);
+    else
+        http_reply_start_length(exchange->req, request->status, (uint64_t)request->length);
 }
 
-static void end_piece(struct exchange *exchange, bool sent)
-{
-    exchange->writing = false;
-    exchange->sent = sent;
-    (void)sem_post(&exchange->done_sem);
-}
-
-static void piece_written(struct evhttp_connection *connection UNUSED, void *arg)
+static void piece_sent(void *arg, bool alive)
 {
     struct exchange *exchange = arg;
-    if (exchange->writing)
-        end_piece(exchange, true);
+    if (exchange->waiting == FOR_SENDING)
+        wake_handler(exchange, alive ? 0 : -1);
 }
 
-static void write_piece(void *arg)
+static void send_piece(void *arg)
 {
     struct exchange *exchange = arg;
-    struct evbuffer *piece = exchange->web->piece;
-    if (!exchange->req || evhttp_request_get_command(exchange->req) == EVHTTP_REQ_HEAD ||
-        evbuffer_add(piece, exchange->data, exchange->len)) {
-        end_piece(exchange, false);
+    int64_t length = exchange->request.length;
+    if (!exchange->begun)
+        begin_stream(exchange);
+    if (exchange->web->stopping || exchange->request.head->method == HTTP_HEAD ||
+        (length >= 0 && (int64_t)exchange->len > length - exchange->sent)) {
+        wake_handler(exchange, -1);
         return;
     }
-    begin_response(exchange);
-    exchange->writing = true;
-    evhttp_send_reply_chunk_with_cb(exchange->req, piece, piece_written, exchange);
+    exchange->waiting = FOR_SENDING;
+    exchange->sent += (int64_t)exchange->len;
+    http_reply_piece(exchange->req, exchange->from, exchange->len, piece_sent, exchange);
 }
 
 bool web_send(struct web_request *request, const char *data, size_t len)
 {
     struct exchange *exchange = (struct exchange *)request;
-    struct loop_message message = {.fn = write_piece, .arg = exchange};
-    if (!len)
-        return true;
-    exchange->data = data;
+    exchange->from = data;
     exchange->len = len;
-    loop_post(exchange->web->loop, &message);
-    while (sem_wait(&exchange->done_sem))
-        continue;
-    return exchange->sent;
+    return !len || wait_for_loop(exchange, send_piece) == 0;
 }
 
-/* Handles a closed connection. If evhttp has detached the request from the connection, this
- * function must free the request. */
-static void closed(struct evhttp_connection *connection UNUSED, void *arg)
+static size_t upload_arrived(void *arg, const char *data, size_t len)
 {
     struct exchange *exchange = arg;
-    if (!evhttp_request_get_connection(exchange->req))
-        evhttp_request_free(exchange->req);
-    exchange->req = NULL;
-    if (exchange->writing)
-        end_piece(exchange, false);
+    if (exchange->waiting != FOR_RECEIVING || !len)
+        return 0;
+    len = len < exchange->len ? len : exchange->len;
+    memcpy(exchange->to, data, len);
+    wake_handler(exchange, (long)len);
+    return len;
 }
 
-/* --- Requests --- */
+static void upload_ended(void *arg, enum status st)
+{
+    struct exchange *exchange = arg;
+    exchange->received = true;
+    exchange->received_status = st;
+    if (exchange->waiting == FOR_RECEIVING)
+        wake_handler(exchange, st ? -1 : 0);
+}
+
+static void receive_piece(void *arg)
+{
+    static const struct http_body_sink sink = {upload_arrived, upload_ended};
+    struct exchange *exchange = arg;
+    exchange->waiting = FOR_RECEIVING;
+    if (exchange->web->stopping) {
+        wake_handler(exchange, -1);
+    } else if (exchange->received) {
+        wake_handler(exchange, exchange->received_status ? -1 : 0);
+    } else if (exchange->receiving) {
+        http_request_resume_body(exchange->req);
+    } else {
+        exchange->receiving = true;
+        http_request_allow_pause(exchange->req, STREAM_PAUSE_MS);
+        http_request_read_body(exchange->req, &sink, exchange);
+    }
+}
+
+long web_receive(struct web_request *request, char *to, size_t max)
+{
+    struct exchange *exchange = (struct exchange *)request;
+    exchange->to = to;
+    exchange->len = max;
+    return wait_for_loop(exchange, receive_piece);
+}
+
+/* --- Running a handler --- */
+
+static void exchange_free(struct exchange *exchange)
+{
+    struct web_request *request = &exchange->request;
+    LIST_REMOVE(exchange, entry);
+    buf_free(&request->path);
+    buf_free(&request->form);
+    buf_free(&request->location);
+    buf_free(&request->disposition);
+    buf_free(&request->cookie);
+    buf_free(&request->body);
+    (void)sem_destroy(&exchange->done);
+    free(exchange);
+}
 
 static void handle(void *arg)
 {
     struct exchange *exchange = arg;
-    exchange->web->handler(exchange->web->arg, &exchange->request);
+    const struct web_options *options = &exchange->web->options;
+    options->handler(options->arg, &exchange->request);
 }
 
+/* Ends the response. If a stream is shorter than its Content-Length, the connection is reset, so
+ * that the browser does not keep a truncated download. */
 static void handled(void *arg)
 {
     struct exchange *exchange = arg;
-    if (exchange->req) {
-        evhttp_connection_set_closecb(evhttp_request_get_connection(exchange->req), NULL, NULL);
-        begin_response(exchange);
-        evhttp_send_reply_end(exchange->req);
+    const struct web_request *request = &exchange->request;
+    if (exchange->begun) {
+        http_reply_end(exchange->req, request->head->method == HTTP_HEAD || request->length < 0 ||
+                                          exchange->sent == request->length);
+    } else if (buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie)) {
+        add_headers(exchange);
+        http_reply(exchange->req, request->status, buf_text(&request->body), request->body.len);
+    } else {
+        http_reply_status(exchange->req, ST_NO_MEMORY, NULL);
     }
-    exchange->web->exchanges--;
-    buf_free(&exchange->request.path);
-    buf_free(&exchange->request.form);
-    buf_free(&exchange->request.disposition);
-    (void)sem_destroy(&exchange->done_sem);
-    free(exchange);
+    exchange->web->handlers--;
+    exchange_free(exchange);
 }
 
-static const char *header(struct evhttp_request *req, const char *name)
+/* The queue is bounded by the number of connections. */
+static void start_handler(struct exchange *exchange)
 {
-    const char *value = evhttp_find_header(evhttp_request_get_input_headers(req), name);
+    struct web *web = exchange->web;
+    if (web->stopping || !buf_ok(&exchange->request.path) || !buf_ok(&exchange->request.form)) {
+        http_reply_status(exchange->req, ST_BUSY, "The console cannot handle requests right now.");
+        exchange_free(exchange);
+        return;
+    }
+    web->handlers++;
+    pool_continue(web->pool, &exchange->job);
+}
+
+static void form_ended(void *arg, enum status st)
+{
+    struct exchange *exchange = arg;
+    if (st) {
+        http_reply_status(exchange->req, st, NULL);
+        exchange_free(exchange);
+    } else {
+        start_handler(exchange);
+    }
+}
+
+static size_t form_arrived(void *arg, const char *data, size_t len)
+{
+    struct exchange *exchange = arg;
+    if (exchange->request.form.len + len > FORM_MAX) {
+        http_reply_status(exchange->req, ST_TOO_LARGE, "The form is larger than 8 KiB.");
+        exchange_free(exchange);
+    } else {
+        buf_add(&exchange->request.form, data, len);
+    }
+    return len;
+}
+
+/* --- Accepting requests --- */
+
+static const char *header(const struct http_request *req, const char *name)
+{
+    const char *value = http_request_header(req, name);
     return value ? value : "";
 }
 
-/* Returns true if a Host header names the loopback address. Any other name could be a DNS rebinding
- * attack. The port is ignored, because a tunnel may use a different one. */
-static bool is_loopback(const char *host)
+bool web_is_loopback(const char *host)
 {
-    static const char *const names[] = {"127.0.0.1", "localhost", "[::1]"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        size_t len = strlen(names[i]);
-        if (strncasecmp(host, names[i], len) != 0)
-            continue;
-        len += host[len] == '.';
-        if (!host[len] || host[len] == ':')
-            return true;
-    }
-    return false;
+    struct address address;
+    struct in_addr ipv4;
+    if (strcmp(host, "::1") == 0)
+        return true;
+    if (address_parse(&address, host, strlen(host), 0))
+        return false;
+    const char *name = address.host;
+    return strcasecmp(name, "localhost") == 0 || strcasecmp(name, "localhost.") == 0 ||
+           strcmp(name, "::1") == 0 ||
+           (inet_pton(AF_INET, name, &ipv4) == 1 && ntohl(ipv4.s_addr) >> 24 == IN_LOOPBACKNET);
+}
+
+/* Returns whether the Origin header, if there is one, names this server. If the server does not use
+ * TLS itself, a reverse proxy in front of it may. */
+static bool has_own_origin(const struct web *web, const struct http_request *req)
+{
+    const char *origin = header(req, "Origin"), *host = header(req, "Host");
+    if (strncmp(origin, "https://", 8) == 0)
+        return (web->options.tls || web->options.any_host) && strcasecmp(origin + 8, host) == 0;
+    return !*origin || (!web->options.tls && strncmp(origin, "http://", 7) == 0 &&
+                        strcasecmp(origin + 7, host) == 0);
 }
 
 /* Returns true if a request must be refused because it may come from another site. Other sites may
- * only link to "/". */
-static bool is_foreign(struct evhttp_request *req)
+ * only link to "/". Another port of the same host counts as another site, because the store serves
+ * its users' pages there. A host name other than loopback's could be a DNS rebinding attack. Its
+ * port is ignored, because a tunnel may use a different one. */
+static bool is_foreign(const struct web *web, const struct http_request *req)
 {
-    const char *host = header(req, "Host");
-    const char *origin = header(req, "Origin");
+    const struct http_head *head = http_request_head(req);
     const char *site = header(req, "Sec-Fetch-Site");
-    if (!is_loopback(host) ||
-        (*origin && (strncmp(origin, "http://", 7) != 0 || strcasecmp(origin + 7, host) != 0)))
+    if ((!web->options.any_host && !web_is_loopback(header(req, "Host"))) ||
+        !has_own_origin(web, req))
         return true;
     if (!*site || strcmp(site, "none") == 0 || strcmp(site, "same-origin") == 0)
         return false;
-    return strcmp(header(req, "Sec-Fetch-Dest"), "document") != 0 ||
-           strcmp(evhttp_request_get_uri(req), "/") != 0;
+    return strcmp(header(req, "Sec-Fetch-Dest"), "document") != 0 || head->path_len != 1 ||
+           head->query_len;
 }
 
-static void refuse(struct evhttp_request *req, int status, const char *text)
+static void begin_exchange(struct web *web, struct http_request *req, enum http_method method)
 {
-    add_header(req, "Content-Type", "text/plain");
-    (void)evbuffer_add(evhttp_request_get_output_buffer(req), text, strlen(text));
-    evhttp_send_reply(req, status, NULL, NULL);
-}
-
-static void copy_request(struct web_request *request, struct evhttp_request *req)
-{
-    const char *uri = evhttp_request_get_uri(req);
-    size_t len = strcspn(uri, "?");
-    struct evbuffer *body = evhttp_request_get_input_buffer(req);
-    request->post = evhttp_request_get_command(req) == EVHTTP_REQ_POST;
-    buf_add(&request->path, uri, len);
-    if (request->post && buf_extend(&request->form, evbuffer_get_length(body)))
-        (void)evbuffer_remove(body, request->form.data, request->form.len);
-    else if (!request->post && uri[len])
-        buf_adds(&request->form, uri + len + 1);
-}
-
-static void arrived(struct evhttp_request *req, void *arg)
-{
-    struct web *web = arg;
-    add_header(req, "Connection", "close");
-    add_header(req, "Cache-Control", "no-store");
-    add_header(req, "X-Content-Type-Options", "nosniff");
-    add_header(req, "Cross-Origin-Resource-Policy", "same-origin");
-    add_header(req, "Content-Security-Policy",
-               "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
-               "connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'");
-    if (is_foreign(req)) {
-        refuse(req, 403,
-               "This request came from another site or used another host name. Open the address "
-               "that 'larder console' printed.\n");
-        return;
-    }
-    struct exchange *exchange = web->exchanges < WEB_REQUESTS ? malloc(sizeof *exchange) : NULL;
+    static const struct http_body_sink form = {form_arrived, form_ended};
+    const struct http_head *head = http_request_head(req);
+    struct exchange *exchange = malloc(sizeof *exchange);
     if (!exchange) {
-        refuse(req, 503, "The console has too many requests. Try again in a moment.\n");
+        http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
     *exchange = (struct exchange){
-        .request = {.status = 200, .length = -1},
+        .request = {.head = head,
+                    .method = method,
+                    .upload_length = http_request_body_length(req),
+                    .secure = web->options.tls || !strncmp(header(req, "Origin"), "https://", 8),
+                    .status = 200,
+                    .length = -1},
         .web = web,
         .req = req,
         .job = {.run = handle, .done = handled, .arg = exchange, .loop = web->loop}};
-    (void)sem_init(&exchange->done_sem, 0, 0);
-    copy_request(&exchange->request, req);
-    struct evhttp_connection *connection = evhttp_request_get_connection(req);
-    evhttp_connection_set_closecb(connection, closed, exchange);
-    (void)bufferevent_set_timeouts(evhttp_connection_get_bufferevent(connection), NULL,
-                                   &(struct timeval){.tv_sec = WRITE_TIMEOUT_S});
-    web->exchanges++;
-    pool_continue(web->pool, &exchange->job);
+    (void)sem_init(&exchange->done, 0, 0);
+    LIST_INSERT_HEAD(&web->exchanges, exchange, entry);
+    buf_add(&exchange->request.path, head->path, head->path_len);
+    buf_add(&exchange->request.form, head->query, head->query_len);
+    if (method == HTTP_POST) {
+        buf_addc(&exchange->request.form, '&');
+        http_request_read_body(req, &form, exchange);
+    } else {
+        start_handler(exchange);
+    }
+}
+
+static void arrived(struct http_request *req, void *arg)
+{
+    struct web *web = arg;
+    enum http_method method = http_request_method(req);
+    method = method == HTTP_HEAD ? HTTP_GET : method;
+    http_reply_header(req, "Cache-Control", "no-store");
+    http_reply_header(req, "X-Content-Type-Options", "nosniff");
+    http_reply_header(req, "Cross-Origin-Resource-Policy", "same-origin");
+    http_reply_header(req, "Content-Security-Policy",
+                      "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+                      "connect-src 'self'; form-action 'self'; base-uri 'none'; "
+                      "frame-ancestors 'none'");
+    if (is_foreign(web, req)) {
+        http_reply_status(req, ST_DENIED,
+                          "This request came from another site or used another host name. Open the "
+                          "address that 'larder console' printed. A reverse proxy needs --login "
+                          "--no-tls, and must pass on the Host header.");
+    } else if (method != HTTP_GET && method != HTTP_POST && method != HTTP_PUT) {
+        http_reply_header(req, "Allow", "GET, HEAD, POST, PUT");
+        http_reply_status(req, ST_METHOD, NULL);
+    } else {
+        begin_exchange(web, req, method);
+    }
 }
 
 /* --- The server --- */
 
-/* Polls for a signal. After one, it closes all connections, but keeps the loop running until the
+/* Polls for a signal. After one, it interrupts all streams, but keeps the loop running until the
  * last handler returns, because handlers wait for the loop. */
 static void check_signal(void *arg)
 {
     struct web *web = arg;
-    if (interrupt_seen() && web->http) {
-        evhttp_free(web->http);
-        web->http = NULL;
+    if (interrupt_seen() && !web->stopping) {
+        web->stopping = true;
+        http_server_drain(web->server);
+        for (struct exchange *at = LIST_FIRST(&web->exchanges); at; at = LIST_NEXT(at, entry))
+            if (at->waiting)
+                wake_handler(at, -1);
     }
-    if (web->http || web->exchanges)
+    if (!web->stopping || web->handlers)
         loop_timer_set(web->timer, SIGNAL_MS);
     else
         loop_stop(web->loop);
 }
 
-static bool listen_at(struct web *web, unsigned *port)
-{
-    struct sockaddr_in address = {0};
-    socklen_t len = sizeof address;
-    evhttp_set_allowed_methods(web->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_POST);
-    evhttp_set_max_headers_size(web->http, HEADERS_MAX);
-    evhttp_set_max_body_size(web->http, BODY_MAX);
-    evhttp_set_timeout(web->http, REQUEST_TIMEOUT_S);
-    evhttp_set_gencb(web->http, arrived, web);
-    struct evhttp_bound_socket *bound =
-        evhttp_bind_socket_with_handle(web->http, "127.0.0.1", (uint16_t)*port);
-    if (!bound || getsockname(evhttp_bound_socket_get_fd(bound), (struct sockaddr *)&address, &len))
-        return false;
-    *port = ntohs(address.sin_port);
-    return true;
-}
-
-struct web *web_new(unsigned *port, web_handler *handler, void *arg)
+struct web *web_new(const struct web_options *options)
 {
     struct web *web = calloc(1, sizeof *web);
     if (!web)
         return NULL;
-    web->handler = handler;
-    web->arg = arg;
-    if ((web->loop = loop_new()) && (web->timer = loop_timer_new(web->loop, check_signal, web)) &&
-        (web->pool = pool_new(WEB_REQUESTS, WEB_REQUESTS)) && (web->piece = evbuffer_new()) &&
-        (web->http = evhttp_new(loop_base(web->loop))) && listen_at(web, port))
+    web->options = *options;
+    web->loop = loop_new();
+    const struct http_server_options server = {.loop = web->loop,
+                                               .listen = options->listen,
+                                               .port = (uint16_t)options->port,
+                                               .exclusive = true,
+                                               .tls = options->tls ? HTTP_TLS_ON : HTTP_TLS_OFF,
+                                               .handler = arrived,
+                                               .arg = web,
+                                               .name = "larder-console",
+                                               .max_connections = CONNECTIONS_MAX,
+                                               .body_timeout_ms = FORM_PAUSE_MS,
+                                               .write_timeout_ms = STREAM_PAUSE_MS};
+    if (web->loop && (web->timer = loop_timer_new(web->loop, check_signal, web)) &&
+        (web->pool = pool_new(WEB_THREADS, CONNECTIONS_MAX)) &&
+        !http_server_start(&web->server, &server))
         return web;
-    int error = errno;
     web_free(web);
-    errno = error;
     return NULL;
+}
+
+unsigned web_port(const struct web *web)
+{
+    return http_server_port(web->server);
 }
 
 void web_run(struct web *web)
@@ -317,10 +423,12 @@ void web_run(struct web *web)
 
 void web_free(struct web *web)
 {
-    if (web->http)
-        evhttp_free(web->http);
-    if (web->piece)
-        evbuffer_free(web->piece);
+    http_server_free(web->server);
+    /* Only the exchanges whose forms were still arriving are left. */
+    for (struct exchange *at = LIST_FIRST(&web->exchanges), *next; at; at = next) {
+        next = LIST_NEXT(at, entry);
+        exchange_free(at);
+    }
     pool_free(web->pool);
     loop_timer_free(web->timer);
     loop_free(web->loop);

@@ -1,7 +1,9 @@
 /*
- * This module is the console's HTTP server, which listens on the loopback address. Each request is
- * handled on its own thread, so handlers may block. Requests from other sites are refused before
- * they reach a handler.
+ * This module is the console's HTTP server. Each request is handled on a thread of a pool, so
+ * handlers may block. Requests from other sites are refused before they reach a handler.
+ *
+ * A handler waits for the browser only in web_send() and web_receive(). A form is read before the
+ * handler starts, and `body` is sent after it has returned, so that a slow client holds no thread.
  */
 #ifndef LARDER_TOOLS_WEB_H
 #define LARDER_TOOLS_WEB_H
@@ -11,29 +13,44 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
+#include "common/http/http_head.h"
 
-enum { WEB_REQUESTS = 64 }; /* The limit on concurrent requests. Any more get 503. */
+enum { WEB_THREADS = 80 }; /* The limit on concurrent handlers. Further requests wait. */
 
 struct web;
 
 struct web_request {
-    bool post;
+    const struct http_head *head;
+    enum http_method method; /* HTTP_GET, which includes HEAD, or HTTP_POST or HTTP_PUT. */
     struct buf path;
-    struct buf form; /* The body of a POST, or the query of any other request. */
+    struct buf form;       /* The query, followed by the fields in the body of a POST. */
+    int64_t upload_length; /* The length of a PUT's body, or -1 if it is unknown. */
+    bool secure;           /* The browser uses TLS, either to this server or to a proxy. */
     /* The handler sets the members below before its first call to web_send(). */
-    int status;             /* The HTTP status, initially 200. */
-    int64_t length;         /* The Content-Length, initially -1 for unknown. */
-    const char *type;       /* The Content-Type, as a static string. */
-    const char *location;   /* The Location header, as a static string, or NULL. */
-    struct buf disposition; /* The Content-Disposition, which is omitted if empty. */
+    int status;       /* The HTTP status, initially 200. */
+    int64_t length;   /* The length of a streamed response, initially -1 for unknown. */
+    const char *type; /* The Content-Type, as a static string. */
+    /* The Location, Content-Disposition and Set-Cookie headers, which are omitted if empty. */
+    struct buf location, disposition, cookie;
+    struct buf body; /* The response body, unless the handler streams it with web_send(). */
 };
 
 /* Handles a request. The response ends when the handler returns. */
 typedef void web_handler(void *arg, struct web_request *request);
 
-/* Creates a server that listens on *port. If *port is 0, it is set to a free port. Returns NULL and
- * sets errno on failure. */
-struct web *web_new(unsigned *port, web_handler *handler, void *arg) MUST_CHECK;
+struct web_options {
+    const char *listen;
+    unsigned port; /* 0 means any free port. */
+    bool tls;      /* Serve TLS with the certificate of the process. */
+    /* Accept any name in the Host header. This is safe only if the handler requires a sign-in. */
+    bool any_host;
+    web_handler *handler;
+    void *arg;
+};
+
+/* Creates a server. Returns NULL on failure, and logs the reason if it cannot listen. */
+struct web *web_new(const struct web_options *options) MUST_CHECK;
+unsigned web_port(const struct web *web);
 /* Serves requests until a signal arrives (see interrupt.h) and all handlers have returned. */
 void web_run(struct web *web);
 void web_free(struct web *web);
@@ -41,5 +58,11 @@ void web_free(struct web *web);
 /* Sends a piece of the response body, and waits until it is written to the socket. Returns false if
  * no more should be sent, as after a disconnection or for a HEAD request. */
 bool web_send(struct web_request *request, const char *data, size_t len);
+/* Waits for up to `max` bytes of a PUT's body. Returns their number, 0 at the end of the body, or
+ * -1 if the body is incomplete. */
+long web_receive(struct web_request *request, char *to, size_t max);
+
+/* Returns whether `host`, a name or an address with an optional port, is the loopback interface. */
+bool web_is_loopback(const char *host);
 
 #endif

@@ -1,0 +1,98 @@
+/* This file keeps the console's logins in a table of a fixed size. */
+#include "tools/larder/console/logins.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+struct slot {
+    uint64_t expires_ms; /* The slot is free from this time on. */
+    struct login login;
+};
+
+struct logins {
+    pthread_mutex_t lock;
+    struct slot slots[LOGINS_MAX];
+};
+
+struct logins *logins_new(void)
+{
+    struct logins *logins = calloc(1, sizeof *logins);
+    if (logins)
+        (void)pthread_mutex_init(&logins->lock, NULL);
+    return logins;
+}
+
+void logins_free(struct logins *logins)
+{
+    if (logins)
+        (void)pthread_mutex_destroy(&logins->lock);
+    free(logins);
+}
+
+bool login_random_token(char token[SHA256_HEX + 1])
+{
+    unsigned char bytes[SHA256_SIZE];
+    if (getentropy(bytes, sizeof bytes))
+        return false;
+    crypto_hex(bytes, token);
+    return true;
+}
+
+/* Returns the slot for a new login with the access key `name`. */
+static struct slot *choose_slot(struct logins *logins, const char *name, uint64_t now_ms)
+{
+    struct slot *oldest = logins->slots, *own_oldest = NULL;
+    unsigned own = 0;
+    for (struct slot *slot = logins->slots; slot < logins->slots + LOGINS_MAX; slot++) {
+        if (slot->expires_ms < oldest->expires_ms)
+            oldest = slot;
+        if (slot->expires_ms <= now_ms || strcmp(slot->login.key.name, name) != 0)
+            continue;
+        own++;
+        if (!own_oldest || slot->expires_ms < own_oldest->expires_ms)
+            own_oldest = slot;
+    }
+    return own < LOGINS_PER_KEY ? oldest : own_oldest;
+}
+
+bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms)
+{
+    if (!login_random_token(login->id) || !login_random_token(login->token))
+        return false;
+    (void)pthread_mutex_lock(&logins->lock);
+    *choose_slot(logins, login->key.name, now_ms) =
+        (struct slot){.expires_ms = now_ms + (uint64_t)LOGIN_SECONDS * 1000, .login = *login};
+    (void)pthread_mutex_unlock(&logins->lock);
+    return true;
+}
+
+static struct slot *find_slot(struct logins *logins, const char id[SHA256_HEX])
+{
+    for (struct slot *slot = logins->slots; slot < logins->slots + LOGINS_MAX; slot++)
+        if (slot->expires_ms && crypto_equal(slot->login.id, id, SHA256_HEX))
+            return slot;
+    return NULL;
+}
+
+bool logins_find(struct logins *logins, const char id[SHA256_HEX], uint64_t now_ms,
+                 struct login *found)
+{
+    (void)pthread_mutex_lock(&logins->lock);
+    const struct slot *slot = find_slot(logins, id);
+    bool valid = slot && now_ms < slot->expires_ms;
+    if (valid)
+        *found = slot->login;
+    (void)pthread_mutex_unlock(&logins->lock);
+    return valid;
+}
+
+void logins_remove(struct logins *logins, const char id[SHA256_HEX])
+{
+    (void)pthread_mutex_lock(&logins->lock);
+    struct slot *slot = find_slot(logins, id);
+    if (slot)
+        explicit_bzero(slot, sizeof *slot);
+    (void)pthread_mutex_unlock(&logins->lock);
+}

@@ -1,0 +1,42 @@
+/*
+ * This module remembers who has signed in to the console. Logins exist only in memory. Its
+ * functions may be called on any thread.
+ */
+#ifndef LARDER_TOOLS_LOGINS_H
+#define LARDER_TOOLS_LOGINS_H
+
+#include <stdbool.h>
+
+#include "common/base/crypto.h"
+#include "tools/larder/console/store.h"
+
+enum {
+    LOGIN_SECONDS = 12 * 60 * 60,
+    LOGINS_MAX = 1024,
+    LOGINS_PER_KEY = 32 /* This keeps one access key from signing out all the others. */
+};
+
+struct logins;
+
+struct login {
+    char id[SHA256_HEX + 1];    /* The random value of the cookie. */
+    char token[SHA256_HEX + 1]; /* The CSRF token of this login's pages. */
+    struct user_key key;
+};
+
+struct logins *logins_new(void) MUST_CHECK;
+void logins_free(struct logins *logins); /* Accepts NULL. */
+
+/* Fills in the ID and token of `login`, and stores a copy of it. At either limit, the oldest login
+ * ends. `now_ms` is the wall clock. Returns false if no random bytes are available. */
+bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms) MUST_CHECK;
+/* Copies the login with this ID to `found`. Returns false if there is none, or if it has expired.
+ */
+bool logins_find(struct logins *logins, const char id[SHA256_HEX], uint64_t now_ms,
+                 struct login *found) MUST_CHECK;
+void logins_remove(struct logins *logins, const char id[SHA256_HEX]);
+
+/* Generates a random token. Returns false and sets errno on failure. */
+bool login_random_token(char token[SHA256_HEX + 1]) MUST_CHECK;
+
+#endif

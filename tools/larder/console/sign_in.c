@@ -1,0 +1,144 @@
+/*
+ * This file signs users in and out, and maps their cookies to logins. Only the master can check an
+ * access key, so it is asked at the sign-in and again for every later request.
+ *
+ * Browsers share cookies among all ports of a host, and the store serves its users' pages on other
+ * ports. Their scripts cannot read the cookie, and web.c refuses their requests. They can, however,
+ * set a cookie with the same name for another path, so a request with two such cookies counts as
+ * having none. The name contains the port, so that several consoles can run on one host.
+ */
+#include "tools/larder/console/sign_in.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/loop.h"
+#include "common/base/text.h"
+#include "tools/larder/console/visit.h"
+
+#define COOKIE_NAME "larder-console-%u="
+
+static void set_cookie(struct visit *visit, const char *id, int seconds)
+{
+    buf_addf(&visit->request->cookie,
+             COOKIE_NAME "%s; Path=/; Max-Age=%d; HttpOnly; SameSite=Strict%s",
+             visit->console->port, id, seconds, visit->request->secure ? "; Secure" : "");
+}
+
+/* Returns the SHA256_HEX characters of the console's cookie, or NULL. */
+static const char *find_cookie(const struct visit *visit)
+{
+    char name[sizeof COOKIE_NAME + 8];
+    (void)snprintf(name, sizeof name, COOKIE_NAME, visit->console->port);
+    const char *cookies = http_head_header(visit->request->head, "Cookie");
+    const char *found = cookies ? strstr(cookies, name) : NULL;
+    if (!found || strstr(found + 1, name))
+        return NULL;
+    found += strlen(name);
+    return strcspn(found, "; ") == SHA256_HEX ? found : NULL;
+}
+
+static void ask(struct visit *visit, int status, const char *problem)
+{
+    visit->request->status = status;
+    visit->page.user = NULL;
+    page_sign_in(&visit->page, problem);
+}
+
+bool sign_in_find(struct visit *visit)
+{
+    const struct web_request *request = visit->request;
+    const char *id = find_cookie(visit);
+    if (id && logins_find(visit->console->logins, id, loop_wall_ms(), &visit->login)) {
+        visit->page.user = visit->login.key.name;
+        visit->page.token = visit->login.token;
+        return true;
+    }
+    if (request->method == HTTP_GET)
+        ask(visit, request->path.len == 1 ? 200 : 401, NULL);
+    else
+        ask(visit, 401, "Nothing was changed, because you are no longer signed in.");
+    return false;
+}
+
+/* Asks the master about the session's access key. Sets *valid if the master has responded. A master
+ * without credentials accepts every request, but it confirms no access key. */
+static bool check_key(struct visit *visit, bool *valid)
+{
+    struct permissions may;
+    bool responded = store_permissions(&visit->session, "/", &may);
+    *valid = responded && may.authenticated;
+    visit->page.keys_only = !may.admin;
+    permissions_free(&may);
+    return responded;
+}
+
+bool sign_in_confirm(struct visit *visit)
+{
+    bool valid;
+    if (!check_key(visit, &valid)) {
+        const char *path = buf_text(&visit->request->path);
+        /* These two pages keep refreshing, so that they recover when the master is back. */
+        if (strcmp(path, "/") == 0 || strcmp(path, "/keys") == 0)
+            visit->page.kind = path[1] ? PAGE_KEYS : PAGE_OVERVIEW;
+        visit_fail(visit, "check your access key");
+    } else if (!valid) {
+        logins_remove(visit->console->logins, visit->login.id);
+        ask(visit, 401, "The store no longer accepts your access key. Sign in again.");
+    }
+    return valid;
+}
+
+/* Reads a field of the form, without the white space that comes with a pasted word. Returns false
+ * if no credentials file could contain it. */
+static bool read_word(const struct visit *visit, const char *name, char word[USER_KEY_SIZE])
+{
+    if (!visit_parameter(visit, name, word, USER_KEY_SIZE))
+        return false;
+    const char *trimmed = text_trim(word);
+    memmove(word, trimmed, strlen(trimmed) + 1);
+    for (const char *at = word; *at; at++)
+        if (iscntrl((unsigned char)*at))
+            return false;
+    return *word;
+}
+
+static void try_key(struct visit *visit)
+{
+    struct login *login = &visit->login;
+    struct session *session = &visit->session;
+    bool valid = false;
+    if (!read_word(visit, "access-key", login->key.name) ||
+        !read_word(visit, "secret-key", login->key.secret)) {
+        ask(visit, 403, "Enter an access key and its secret key.");
+    } else if (!session_begin(visit->console->store, &login->key, session) ||
+               !check_key(visit, &valid)) {
+        ask(visit, 502, "Could not check the access key, because the master is unavailable.");
+    } else if (!valid && session->status == 200) {
+        ask(visit, 403, "The store has no access keys. Run the console without --login.");
+    } else if (!valid) {
+        ask(visit, 403, "The access key or the secret key is wrong.");
+    } else if (!logins_add(visit->console->logins, login, loop_wall_ms())) {
+        ask(visit, 500, "Could not sign you in, because no random bytes are available.");
+    } else {
+        set_cookie(visit, login->id, LOGIN_SECONDS);
+        visit_redirect(visit, visit->page.keys_only ? "/keys" : "/");
+    }
+}
+
+void sign_in(struct visit *visit)
+{
+    if (atomic_fetch_add(&visit->console->sign_ins, 1) < SIGN_INS_MAX)
+        try_key(visit);
+    else
+        ask(visit, 503, "Too many people are signing in at once. Try again in a moment.");
+    atomic_fetch_sub(&visit->console->sign_ins, 1);
+}
+
+void sign_out(struct visit *visit)
+{
+    logins_remove(visit->console->logins, visit->login.id);
+    set_cookie(visit, "", 0);
+    visit_redirect(visit, "/");
+}

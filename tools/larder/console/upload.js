@@ -1,0 +1,172 @@
+// Uploads files into the folder that the Keys page shows, one at a time. The elements that this
+// script creates are outside <main>, because console.js replaces the contents of <main>.
+const target = () => document.getElementById("upload");
+const queue = [];
+let panel;
+let batch; // The counts and choices of the uploads in progress, or undefined if there are none.
+
+function element(tag, properties = {}, ...children) {
+  const node = Object.assign(document.createElement(tag), properties);
+  node.append(...children);
+  return node;
+}
+
+function showResult(item, tone, text) {
+  item.row.lastChild.replaceWith(element("span", {className: tone}, text));
+}
+
+function showSummary() {
+  const counts = Object.entries(batch.counts).filter(([, n]) => n);
+  const parts = counts.map(([word, n]) => `${n} ${word}`);
+  if (queue.length) parts.push(`${queue.length} to go`);
+  panel.querySelector("p").textContent = parts.join(", ");
+  panel.querySelector("button").textContent = queue.length ? "Cancel" : "Close";
+}
+
+// Sends one request to /upload. XMLHttpRequest is used because fetch() reports no upload progress.
+function send(method, item, replace) {
+  const request = batch.request = new XMLHttpRequest();
+  request.open(method, `/upload?key=${item.key}${replace ? "&replace" : ""}`);
+  request.setRequestHeader("Larder-Token", item.token);
+  if (method === "PUT") {
+    const bar = element("progress", {className: "busy", ariaLabel: "Progress", value: 0});
+    item.row.lastChild.replaceWith(bar);
+    request.upload.onprogress = event => { bar.value = event.total ? event.loaded / event.total : 0; };
+  }
+  request.send(method === "PUT" ? item.file : null);
+  return new Promise(resolve => { request.onloadend = () => resolve(request); });
+}
+
+function reason(response) {
+  if (!response.status)
+    return "The connection to the console was lost, or the file could not be read. Try again.";
+  const page = new DOMParser().parseFromString(response.responseText, "text/html");
+  return page.querySelector("#verdict p, .problem")?.textContent ??
+    (response.status === 401 ? "You are no longer signed in." : `HTTP status ${response.status}.`);
+}
+
+async function mayReplace(item) {
+  if (batch.replace !== undefined) return batch.replace;
+  const all = element("input", {type: "checkbox"});
+  const dialog = element("dialog", {className: "panel"},
+    element("h1", {}, "Replace this object?"),
+    element("p", {}, element("b", {}, item.name), " already exists. Replacing it cannot be undone."),
+    ...queue.length > 1 ? [element("label", {}, all, " Do the same for the remaining files")] : [],
+    element("form", {method: "dialog", className: "buttons"},
+      element("button", {autofocus: true}, "Skip"),
+      element("button", {value: "replace", className: "primary bad"}, "Replace")));
+  document.body.append(dialog);
+  dialog.showModal();
+  await new Promise(resolve => { dialog.onclose = resolve; });
+  dialog.remove();
+  const replace = dialog.returnValue === "replace";
+  if (all.checked) batch.replace = replace;
+  return replace;
+}
+
+// Uploads one file, and returns the outcome, its tone and its description.
+async function upload(item) {
+  let response = await send("GET", item);
+  if (response.status === 204) response = await send("PUT", item);
+  if (response.status === 412) {
+    if (!await mayReplace(item)) return ["skipped", "plain", "Skipped"];
+    response = await send("PUT", item, true);
+  }
+  if (response.status === 201) return ["uploaded", "good", "Uploaded"];
+  if (batch.canceled) return ["canceled", "plain", "Canceled"];
+  return ["failed", "bad", reason(response)];
+}
+
+async function work() {
+  batch = {counts: {uploaded: 0, skipped: 0, canceled: 0, failed: 0}};
+  while (queue.length) {
+    const item = queue[0];
+    showSummary();
+    const [outcome, tone, text] = batch.canceled ? ["canceled", "plain", "Canceled"] :
+      item.file ? await upload(item) : ["failed", "bad", "The browser could not read this."];
+    batch.counts[outcome]++;
+    showResult(item, tone, text);
+    if (outcome === "failed") item.row.parentNode.prepend(item.row);
+    queue.shift();
+  }
+  showSummary();
+  batch = undefined;
+}
+
+function cancelOrClose() {
+  if (!batch) return panel.remove();
+  batch.canceled = true;
+  batch.request?.abort();
+}
+
+// Queues [name, file] pairs. A name is relative to the folder, and a file is null if it is unreadable.
+function enqueue(files, {folder, token}) {
+  if (!files.length) return;
+  if (!batch) {
+    panel?.remove();
+    panel = element("section", {id: "uploads", className: "card"},
+      element("div", {className: "work"}, element("h3", {}, "Uploads"), element("p", {role: "status"}),
+        element("button", {onclick: cancelOrClose})),
+      element("ul"));
+    document.body.append(panel);
+  }
+  for (const [name, file] of files) {
+    const row = element("li", {}, element("span", {}, name), element("span", {className: "plain"}, "Waiting"));
+    panel.lastChild.append(row);
+    queue.push({name, file, row, token, key: folder + encodeURIComponent(name)});
+  }
+  if (batch) showSummary();
+  else work();
+}
+
+// Appends a dropped file, or all the files below a dropped folder, to `files`.
+async function collect(entry, files) {
+  const name = entry.fullPath.slice(1);
+  try {
+    if (entry.isFile) {
+      files.push([name, await new Promise((resolve, reject) => entry.file(resolve, reject))]);
+      return;
+    }
+    const reader = entry.createReader();
+    const read = () => new Promise((resolve, reject) => reader.readEntries(resolve, reject));
+    for (let entries; (entries = await read()).length;)
+      for (const child of entries) await collect(child, files);
+  } catch {
+    files.push([name, null]);
+  }
+}
+
+const picker = element("input", {id: "picker", type: "file", multiple: true, hidden: true});
+picker.onchange = () => {
+  if (target()) enqueue([...picker.files].map(file => [file.name, file]), target().dataset);
+  picker.value = "";
+};
+document.body.append(picker);
+document.body.classList.add("uploads");
+document.addEventListener("click", event => {
+  if (event.target.closest("#upload button")) picker.click();
+});
+
+// A drop is refused on other pages, because the browser would otherwise open the file.
+document.addEventListener("dragover", event => {
+  if (!event.dataTransfer.types.includes("Files")) return;
+  event.preventDefault();
+  event.dataTransfer.dropEffect = target() ? "copy" : "none";
+  document.body.classList.toggle("dropping", Boolean(target()));
+});
+document.addEventListener("dragleave", () => document.body.classList.remove("dropping"));
+document.addEventListener("drop", async event => {
+  document.body.classList.remove("dropping");
+  if (!target() || !event.dataTransfer.types.includes("Files")) return;
+  event.preventDefault();
+  const {dataset} = target(), files = [];
+  const dropped = [...event.dataTransfer.items].filter(item => item.kind === "file")
+    .map(item => [item.webkitGetAsEntry(), item.getAsFile()]);
+  for (const [entry, file] of dropped)
+    if (entry?.isDirectory) await collect(entry, files);
+    else files.push([file.name, file]);
+  enqueue(files, dataset);
+});
+addEventListener("beforeunload", event => {
+  if (batch) event.preventDefault();
+});

@@ -1,0 +1,55 @@
+/* This header declares the state of one request from a browser, and helpers for its handlers. */
+#ifndef LARDER_TOOLS_VISIT_H
+#define LARDER_TOOLS_VISIT_H
+
+#include <stdatomic.h>
+
+#include "common/format/key.h"
+#include "tools/larder/console/logins.h"
+#include "tools/larder/console/pages.h"
+#include "tools/larder/console/store.h"
+#include "tools/larder/console/web.h"
+
+/* The state that all requests share. */
+struct console {
+    struct store *store;
+    struct logins *logins;      /* NULL without --login. */
+    unsigned port;              /* The port on which the console listens. */
+    char token[SHA256_HEX + 1]; /* Without --login, the CSRF token that every change must have. */
+    /* The numbers of requests in progress, for the kinds that can occupy a thread for long. */
+    atomic_uint downloads, watches, uploads, sign_ins;
+};
+
+/* These limits keep some threads free for pages. */
+enum { STREAMS_MAX = 24, UPLOADS_MAX = 12, SIGN_INS_MAX = 4 };
+_Static_assert(2 * STREAMS_MAX + UPLOADS_MAX + SIGN_INS_MAX + 16 <= WEB_THREADS,
+               "threads for pages");
+
+struct visit {
+    struct console *console;
+    struct web_request *request;
+    struct login login; /* With --login, the user's login. */
+    struct session session;
+    struct page page;           /* The page to send, unless its output is empty. */
+    char key[KEY_CAPACITY + 1]; /* The requested key or prefix. */
+    struct buf path;            /* The path and query to request from the master. */
+    bool streaming;             /* The response headers have been sent. */
+};
+
+/* Renders an error page. */
+void visit_refuse(struct visit *visit, int status, const char *title, const char *text);
+/* Renders an error page that explains why the session's last request failed. */
+void visit_fail(struct visit *visit, const char *doing);
+/* Redirects the browser to `location`. */
+void visit_redirect(struct visit *visit, const char *location);
+
+bool visit_has(const struct visit *visit, const char *name);
+/* Decodes a query or form parameter into `to`, which becomes "" if the parameter is absent. Returns
+ * false if it is malformed, too long or contains a NUL. */
+bool visit_parameter(const struct visit *visit, const char *name, char *to, size_t max);
+/* Sets visit->key from the parameter `name`, and visit->path to the encoded key followed by
+ * `query`. If the key is invalid, renders an error page and returns false. Keys under /admin/ are
+ * invalid, because they would reach the master's admin routes. */
+bool visit_parse_key(struct visit *visit, const char *name, const char *query);
+
+#endif
