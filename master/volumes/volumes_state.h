@@ -95,6 +95,11 @@ void volumes_set_state(struct volume *volume, enum volume_state state, const cha
  * checked since startup or its disks are being claimed. */
 bool volumes_is_settling(const struct volume *volume);
 
+/* Returns the report of a disk, or that of the volume's own directory if the disk does not exist
+ * yet. Returns NULL if there is neither. */
+const struct subvolume_report *volumes_disk_report(const struct volume *volume,
+                                                   const char *subvolume);
+
 /* Returns the worse of the volume's state and the disk's. If `subvolume` is NULL, returns the
  * volume's state. A disk that was not reported does not exist yet. The first PUT creates it in the
  * volume's own directory, so the state of that directory applies. */

@@ -128,9 +128,8 @@ const char *volumes_name(struct volumes *volumes, size_t i)
     return name;
 }
 
-/* Returns the report of a disk, or that of the volume's own directory if the disk does not exist
- * yet. Returns NULL if there is neither. */
-static const struct subvolume_report *report_of(const struct volume *volume, const char *subvolume)
+const struct subvolume_report *volumes_disk_report(const struct volume *volume,
+                                                   const char *subvolume)
 {
     const struct subvolume_report *root = NULL;
     for (size_t i = 0; i < volume->subvolume_count; i++) {
@@ -151,7 +150,7 @@ enum volume_state volumes_state_of(const struct volume *volume, const char *subv
     /* `waits` applies to all of the volume's disks, even those that do not exist yet. */
     if (volume->waits && state < VOLUME_READ_ONLY)
         state = VOLUME_READ_ONLY;
-    const struct subvolume_report *disk = subvolume ? report_of(volume, subvolume) : NULL;
+    const struct subvolume_report *disk = subvolume ? volumes_disk_report(volume, subvolume) : NULL;
     return disk && disk->state > state ? disk->state : state;
 }
 
@@ -224,7 +223,7 @@ bool volumes_stalled(struct volumes *volumes, const char *place)
     const char *name;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_place(volumes, place, &name);
-    const struct subvolume_report *disk = volume ? report_of(volume, name) : NULL;
+    const struct subvolume_report *disk = volume ? volumes_disk_report(volume, name) : NULL;
     bool stalled = disk && disk->stalled_ms;
     (void)pthread_rwlock_unlock(&volumes->lock);
     return stalled;
