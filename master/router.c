@@ -123,7 +123,7 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, "/admin/events", .start = watch_feed},
     {GET, PERMIT_ADMIN, "/admin/shards", .start = shards_show},
     {POST, PERMIT_ADMIN, "/admin/shards", admin_shards, ON_ADMIN("join? remove? ")},
-    {POST, PERMIT_ADMIN, "/admin/add-volume", membership_add, ON_ADMIN("replace? ")},
+    {POST, PERMIT_ADMIN, "/admin/add-volume", membership_add, ON_ADMIN("replace? zone weight ")},
     {POST, PERMIT_ADMIN, "/admin/drain", membership_drain, ON_ADMIN("stop? ")},
     {POST, PERMIT_ADMIN, "/admin/remove-volume", membership_remove, ON_ADMIN("lost? ")},
     {POST, PERMIT_ADMIN, "/admin/repair", admin_repair, ON_ADMIN("")},
