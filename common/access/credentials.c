@@ -18,14 +18,15 @@
 #include "common/base/text.h"
 #include "common/format/key.h"
 
-#define ANONYMOUS "anonymous"
-
 struct account {
     atomic_uint refs;
     unsigned permissions;
     const char *name, *secret;
     /* The allowed key prefixes, each followed by a NUL. Empty if all keys are allowed. */
     struct buf prefixes;
+    /* A reference to the anonymous account of the same file, if that may download anything. */
+    struct account *public;
+    size_t comment_at; /* The offset of the comment in the line, or of the line's end. */
     char line[];
 };
 
@@ -37,10 +38,12 @@ struct credentials {
 
 void account_release(struct account *a)
 {
-    if (!a || atomic_fetch_sub(&a->refs, 1) > 1)
-        return;
-    buf_free(&a->prefixes);
-    free(a);
+    while (a && atomic_fetch_sub(&a->refs, 1) == 1) {
+        struct account *public = a->public;
+        buf_free(&a->prefixes);
+        free(a);
+        a = public;
+    }
 }
 
 const char *account_name(const struct account *a)
@@ -58,6 +61,17 @@ bool account_is_anonymous(const struct account *a)
     return a && strcmp(a->name, ANONYMOUS) == 0;
 }
 
+unsigned account_permissions(const struct account *a)
+{
+    return a->permissions;
+}
+
+const char *account_next_prefix(const struct account *a, const char *previous)
+{
+    size_t at = previous ? (size_t)(previous - a->prefixes.data) + strlen(previous) + 1 : 0;
+    return at < a->prefixes.len ? a->prefixes.data + at : NULL;
+}
+
 /* Returns whether one of the account's prefixes covers `key`. With `or_longer`, a prefix that
  * starts with `key` matches too. */
 static bool has_prefix(const struct account *a, const char *key, size_t len, bool or_longer)
@@ -72,14 +86,28 @@ static bool has_prefix(const struct account *a, const char *key, size_t len, boo
     return a->prefixes.len == 0;
 }
 
-bool account_may(const struct account *a, enum right permission, const char *key, size_t len)
+/* Returns the account's permissions for `key`, including those that it shares with anonymous users.
+ * `or_longer` is passed to has_prefix(). */
+static unsigned granted(const struct account *a, const char *key, size_t len, bool or_longer)
 {
-    return !a || ((a->permissions & permission) == permission && has_prefix(a, key, len, false));
+    unsigned own = has_prefix(a, key, len, or_longer) ? a->permissions : 0;
+    unsigned shared = a->public ? a->public->permissions & RIGHT_READ & ~own : 0;
+    return shared && has_prefix(a->public, key, len, or_longer) ? own | shared : own;
+}
+
+bool account_may(const struct account *a, enum right right, const char *key, size_t len)
+{
+    return !a || (granted(a, key, len, false) & right) == right;
 }
 
 bool account_may_see(const struct account *a, const char *prefix, size_t len)
 {
-    return !a || has_prefix(a, prefix, len, true);
+    return !a || granted(a, prefix, len, true);
+}
+
+bool account_may_discover(const struct account *a, const char *prefix, size_t len)
+{
+    return !a || granted(a, prefix, len, true) & ~(unsigned)RIGHT_DOWNLOAD;
 }
 
 /* --- Parsing the file. A `const char *` result is an error message, or NULL on success. --- */
@@ -98,18 +126,21 @@ static char *next_word(char **at)
     return word;
 }
 
-static unsigned parse_permission(const char *word)
+unsigned credentials_permission(const char *word)
 {
     if (strcasecmp(word, "admin") == 0)
         return RIGHT_READ | RIGHT_WRITE | RIGHT_ADMIN;
     if (strcasecmp(word, "write") == 0)
         return RIGHT_WRITE;
+    if (strcasecmp(word, "download") == 0)
+        return RIGHT_DOWNLOAD;
     return strcasecmp(word, "read") == 0 ? RIGHT_READ : 0;
 }
 
 static const char *add_prefix(struct account *a, const char *word)
 {
-    if (parse_permission(word) || *word == ',')
+    /* Files from before the download permission may have "download" as a prefix. */
+    if (credentials_permission(word) & ~(unsigned)RIGHT_DOWNLOAD || *word == ',')
         return "separate permissions with commas, as in read,write; if this is a prefix, start it "
                "with '/'";
     if (strpbrk(word, "*,;\"\\") || word[strlen(word) - 1] == '\'' || strstr(word, "://"))
@@ -130,12 +161,14 @@ static const char *add_prefixes(struct account *a, char *at)
 {
     const char *error = NULL;
     bool unfinished = false;
-    for (char *word = next_word(&at); !error && *word && *word != '#'; word = next_word(&at)) {
+    char *word = next_word(&at);
+    for (; !error && *word && *word != '#'; word = next_word(&at)) {
         if (unfinished && *word != '/')
             return "write a space in a prefix as %20, or start the next prefix with '/'";
         error = add_prefix(a, word);
         unfinished = word[strlen(word) - 1] != '/';
     }
+    a->comment_at = (size_t)(word - a->line);
     return error;
 }
 
@@ -156,10 +189,10 @@ static const char *parse_account(struct account *a)
     if (account_is_anonymous(a) != (strcmp(a->secret, "-") == 0))
         return "the secret key must be '-' for anonymous, and only for anonymous";
     while (permissions) {
-        unsigned named = parse_permission(strsep(&permissions, ","));
+        unsigned named = credentials_permission(strsep(&permissions, ","));
         if (!named)
-            return "the third word must list permissions: read, write or admin, separated by "
-                   "commas";
+            return "the third word must list permissions: download, read, write or admin, "
+                   "separated by commas";
         a->permissions |= named;
         if (permissions && !*permissions) /* A space follows the comma. */
             permissions = next_word(&at);
@@ -177,8 +210,15 @@ static void release(void *account)
     account_release(account);
 }
 
-static const char *add_account(void **accounts, const char *line)
+struct parser {
+    void *accounts;         /* The root of a tsearch() tree. */
+    account_visitor *visit; /* May be NULL. */
+    void *arg;
+};
+
+static const char *add_account(struct parser *parser, const char *line, unsigned number)
 {
+    void **accounts = &parser->accounts;
     size_t size = strlen(line) + 1;
     struct account *a = calloc(1, sizeof *a + size);
     if (!a)
@@ -192,10 +232,13 @@ static const char *add_account(void **accounts, const char *line)
         error = status_text(ST_NO_MEMORY);
     if (error)
         account_release(a);
+    else if (parser->visit)
+        parser->visit(parser->arg, &(struct account_line){number, a, line + a->comment_at});
     return error;
 }
 
-static enum status parse(void **accounts, struct buf *text, const char *path, struct buf *why)
+static enum status parse_text(struct parser *parser, struct buf *text, const char *path,
+                              struct buf *why)
 {
     if (strlen(buf_text(text)) != text->len) {
         buf_addf(why, "%s is not a text file: it contains a NUL byte", path);
@@ -205,41 +248,83 @@ static enum status parse(void **accounts, struct buf *text, const char *path, st
     char *rest = text->data;
     for (unsigned number = 1; rest; number++) {
         const char *line = text_trim(strsep(&rest, line_end));
-        const char *error = *line && *line != '#' ? add_account(accounts, line) : NULL;
+        const char *error = *line && *line != '#' ? add_account(parser, line, number) : NULL;
         if (error) {
             buf_addf(why, "%s, line %u: %s", path, number, error);
             return ST_BAD_REQUEST;
         }
     }
-    if (*accounts)
-        return ST_OK;
-    buf_addf(why, "%s has no accounts; add a line ACCESS-KEY SECRET PERMISSIONS [PREFIX...]", path);
-    return ST_BAD_REQUEST;
+    return ST_OK;
+}
+
+static enum status parse(struct parser *parser, const struct buf *content, const char *path,
+                         struct buf *why)
+{
+    struct buf text = BUF_INIT;
+    enum status st = ST_NO_MEMORY;
+    if (text_decode(&text, buf_text(content), content->len))
+        st = parse_text(parser, &text, path, why);
+    else
+        buf_addf(why, "cannot read %s: %s", path, status_text(st));
+    buf_free(&text);
+    return st;
+}
+
+enum status credentials_scan_eager(const struct buf *content, const char *path,
+                                   account_visitor *visit, void *arg, struct buf *why)
+{
+    struct parser parser = {.visit = visit, .arg = arg};
+    enum status st = parse(&parser, content, path, why);
+    tdestroy(parser.accounts, release);
+    return st;
+}
+
+static void link_to_public(const void *node, VISIT order, void *arg)
+{
+    struct account *a = *(struct account *const *)node, *anonymous = arg;
+    if ((order == postorder || order == leaf) && a != anonymous) {
+        a->public = anonymous;
+        atomic_fetch_add(&anonymous->refs, 1);
+    }
+}
+
+/* Lets all accounts read what anonymous users may read. Linking them here saves a second lookup in
+ * every request. */
+static void share_public_access(void *accounts)
+{
+    struct account **anonymous = tfind(&(struct account){.name = ANONYMOUS}, &accounts, by_name);
+    if (anonymous && (*anonymous)->permissions & RIGHT_READ)
+        twalk_r(accounts, link_to_public, *anonymous);
 }
 
 enum status credentials_reload(struct credentials *c, struct buf *why)
 {
-    struct buf raw = BUF_INIT, text = BUF_INIT;
-    void *accounts = NULL;
-    enum status st = durable_read(AT_FDCWD, c->path, &raw);
-    if (!st && !text_decode(&text, buf_text(&raw), raw.len))
-        st = ST_NO_MEMORY;
+    struct buf content = BUF_INIT;
+    struct parser parser = {0};
+    enum status st = durable_read(AT_FDCWD, c->path, &content);
     if (st)
         buf_addf(why, "cannot read %s: %s", c->path,
                  st == ST_CORRUPT ? "it is larger than 1 MiB"
                                   : file_advice_unreadable(c->path, errno));
     else
-        st = parse(&accounts, &text, c->path, why);
+        st = parse(&parser, &content, c->path, why);
+    if (!st && !parser.accounts) {
+        buf_addf(why,
+                 "%s has no accounts; run 'larder key add', or add a line ACCESS-KEY SECRET "
+                 "PERMISSIONS [PREFIX...]",
+                 c->path);
+        st = ST_BAD_REQUEST;
+    }
     if (!st) {
+        share_public_access(parser.accounts);
         pthread_mutex_lock(&c->lock);
         void *old = c->accounts;
-        c->accounts = accounts;
+        c->accounts = parser.accounts;
         pthread_mutex_unlock(&c->lock);
-        accounts = old;
+        parser.accounts = old;
     }
-    tdestroy(accounts, release);
-    buf_free(&raw);
-    buf_free(&text);
+    tdestroy(parser.accounts, release);
+    buf_free(&content);
     return st;
 }
 

@@ -30,9 +30,11 @@ bool welcome_respond(struct http_request *req) MUST_CHECK;
 
 /* The permission that a route requires if the master has --credentials. */
 enum permission {
-    PERMIT_ADMIN,  /* the admin permission, without a restriction to prefixes */
-    PERMIT_READ,   /* read permission for the key or prefix in the path */
-    PERMIT_WRITE,  /* write permission for the key; a copy must also be able to read its source */
+    PERMIT_ADMIN,    /* the admin permission, without a restriction to prefixes */
+    PERMIT_DOWNLOAD, /* download permission for the key in the path */
+    PERMIT_READ,     /* read permission for the key or prefix in the path */
+    PERMIT_WRITE,  /* write permission for the key; a copy must also be able to download its source
+                    */
     PERMIT_VOLUME, /* none if there is no cluster secret; otherwise the same as PERMIT_ADMIN */
     PERMIT_ANYONE
 };

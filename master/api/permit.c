@@ -31,20 +31,24 @@ static const char *missing_permission(const struct account *account, const struc
                                       enum permission permission, const char *path, size_t len)
 {
     struct key from;
-    if ((permission != PERMIT_READ && permission != PERMIT_WRITE) || key_is_admin(path, len))
+    if (permission == PERMIT_ADMIN || permission == PERMIT_VOLUME || key_is_admin(path, len))
         return account_may(account, RIGHT_ADMIN, "/", 1)
                    ? NULL
                    : "this request needs an access key with the admin permission and no prefix "
                      "restriction (see --credentials)";
-    if (permission == PERMIT_READ)
-        return account_may(account, RIGHT_READ, path, len)
+    if (permission == PERMIT_DOWNLOAD || permission == PERMIT_READ) {
+        if (!account_may(account, RIGHT_DOWNLOAD, path, len))
+            return "this access key may not read that key or that entire prefix (see "
+                   "--credentials)";
+        return permission == PERMIT_DOWNLOAD || account_may(account, RIGHT_LIST, path, len)
                    ? NULL
-                   : "this access key may not read that key or that entire prefix (see "
-                     "--credentials)";
+                   : "this access key may only download objects there; this request needs the "
+                     "read permission (see 'larder key list')";
+    }
     if (!account_may(account, RIGHT_WRITE, path, len))
         return "this access key may not write that key; see the master's credentials file";
     if (http_request_method(req) == HTTP_PUT && input_key(req, "from", &from) &&
-        !account_may(account, RIGHT_READ, from.bytes, from.len))
+        !account_may(account, RIGHT_DOWNLOAD, from.bytes, from.len))
         return "this access key may not read the source key in from= (see --credentials)";
     return NULL;
 }

@@ -16,7 +16,7 @@ enum s3_target { ON_STORE, ON_BUCKET, ON_OBJECT };
 /* What must hold before an operation starts. Without READS or WRITES, any permission in the bucket
  * is enough, and the operation checks the rest. */
 enum s3_needs {
-    READS = 1,         /* The account may read the key. */
+    READS = 1,         /* The account may download the key. */
     WRITES = 2,        /* The account may write the key. */
     NO_BUCKET = 4,     /* The operation itself checks whether the bucket exists. */
     OBJECT_EXISTS = 8, /* The object exists. */

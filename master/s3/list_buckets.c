@@ -80,7 +80,7 @@ static void add_bucket(struct listing *listing, const struct catalog_entry *entr
         return;
     memcpy(bucket.name, name, len);
     (void)snprintf(keys, sizeof keys, "/%s/", bucket.name);
-    if (!account_may_see(listing->s3->signer.account, keys, len + 2) ||
+    if (!account_may_discover(listing->s3->signer.account, keys, len + 2) ||
         !matches_request(listing, bucket.name))
         return;
     buf_add(&listing->found, &bucket, sizeof bucket);

@@ -227,7 +227,7 @@ static void list_begin(struct s3 *s3, enum kind kind)
     list->name_offset = page->prefix.len;
     if (!parse_request(list)) {
         s3_refuse(s3, S3_InvalidArgument, NULL);
-    } else if (!account_may(s3->signer.account, internal_len ? RIGHT_WRITE : RIGHT_READ,
+    } else if (!account_may(s3->signer.account, internal_len ? RIGHT_WRITE : RIGHT_LIST,
                             page->prefix.data + internal_len, page->prefix.len - internal_len)) {
         s3_fail(s3, ST_DENIED, NULL);
     } else {

@@ -421,7 +421,7 @@ static void find_original(struct writing *writing, const char *source)
     buf_free(&path);
     if (!good || key->len == bucket_len)
         s3_refuse(s3, S3_InvalidArgument, "x-amz-copy-source must be BUCKET/KEY, percent-encoded");
-    else if (!s3_may(s3, RIGHT_READ, key))
+    else if (!s3_may(s3, RIGHT_DOWNLOAD, key))
         s3_fail(s3, ST_DENIED, NULL);
     else if (version && strcmp(version, "?versionId=null") != 0)
         s3_refuse(s3, S3_NoSuchVersion, NULL);

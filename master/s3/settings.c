@@ -83,7 +83,7 @@ static bool is_public(const struct s3 *s3)
     const struct key *key = &s3->key;
     bool sees = key->len == s3->bucket_len
                     ? account_may_see(anonymous, key->bytes, key->len)
-                    : account_may(anonymous, RIGHT_READ, key->bytes, key->len) ||
+                    : account_may(anonymous, RIGHT_DOWNLOAD, key->bytes, key->len) ||
                           account_may(anonymous, RIGHT_WRITE, key->bytes, key->len);
     account_release(anonymous);
     return sees;
