@@ -147,19 +147,30 @@ static void add_utf16(struct buf *out, const unsigned char *text, size_t len, bo
     }
 }
 
-bool text_decode(struct buf *out, const char *text, size_t len)
+enum text_encoding text_encoding_of(const char *text, size_t len, size_t *mark_len)
 {
     const unsigned char *bytes = (const unsigned char *)text;
-    bool two = len >= 2;
-    bool has_bom = two && (bytes[0] ^ bytes[1]) == 1 && (bytes[0] | 1) == 0xff; /* FF FE or FE FF */
-    if (has_bom)
-        add_utf16(out, bytes + 2, len - 2, bytes[0] == 0xfe);
-    else if (two && !bytes[0] != !bytes[1]) /* An ASCII character in UTF-16 has one zero byte. */
-        add_utf16(out, bytes, len, !bytes[0]);
-    else if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
-        buf_add(out, text + 3, len - 3);
+    *mark_len = len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    if (len < 2)
+        return TEXT_BYTES;
+    if ((bytes[0] ^ bytes[1]) == 1 && (bytes[0] | 1) == 0xff) { /* FF FE or FE FF */
+        *mark_len = 2;
+        return bytes[0] == 0xfe ? TEXT_UTF16_BE : TEXT_UTF16_LE;
+    }
+    if (!bytes[0] != !bytes[1]) /* An ASCII character in UTF-16 has one zero byte. */
+        return bytes[0] ? TEXT_UTF16_LE : TEXT_UTF16_BE;
+    return TEXT_BYTES;
+}
+
+bool text_decode(struct buf *out, const char *text, size_t len)
+{
+    size_t mark_len;
+    enum text_encoding encoding = text_encoding_of(text, len, &mark_len);
+    const char *start = mark_len ? text + mark_len : text; /* An empty text may be NULL. */
+    if (encoding == TEXT_BYTES)
+        buf_add(out, start, len - mark_len);
     else
-        buf_add(out, text, len);
+        add_utf16(out, (const unsigned char *)start, len - mark_len, encoding == TEXT_UTF16_BE);
     return buf_ok(out);
 }
 

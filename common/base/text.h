@@ -99,6 +99,10 @@ long base64_decode(char *to, size_t max, const char *text, size_t len) MUST_CHEC
  * character in UTF-16. Text in any other encoding is copied unchanged. Returns false if there is
  * not enough memory. */
 bool text_decode(struct buf *out, const char *text, size_t len) MUST_CHECK;
+enum text_encoding { TEXT_BYTES, TEXT_UTF16_LE, TEXT_UTF16_BE };
+/* Returns the encoding that text_decode() assumes, and sets *mark_len to the length of the byte
+ * order mark, or to 0. */
+enum text_encoding text_encoding_of(const char *text, size_t len, size_t *mark_len);
 /* Returns the length of the UTF-8 character at `bytes`, or 0 if it is invalid. `len` must not be
  * 0. */
 size_t text_utf8(const void *bytes, size_t len) MUST_CHECK;
