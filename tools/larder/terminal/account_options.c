@@ -1,0 +1,142 @@
+/*
+ * These checks are stricter than the parser of the credentials file. They keep an argument from
+ * adding words or lines to the file, and refuse names and secret keys that clients cannot send.
+ */
+#include "tools/larder/terminal/account_options.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "common/access/credentials.h"
+#include "common/base/buf.h"
+#include "common/base/durable.h"
+#include "common/base/file_advice.h"
+#include "common/base/options.h"
+#include "common/base/text.h"
+#include "common/format/key.h"
+#include "tools/larder/terminal/output.h"
+
+#define S3_SCHEME "s3://"
+
+enum { NAME_LENGTH_MAX = 128, SECRET_LENGTH_MAX = 256 };
+
+bool account_options_name(const char *name)
+{
+    size_t len = 0;
+    while (name[len] > ' ' && name[len] <= '~' && !strchr("/:,\"'#", name[len]))
+        len++;
+    if (len && len <= NAME_LENGTH_MAX && !name[len])
+        return true;
+    output_error("key: a name must have 1 to %d printable ASCII characters, without spaces, "
+                 "quotes, '/', ':', ',' or '#'",
+                 NAME_LENGTH_MAX);
+    return false;
+}
+
+bool account_options_permissions(const struct option_list *words, unsigned *permissions)
+{
+    for (size_t i = 0; i < words->count; i++) {
+        const char *word = text_trim(words->items[i]);
+        unsigned named = credentials_permission(word);
+        if (!named) {
+            output_error("key: '%s' is not a permission; use download, read, write or admin, "
+                         "separated by commas",
+                         word);
+            return false;
+        }
+        *permissions |= named;
+    }
+    return true;
+}
+
+/* Returns why the prefix is invalid, or NULL. */
+static const char *add_prefix(const char *text, bool is_bucket, struct buf *out)
+{
+    bool is_url = strncasecmp(text, S3_SCHEME, strlen(S3_SCHEME)) == 0;
+    const char *path = is_url ? text + strlen(S3_SCHEME) : text + (*text == '/');
+    const char *slash = strchr(path, '/');
+    if (!*text || *path == '/' || strstr(path, "://") || ((is_url || is_bucket) && !*path))
+        return "write it like photos/2024/ or s3://photos/";
+    if (strchr(path, '*'))
+        return "leave out the '*', because a prefix covers all keys that start with it (write a "
+               "literal '*' as %2A)";
+    if (is_bucket && ((slash && slash[1]) || strpbrk(path, " ;")))
+        return "separate buckets with commas, and use --prefix for a part of a bucket";
+    char bytes[KEY_MAX];
+    long len = key_decode(bytes, KEY_MAX - 2, path, strlen(path));
+    if (len < 0 || memchr(bytes, 0, (size_t)len))
+        return "it is too long, or has an invalid escape (write '%' as %25)";
+    buf_adds(out, " /");
+    key_encode(out, bytes, (size_t)len);
+    if ((is_url || is_bucket) && !slash)
+        buf_addc(out, '/');
+    return NULL;
+}
+
+bool account_options_prefixes(const struct option_list *items, bool are_buckets, struct buf *out)
+{
+    for (size_t i = 0; i < items->count; i++) {
+        const char *text = text_trim(items->items[i]);
+        const char *why = add_prefix(text, are_buckets, out);
+        if (why) {
+            output_error("key: '%.100s' is not a valid %s: %s", options_redact(text),
+                         are_buckets ? "bucket" : "prefix", why);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns why the file cannot be read, or NULL. */
+static const char *read_secret(const char *path, struct buf *content)
+{
+    if (strcmp(path, "-") != 0) {
+        enum status st = durable_read(AT_FDCWD, path, content);
+        return st && st != ST_CORRUPT ? file_advice_unreadable(path, errno) : NULL;
+    }
+    if (isatty(STDIN_FILENO)) {
+        const char *typed = getpass("Secret key: ");
+        buf_adds(content, typed ? typed : "");
+        return NULL;
+    }
+    char bytes[16 * SECRET_LENGTH_MAX];
+    buf_add(content, bytes, fread(bytes, 1, sizeof bytes, stdin));
+    return ferror(stdin) ? strerror(errno) : NULL;
+}
+
+/* Returns why the text is not a secret key, or NULL. */
+static const char *check_secret(const char *secret)
+{
+    size_t len = strlen(secret);
+    for (size_t i = 0; i < len; i++)
+        if ((unsigned char)secret[i] < ' ' || text_space(secret + i))
+            return "it must contain only the secret key, which cannot have spaces or line breaks";
+    if (!len || len > SECRET_LENGTH_MAX || strcmp(secret, "-") == 0)
+        return "it must contain a secret key of at most 256 bytes";
+    return strchr("\"'", *secret) && secret[len - 1] == *secret
+               ? "write the secret key without quotes"
+               : NULL;
+}
+
+bool account_options_secret(const char *path, struct buf *out)
+{
+    struct buf content = BUF_INIT, text = BUF_INIT;
+    const char *why = read_secret(path, &content);
+    if (!why && !text_decode(&text, buf_text(&content), content.len))
+        why = status_text(ST_NO_MEMORY);
+    if (!why && strlen(buf_text(&text)) != text.len)
+        why = "it is not text";
+    const char *secret = text.len ? text_trim(text.data) : "";
+    why = why ? why : check_secret(secret);
+    if (why)
+        output_error("key: cannot use the file of --import-secret: %s", why);
+    else
+        buf_adds(out, secret);
+    buf_free(&content);
+    buf_free(&text);
+    return !why;
+}

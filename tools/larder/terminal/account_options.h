@@ -1,0 +1,27 @@
+/*
+ * Converts what a user passes to `larder key add` into the words of a line in the credentials file.
+ * If the input is invalid, each function prints an error and returns false. No message quotes a
+ * secret key.
+ */
+#ifndef LARDER_TOOLS_ACCOUNT_OPTIONS_H
+#define LARDER_TOOLS_ACCOUNT_OPTIONS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct option_list;
+
+/* Checks the name of a new account. */
+bool account_options_name(const char *name) MUST_CHECK;
+/* Adds the permissions that the words name to *permissions. */
+bool account_options_permissions(const struct option_list *words, unsigned *permissions) MUST_CHECK;
+/* Appends each prefix, or the prefix of each bucket, percent-encoded and preceded by a space. */
+bool account_options_prefixes(const struct option_list *items, bool are_buckets,
+                              struct buf *out) MUST_CHECK;
+/* Appends the secret key in the file. If `path` is "-", it reads standard input, without echo if
+ * that is a terminal. */
+bool account_options_secret(const char *path, struct buf *out) MUST_CHECK;
+
+#endif
