@@ -17,6 +17,7 @@
 #include "common/http/http_tls.h"
 #include "master/admin/admin.h"
 #include "master/admin/status_shards.h"
+#include "master/admin/survival.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -149,6 +150,7 @@ static void reply_status(struct master *master, struct http_request *req,
     (all || part ? health_of_master : health_assess)(master, &health);
     census_get_report(master->census, &census);
     measure_capacity(master, &census, &capacity);
+    struct survival survival = survival_assess(master, &census);
     if (all) {
         waiting = status_fold(all, NULL, "work", STATUS_SUM);
         settled = status_fold(all, NULL, "settled", STATUS_SUM);
@@ -158,11 +160,13 @@ static void reply_status(struct master *master, struct http_request *req,
         capacity.object_bytes =
             status_fold(all, "room", "values_estimate", capacity.at_most ? STATUS_MAX : STATUS_SUM);
         status_sum_census(all, &census);
+        status_merge_survival(all, &census, &survival);
         status_add_problems(all, &health);
         health_of_replicas(master->volumes, &census, config->replicas, &health);
     }
     buf_addc(&text, '{');
     health_json(&health, &text);
+    survival_json(&survival, &census, config, &text);
     buf_addf(&text,
              "\"version\":\"%s\",\"id\":\"%s\",\"sequence\":%" PRIu64 ",\"uptime\":%" PRIu64
              ",\"restored\":%s,\"restored_made\":%" PRIu64
@@ -286,6 +290,32 @@ static void add_latency_metrics(const struct master *master, struct buf *out)
         http_latency_metrics(&s3, name, "api=\"s3\",", out);
 }
 
+/* A number that is not known is left out, so that it cannot be mistaken for 0. */
+static void add_survival_metrics(struct master *master, const struct census_report *census,
+                                 unsigned shard, struct buf *out)
+{
+    struct survival survival = survival_assess(master, census);
+    const struct metric always[] = {
+        {"larder_survives_known", "1 if it is known which failures the store survives.",
+         !survival.unknown},
+        {"larder_single_master", "1 if no other master can take over.", survival.single_master},
+        {"larder_keys_crowded", "Keys in too few zones, including internal keys.",
+         survival.crowded},
+    };
+    const struct metric if_known[] = {
+        {"larder_survives_zones", "Zones that may fail without data loss.",
+         (uint64_t)survival.zones},
+        {"larder_survives_disks", "Disks that may fail without data loss.",
+         (uint64_t)survival.disks},
+        {"larder_survives_volumes", "Volumes that may fail without data loss.",
+         (uint64_t)survival.volumes},
+    };
+    add_metrics(out, shard, always, sizeof always / sizeof *always);
+    for (size_t i = 0; i < sizeof if_known / sizeof *if_known; i++)
+        if (if_known[i].value != UINT64_MAX)
+            add_metrics(out, shard, &if_known[i], 1);
+}
+
 static void add_store_metrics(struct master *master, struct buf *out)
 {
     unsigned wanted = master->config->replicas;
@@ -319,6 +349,7 @@ static void add_store_metrics(struct master *master, struct buf *out)
     };
     add_metrics(out, 0, store, sizeof store / sizeof *store);
     add_metrics(out, view.name, shard, sizeof shard / sizeof *shard);
+    add_survival_metrics(master, &census, view.name, out);
 }
 
 static void add_master_metrics(struct master *master, struct buf *out)

@@ -9,6 +9,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "master/admin/survival.h"
 #include "master/context.h"
 #include "master/objects/health.h"
 #include "master/repair/census.h"
@@ -87,6 +88,22 @@ void status_sum_census(const struct shard_responses *all, struct census_report *
         for (size_t n = 0; n <= CENSUS_REPLICAS; n++)
             census->count.replicas[n] += (uint64_t)json_int(json_item(copies, n), 0);
     }
+}
+
+void status_merge_survival(const struct shard_responses *all, const struct census_report *census,
+                           struct survival *survival)
+{
+    /* This master's own numbers are replaced, because its shard is among those that responded. */
+    *survival = (struct survival){.zones = INT64_MAX,
+                                  .disks = INT64_MAX,
+                                  .volumes = INT64_MAX,
+                                  .machines = survival->machines,
+                                  .one_zone = survival->one_zone,
+                                  .zone_closed = survival->zone_closed};
+    for (size_t i = 0; i < all->map->count; i++)
+        survival_merge_shard(survival, all->list[i].json);
+    if (!census->complete && !survival->unknown)
+        survival_set_unknown(survival, "not known yet: the shards are changing");
 }
 
 /* Appends the combined "repair", "sweep" and "audit" members, in the format of janitor_json(). */

@@ -10,6 +10,7 @@
 struct census_report;
 struct master;
 struct health;
+struct survival;
 
 /* The path that requests one shard's status. The response has an additional "part" member. Its
  * "problems" list leaves out problems with other shards and with replica counts (see
@@ -25,6 +26,9 @@ uint64_t status_fold(const struct shard_responses *all, const char *group, const
 
 /* Replaces *census with the key counts of all shards together. */
 void status_sum_census(const struct shard_responses *all, struct census_report *census);
+/* Limits `survival` to what the weakest shard survives. `census` is the sum of all shards. */
+void status_merge_survival(const struct shard_responses *all, const struct census_report *census,
+                           struct survival *survival);
 /* Adds the shards' problems that `health` lacks, and one for each shard that did not respond. */
 void status_add_problems(const struct shard_responses *all, struct health *health);
 

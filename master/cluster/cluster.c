@@ -266,6 +266,11 @@ static uint64_t known_head(struct cluster *cluster, uint64_t applied)
     return head > applied ? head : applied;
 }
 
+bool cluster_has_other_masters(struct cluster *cluster)
+{
+    return cluster && cluster->member_count > 1;
+}
+
 void cluster_json(struct cluster *cluster, struct buf *out)
 {
     char other[CLUSTER_ADDRESS_MAX];

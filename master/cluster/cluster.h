@@ -66,6 +66,8 @@ enum status cluster_ready(struct cluster *cluster) MUST_CHECK;
 /* Returns true if this master has read the leader key and the head of the log from etcd in the last
  * few seconds. While those reads fail, the master can serve only stale reads. */
 bool cluster_reaches_etcd(struct cluster *cluster);
+/* Returns true if another master of the cluster is known to be running. Accepts NULL. */
+bool cluster_has_other_masters(struct cluster *cluster);
 
 /* A read that waits for the index to catch up. The caller owns the struct, and must not touch it
  * until `done` runs on `loop`. The status is ST_OK, or ST_LAGGING after at most 5 seconds. */

@@ -96,6 +96,7 @@ static void read_members(struct log_gc *gc)
         return;
     const struct etcd_response *response = etcd_last(gc->etcd);
     (void)pthread_mutex_lock(&cluster->lock);
+    cluster->member_count = response->count;
     buf_clear(&cluster->members);
     for (size_t i = 0; i < response->count; i++) {
         const struct etcd_kv *kv = &response->kvs[i];

@@ -55,6 +55,7 @@ struct cluster {
     _Atomic uint64_t lease_until_ms; /* the lease is certainly valid until this time */
     _Atomic uint64_t polled_ms;      /* when the leader key was last read; 0 if never */
     _Atomic uint64_t head;           /* the highest sequence number known to be in the log */
+    _Atomic size_t member_count;     /* the number of masters in `members` */
     _Atomic enum follower_state state;
     /* true if the index has reached the head since the last change of state */
     _Atomic bool caught_up;

@@ -60,7 +60,7 @@ struct census {
     struct index_cursor work; /* A cursor over the work entries, used like `metas`. */
     struct buf seek_key;      /* A scratch buffer for seek_entry(). */
     _Atomic bool hurried;     /* Set by census_hurry(). */
-    uint64_t reach;           /* volumes_reach_stamp() when the latest count began. */
+    uint64_t reach;           /* volumes_version() when the latest count began. */
     uint64_t state;           /* index_version() when the latest count began. */
     /* When the latest count began, and the earliest time for the next one, from loop_now_ms(). */
     uint64_t began_ms, next_ms;
@@ -98,11 +98,17 @@ static void count_live(struct census *census, struct census_count *count,
         (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
     struct replica_counts replicas =
         count_replicas(volumes, view->places, view->place_count, &work);
+    struct redundancy found =
+        redundancy_of_replicas(volumes, view->places, view->place_count, &replicas);
+    bool crowded = volumes_lack_zones(volumes, view->places, view->place_count,
+                                      census->worker->master->config->replicas);
     bool queued = work.suspect || work.under_replicated;
     bool sized = seek_entry(census, &census->metas, INDEX_META, entry) &&
                  meta_decode(&meta, census->metas.value, view->generation, view->md5);
     (void)pthread_mutex_lock(&census->lock);
+    count->weakest = count->keys ? redundancy_min(count->weakest, found) : found;
     count->keys++;
+    count->crowded += crowded;
     count->doubtful += replicas.intact < replicas.reachable;
     /* A bad replica is not being repaired if its key is not queued for the janitor. The janitor
      * also cannot replace a corrupt replica of an object that has no MD5. */
@@ -146,6 +152,12 @@ static uint64_t index_version(struct index *index)
     uint64_t changes, writes;
     index_counters(index, &changes, &writes);
     return index_sequence(index) + changes;
+}
+
+/* Returns a number that changes whenever the volumes do in a way that affects the counts. */
+static uint64_t volumes_version(struct volumes *volumes)
+{
+    return volumes_reach_stamp(volumes) ^ redundancy_stamp(volumes);
 }
 
 static struct sharding sharding_of(struct shards *shards)
@@ -224,7 +236,7 @@ static void census_tick(void *arg)
 {
     struct census *census = arg;
     const struct master *master = census->worker->master;
-    uint64_t reach = volumes_reach_stamp(master->volumes);
+    uint64_t reach = volumes_version(master->volumes);
     uint64_t list = sharding_of(master->shards).list;
     bool moved = reach != census->reach || list != census->list;
     bool changed = !census->report.complete || census->report_state != index_version(master->index);
@@ -308,7 +320,7 @@ void census_get_report(struct census *census, struct census_report *report)
 {
     uint64_t state = index_version(census->worker->master->index);
     uint64_t list = sharding_of(census->worker->master->shards).list;
-    uint64_t reach = volumes_reach_stamp(census->worker->master->volumes);
+    uint64_t reach = volumes_version(census->worker->master->volumes);
     (void)pthread_mutex_lock(&census->lock);
     *report = census->report;
     report->complete &= list == census->list && reach == census->reach;

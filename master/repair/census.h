@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "master/volumes/redundancy.h"
 
 struct buf;
 struct census;
@@ -23,6 +24,9 @@ struct census_count {
     uint64_t unlinked;     /* Keys that are soft-deleted. */
     uint64_t doubtful;     /* Keys with a replica that was lost or corrupted on a working disk. */
     uint64_t reported;     /* Keys with a bad replica that is not being repaired. */
+    uint64_t crowded;      /* Keys whose replicas span fewer zones than they could. */
+    struct redundancy
+        weakest; /* The lowest numbers of any key's available replicas, if `keys` > 0. */
     uint64_t
         replicas[CENSUS_REPLICAS + 1]; /* Element N counts the keys with N available replicas. */
 };

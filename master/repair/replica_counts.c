@@ -14,10 +14,26 @@ struct replica_counts count_replicas(struct volumes *volumes, const char *const 
         if (!volume_readable(volumes_state(volumes, places[i])))
             continue;
         tally.reachable++;
-        tally.intact += !(bad >> i & 1) && !volumes_in_doubt(volumes, places[i], suspect_ms);
+        if (bad >> i & 1 || volumes_in_doubt(volumes, places[i], suspect_ms))
+            continue;
+        tally.intact++;
+        tally.candidates |= UINT64_C(1) << i;
     }
     /* A suspect key is assumed to lack at least one replica. */
     if (work->suspect && count && tally.intact == count)
         tally.intact--;
     return tally;
+}
+
+struct redundancy redundancy_of_replicas(struct volumes *volumes, const char *const *places,
+                                         size_t count, const struct replica_counts *counts)
+{
+    struct redundancy found = redundancy_of_places(volumes, places, count, counts->candidates);
+    if ((size_t)__builtin_popcountll(counts->candidates) == counts->intact)
+        return found;
+    /* The missing replica may have been the only one on its volume, disk or zone. */
+    found.volumes -= found.volumes > 0;
+    found.disks -= found.disks > 0;
+    found.zones -= found.zones > 0;
+    return found;
 }

@@ -6,6 +6,9 @@
 #define LARDER_MASTER_REPLICA_COUNTS_H
 
 #include <stddef.h>
+#include <stdint.h>
+
+#include "master/volumes/redundancy.h"
 
 struct record;
 struct volumes;
@@ -13,6 +16,9 @@ struct volumes;
 struct replica_counts {
     size_t reachable; /* Replicas on readable disks. */
     size_t intact;    /* Reachable replicas that are known to exist and were not reported as bad. */
+    /* Bit N is set if replica N may be intact. For a suspect key, it is not known which replica is
+     * missing, so one more bit may be set than `intact` says. */
+    uint64_t candidates;
 };
 
 /* Counts the replicas at the `count` locations in `places`. `work` is the key's record, of which
@@ -20,5 +26,9 @@ struct replica_counts {
  * any thread. */
 struct replica_counts count_replicas(struct volumes *volumes, const char *const *places,
                                      size_t count, const struct record *work);
+
+/* Returns the redundancy of the intact replicas among `places`, for which `counts` was computed. */
+struct redundancy redundancy_of_replicas(struct volumes *volumes, const char *const *places,
+                                         size_t count, const struct replica_counts *counts);
 
 #endif

@@ -13,6 +13,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/options.h"
+#include "common/format/zoning.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
@@ -40,9 +41,19 @@ static void add_bytes_of(struct buf *out, uint64_t bytes, uint64_t total)
 
 /* --- The health summary --- */
 
-/* Prints the master's summary sentence, followed by each problem and its advice. Returns true if no
- * request is refused and no key is under-replicated, or if the master is too old to send a
- * summary. */
+/* Prints which failures the store survives. Older masters do not report that. */
+static void print_survival(const struct json *survives)
+{
+    const char *text = json_text(json_member(survives, "text"));
+    if (text)
+        say("survives: %s\n", text);
+    for (size_t i = 0; (text = json_text(json_item(json_member(survives, "notes"), i))); i++)
+        say("  %s\n", text);
+}
+
+/* Prints the master's summary sentence, each problem with its advice, and what the store survives.
+ * Returns true if no request is refused and no key is under-replicated, or if the master is too old
+ * to send a summary. */
 static bool print_health(const struct json *master)
 {
     const char *summary = json_text(json_member(master, "verdict"));
@@ -62,6 +73,7 @@ static bool print_health(const struct json *master)
         if (advice && *advice)
             say("  %s.\n", advice);
     }
+    print_survival(json_member(master, "survives"));
     if (json_int(json_member(master, "replicas"), 0) == 1)
         say("note: each object has only one replica, so a failed disk loses data.\n"
             "  To keep more, add volumes, raise the master's --replicas (as a service: in\n"
@@ -206,6 +218,7 @@ static const struct {
     {"ready", NULL, NULL},
     {"verdict", NULL, NULL},
     {"problems", NULL, NULL},
+    {"survives", NULL, NULL},
     {"partial", NULL, NULL},
     {"shards", NULL, NULL},
     {"move", NULL, NULL},
@@ -323,8 +336,9 @@ static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
 static bool has_zones_or_weights(const struct json *volumes)
 {
     for (size_t i = 0; i < json_count(volumes); i++) {
-        const char *zone = json_text(json_member(json_item(volumes, i), "zone"));
-        if ((zone && *zone) || json_unsigned(json_item(volumes, i), "weight"))
+        struct zoning zoning;
+        zoning_read(&zoning, json_item(volumes, i));
+        if (!zoning_equal(&zoning, &(struct zoning){0}))
             return true;
     }
     return false;
@@ -334,13 +348,10 @@ static bool has_zones_or_weights(const struct json *volumes)
  * position in every store. */
 static void print_weight_and_zone(const struct json *volume)
 {
-    const char *zone = text_of(volume, "zone");
-    uint64_t weight = json_unsigned(volume, "weight");
-    if (weight)
-        say(" %-8" PRIu64, weight);
-    else
-        say(" %-8s", "-");
-    say(" %s", *zone ? zone : "-");
+    struct zoning zoning;
+    char weight[WEIGHT_TEXT];
+    zoning_read(&zoning, volume);
+    say(" %-8s %s", zoning_weight_text(&zoning, weight), zoning.zone[0] ? zoning.zone : "-");
 }
 
 /* Prints the table of volumes. Returns true if every volume is up, and no disk is down or foreign
@@ -501,7 +512,8 @@ int status_run(int argc, char **argv)
     };
     const struct option_program program = {
         "larder status", "[OPTION]...",
-        "Shows whether the store accepts writes and serves reads, any problems, and what to do.\n"
+        "Shows whether the store accepts writes and serves reads, any problems and what to do,\n"
+        "and which failures the store survives without losing data.\n"
         "Then prints tables of the volumes and shards, and the master's figures, one 'NAME VALUE'\n"
         "per line. KIND is larder, or plain for a WebDAV server. A disk is listed only if it\n"
         "has a problem of its own. larder(1) explains each line.\n"

@@ -1,0 +1,45 @@
+/*
+ * This module states which failures the store survives without losing an object, such as "any one
+ * machine". The statement holds for the weakest key, judged by the replicas that are available now,
+ * and for any object that is stored next.
+ */
+#ifndef LARDER_MASTER_SURVIVAL_H
+#define LARDER_MASTER_SURVIVAL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct buf;
+struct census_report;
+struct config;
+struct json;
+struct master;
+
+struct survival {
+    const char *unknown; /* Why there is no statement, or NULL if there is one. */
+    /* How many zones, disks or volumes may fail at once. Each number stands alone, and is -1 if it
+     * is not known. */
+    int64_t zones, disks, volumes;
+    uint64_t crowded;   /* Keys whose replicas span fewer zones than they could. */
+    bool machines;      /* The zones are the volumes' hosts. */
+    bool one_zone;      /* All volumes are in the same zone. */
+    bool zone_closed;   /* Some zone cannot accept the replicas of crowded keys now. */
+    bool single_master; /* The store, or one of its shards, has only one master running. */
+    bool sharded;       /* The statement covers several shards. */
+};
+
+/* Returns the statement for this master's own keys. May be called on any event loop. */
+struct survival survival_assess(struct master *master, const struct census_report *census);
+
+/* Limits `survival` to what another shard survives. `page` is that shard's /admin/status, or NULL
+ * if it did not respond. */
+void survival_merge_shard(struct survival *survival, const struct json *page);
+
+/* Withdraws the statement. `why` must be a string literal. */
+void survival_set_unknown(struct survival *survival, const char *why);
+
+/* Appends the JSON member "survives", followed by a comma. `census` must cover the same keys. */
+void survival_json(const struct survival *survival, const struct census_report *census,
+                   const struct config *config, struct buf *out);
+
+#endif

@@ -1,0 +1,242 @@
+/* This file measures how widely replicas are spread; see redundancy.h. */
+#include "master/volumes/redundancy.h"
+
+#include <assert.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/table.h"
+#include "common/format/record.h"
+#include "master/volumes/layout.h"
+#include "master/volumes/volumes_state.h"
+
+/* The static functions of this file require the table's lock. */
+
+static unsigned lower(unsigned a, unsigned b)
+{
+    return a < b ? a : b;
+}
+
+struct redundancy redundancy_min(struct redundancy a, struct redundancy b)
+{
+    return (struct redundancy){lower(a.volumes, b.volumes), lower(a.disks, b.disks),
+                               lower(a.zones, b.zones)};
+}
+
+static bool all_have_zones(const struct volumes *volumes)
+{
+    for (size_t i = 0; i < volumes->count; i++)
+        if (!volumes->list[i]->facts.removed && !volumes->list[i]->facts.zoning.zone[0])
+            return false;
+    return true;
+}
+
+/* The position of a replica. `zone` is 0 if zones are ignored, and `device` if it is not known. */
+struct position {
+    const struct volume *volume;
+    size_t zone;
+    uint64_t device;
+};
+
+static struct position position_of(const struct volume *volume, const char *disk, bool zoned)
+{
+    const struct subvolume_report *report = volumes_disk_report(volume, disk);
+    return (struct position){volume, zoned ? volume->zone : 0, report ? report->device : 0};
+}
+
+static bool on_same_disk(const struct position *a, const struct position *b)
+{
+    return a->device == b->device && a->zone == b->zone;
+}
+
+/* --- Stored objects --- */
+
+struct redundancy redundancy_of_places(struct volumes *volumes, const char *const *places,
+                                       size_t count, uint64_t chosen)
+{
+    struct position seen[RECORD_REPLICAS_MAX];
+    struct redundancy found = {0};
+    size_t seen_count = 0;
+    assert(count <= RECORD_REPLICAS_MAX);
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    bool zoned = all_have_zones(volumes);
+    for (size_t i = 0; i < count; i++) {
+        const char *disk;
+        const struct volume *volume =
+            chosen >> i & 1 ? volumes_by_place(volumes, places[i], &disk) : NULL;
+        if (!volume)
+            continue;
+        struct position here = position_of(volume, disk, zoned);
+        bool new_volume = true, new_disk = true, new_zone = true;
+        for (size_t j = 0; j < seen_count; j++) {
+            new_volume = new_volume && seen[j].volume != volume;
+            new_disk = new_disk && !on_same_disk(&seen[j], &here);
+            new_zone = new_zone && seen[j].zone != here.zone;
+        }
+        seen[seen_count++] = here;
+        found.volumes += new_volume;
+        found.disks += new_disk;
+        found.zones += new_zone;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return found;
+}
+
+/* --- New objects --- */
+
+/* Returns true if new objects can go to the file system of the volume's disk number `i`. */
+static bool disk_accepts(const struct volumes *volumes, const struct volume *volume, size_t i)
+{
+    const char *disk = volume->subvolumes[i].name;
+    return layout_holds_objects(volume, volumes->subvolumes, disk) &&
+           volume_writable(volumes_state_of(volume, disk));
+}
+
+/* The key determines which disk of a volume is used, so a volume may accept only some keys. A
+ * slow volume accepts all keys, but gets them only as a last resort. */
+enum acceptance { ACCEPTS_NONE, ACCEPTS_SOME, ACCEPTS_SLOWLY, ACCEPTS_ALL };
+
+static enum acceptance acceptance_of(const struct volumes *volumes, const struct volume *volume)
+{
+    size_t used = 0, accepting = 0;
+    bool slow = volume->state == VOLUME_SLOW;
+    if (!volume_writable(volumes_state_of(volume, NULL)))
+        return ACCEPTS_NONE;
+    for (size_t i = 0; i < volume->subvolume_count; i++) {
+        used += layout_holds_objects(volume, volumes->subvolumes, volume->subvolumes[i].name);
+        accepting += disk_accepts(volumes, volume, i);
+        slow = slow || volume->subvolumes[i].state == VOLUME_SLOW;
+    }
+    if (accepting < used)
+        return accepting ? ACCEPTS_SOME : ACCEPTS_NONE;
+    return slow ? ACCEPTS_SLOWLY : ACCEPTS_ALL;
+}
+
+/* Returns true if a volume of the zone with this number has at least the acceptance `least`. */
+static bool zone_accepts(const struct volumes *volumes, size_t zone, enum acceptance least)
+{
+    for (size_t i = zone; i < volumes->count; i++)
+        if (volumes->list[i]->zone == zone && acceptance_of(volumes, volumes->list[i]) >= least)
+            return true;
+    return false;
+}
+
+/* Returns true if volume `other` can put a new replica on the disk at `position`. */
+static bool uses_disk(const struct volumes *volumes, const struct volume *other,
+                      const struct position *position, bool zoned)
+{
+    if (zoned && other->zone != position->zone)
+        return false;
+    for (size_t i = 0; i < other->subvolume_count; i++)
+        if (other->subvolumes[i].device == position->device && disk_accepts(volumes, other, i))
+            return true;
+    return false;
+}
+
+/* Returns the largest number of volumes that can put a new replica on the same disk, or 1 if no
+ * disk is shared. */
+static unsigned most_on_one_disk(const struct volumes *volumes, bool zoned)
+{
+    unsigned most = 1;
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        for (size_t n = 0; n < volume->subvolume_count; n++) {
+            struct position position = position_of(volume, volume->subvolumes[n].name, zoned);
+            unsigned sharing = 0;
+            for (size_t j = i; j < volumes->count; j++)
+                sharing += uses_disk(volumes, volumes->list[j], &position, zoned);
+            most = sharing > most ? sharing : most;
+        }
+    }
+    return most;
+}
+
+/* Placement uses as many zones as it can, but does not know which volumes share a disk. In the
+ * worst case, it therefore picks those that do. */
+static struct redundancy redundancy_of_new_objects(const struct volumes *volumes, bool zoned,
+                                                   unsigned replicas, unsigned min_replicas)
+{
+    unsigned some = 0, all = 0, zones = 0;
+    for (size_t i = 0; i < volumes->count; i++) {
+        enum acceptance acceptance = acceptance_of(volumes, volumes->list[i]);
+        some += acceptance != ACCEPTS_NONE;
+        all += acceptance >= ACCEPTS_SLOWLY;
+    }
+    for (size_t i = 0; zoned && i < volumes->count; i++)
+        zones += zone_accepts(volumes, i, some > replicas ? ACCEPTS_ALL : ACCEPTS_SLOWLY);
+    if (some < min_replicas)
+        return (struct redundancy){0};
+    struct redundancy found = {.volumes = all < min_replicas ? min_replicas : lower(all, replicas)};
+    unsigned most = most_on_one_disk(volumes, zoned);
+    found.zones = zones ? lower(zones, found.volumes) : 1;
+    found.disks = (found.volumes + most - 1) / most;
+    if (found.disks < found.zones)
+        found.disks = found.zones;
+    return found;
+}
+
+/* --- The store --- */
+
+/* Returns true if the volume's zone is its host name. `larder server` appends "-ADDRESS" if two
+ * machines have the same name. Unlike a suffix such as "-disk1", an address has a dot or a colon,
+ * unless it is the host in the volume's own address. */
+static bool zone_is_host(const struct volume *volume)
+{
+    size_t len = strlen(volume->host);
+    if (strncasecmp(volume->facts.zoning.zone, volume->host, len) != 0)
+        return false;
+    const char *rest = volume->facts.zoning.zone + len;
+    if (*rest != '-')
+        return !*rest;
+    rest++;
+    return strpbrk(rest, ".:") || (strncasecmp(volume->facts.address, rest, strlen(rest)) == 0 &&
+                                   volume->facts.address[strlen(rest)] == ':');
+}
+
+struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsigned replicas,
+                                                 unsigned min_replicas)
+{
+    struct redundancy_outlook outlook = {
+        .checked = true, .one_zone = true, .machines = true, .disks_known = true};
+    const char *zone = NULL;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    outlook.zoned = all_have_zones(volumes);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (volume->facts.removed)
+            continue;
+        outlook.checked &= volume->checked;
+        outlook.one_zone &= !zone || strcmp(zone, volume->facts.zoning.zone) == 0;
+        zone = volume->facts.zoning.zone;
+        outlook.zone_closed |= volumes_keeps_replicas(volume, NULL) &&
+                               !zone_accepts(volumes, volume->zone, ACCEPTS_SLOWLY);
+        if (!volume_readable(volume->state))
+            continue;
+        outlook.machines &= volume->host[0] && zone_is_host(volume);
+        outlook.disks_known &= volume->subvolume_count > 0;
+        for (size_t n = 0; n < volume->subvolume_count; n++)
+            outlook.disks_known &=
+                volume->subvolumes[n].device || !volume_readable(volume->subvolumes[n].state);
+    }
+    outlook.new_objects = redundancy_of_new_objects(volumes, outlook.zoned, replicas, min_replicas);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return outlook;
+}
+
+/* A disk on the same file system as the volume's own directory is left out, so that the stamp stays
+ * the same when a PUT creates one. */
+uint64_t redundancy_stamp(struct volumes *volumes)
+{
+    uint64_t stamp = 0;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        const struct subvolume_report *disks = volume->subvolumes;
+        stamp = hash_bytes(stamp, volume->facts.zoning.zone, strlen(volume->facts.zoning.zone) + 1);
+        for (size_t n = 0; n < volume->subvolume_count; n++)
+            if (n == 0 || disks[n].device != disks[0].device)
+                stamp = hash_bytes(stamp, (const char *)&disks[n].device, sizeof disks[n].device);
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return stamp;
+}

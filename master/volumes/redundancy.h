@@ -1,0 +1,49 @@
+/*
+ * These functions measure over how many volumes, disks and zones the replicas of an object are
+ * spread. They do their own locking, send no requests, and may be called from any thread.
+ *
+ * A "disk" is a file system here, so directories of one zone that share a file system are one disk.
+ * Zones are ignored unless every volume has one, because a volume without a zone could be anywhere.
+ */
+#ifndef LARDER_MASTER_REDUNDANCY_H
+#define LARDER_MASTER_REDUNDANCY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct volumes;
+
+/* The numbers of different volumes, disks and zones that hold a replica. */
+struct redundancy {
+    unsigned volumes, disks, zones;
+};
+
+/* Returns the redundancy of those of the `count` locations in `places` whose bit is set in
+ * `chosen`. */
+struct redundancy redundancy_of_places(struct volumes *volumes, const char *const *places,
+                                       size_t count, uint64_t chosen);
+
+/* Returns the lower of the two numbers for each member. */
+struct redundancy redundancy_min(struct redundancy a, struct redundancy b);
+
+/* What the volume table says about the store as a whole. */
+struct redundancy_outlook {
+    bool checked;     /* Every volume has been checked since the master started. */
+    bool zoned;       /* Every volume has a zone. */
+    bool one_zone;    /* All volumes are in the same zone. */
+    bool zone_closed; /* Some zone should hold replicas, but cannot accept them now. */
+    bool machines;    /* The zones are the volumes' hosts. */
+    bool disks_known; /* Every available volume reports its file systems. */
+    /* The lowest redundancy that a new object can get now. It is all 0 if none can be stored. */
+    struct redundancy new_objects;
+};
+
+/* `replicas` and `min_replicas` are the master's options of those names. */
+struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsigned replicas,
+                                                 unsigned min_replicas);
+
+/* Returns a number that changes if a volume's zone or file systems do. */
+uint64_t redundancy_stamp(struct volumes *volumes);
+
+#endif

@@ -1,0 +1,155 @@
+"""Checks that `larder status`, /admin/status and the metrics say which failures a store survives."""
+import json
+import os
+import socket
+import subprocess
+import unittest
+
+from harness import SLOW, fetch, poll, start_together
+from masters import Masters, have_etcd
+from shards import Shards, ShardsTest
+
+HOST = socket.gethostname()
+SHARED_DISK = "any two volumes, but not the loss of a disk: volumes share one disk"
+# This prefix runs a volume server with a file system of its own, mounted on the next argument.
+OWN_DISK = ["unshare", "-rm", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$0" && exec "$@"']
+
+
+class SurvivesTest(ShardsTest):
+    def store(self, zones, own_disks=(), **options):
+        """Starts a store with one volume per zone name. `own_disks` holds positions in `zones`."""
+        if own_disks and subprocess.run(["unshare", "-rm", "mount", "-t", "tmpfs", "none", "/mnt"],
+                                        capture_output=True).returncode:
+            self.skipTest("this user cannot mount a file system")
+        store = self.new_store(volumes=len(zones), subvolumes=1, start=False, **options)
+        for number, volume in enumerate(store.volumes):
+            if zones[number]:
+                volume.argv += ["--zone", zones[number]]
+            if number in own_disks:
+                volume.argv[:0] = [*OWN_DISK, volume.dir]
+        start_together(store.volumes)
+        store.start_master()
+        return store
+
+    def fill(self, store, count=20):
+        for number in range(count):
+            self.soon(lambda number=number: store.put("/k%d" % number, "x"), 201)
+        poll("the keys are counted", 30 * SLOW,
+             lambda: store.admin("/admin/status")["census"]["keys"] == count, every=0.1)
+
+    def wait_text(self, store, text):
+        """Waits for the statement, and returns the member "survives"."""
+        seen = {}
+
+        def is_stated():
+            seen.update(store.admin("/admin/status")["survives"])
+            return seen["text"] == text
+        try:
+            poll("the store survives " + text, 30 * SLOW, is_stated, every=0.1)
+        finally:
+            self.assertEqual(seen.get("text"), text)
+        return seen
+
+    def metrics(self, store):
+        lines = fetch("GET", store.url + "/admin/metrics").body.decode().splitlines()
+        return dict(line.split() for line in lines if line.startswith("larder_survives_"))
+
+    def test_an_empty_store_without_zones(self):
+        store = self.store([None] * 3)
+        survives = self.wait_text(store, SHARED_DISK)
+        self.assertEqual([survives[name] for name in ("known", "zones", "disks", "volumes")],
+                         [True, None, 0, 2])
+        done = store.larder("status")
+        self.assertEqual(done.returncode, 0)
+        text = done.stdout.decode()
+        self.assertEqual(text.splitlines()[:2], ["ready", "survives: " + SHARED_DISK])
+        self.assertIn("\n  The store is unavailable while the master's machine is down.\n", text)
+        self.assertRegex(text, r"\nVOLUME +STATE +KIND +FREE +ERRORS\n")
+        self.assertEqual(json.loads(store.larder("status", "--json").stdout)["status"]["survives"], survives)
+        self.assertEqual(self.metrics(store), {
+            "larder_survives_known": "1", "larder_survives_disks": "0", "larder_survives_volumes": "2"})
+
+    def test_one_replica(self):
+        self.wait_text(self.store([HOST], replicas=1), "no failure: there is only one replica")
+
+    def test_one_machine(self):
+        store = self.store([HOST] * 3, own_disks=(0, 1, 2))
+        self.fill(store)
+        self.wait_text(store, "any two disks, but not the loss of the machine")
+        self.assertRegex(store.larder("status").stdout.decode(),
+                         r"ERRORS WEIGHT +ZONE\n\S+ +up +larder +\S+ of \S+ +0 +1 +%s\n" % HOST.lower())
+
+    def test_two_directories_on_one_disk(self):
+        store = self.store([HOST] * 3, own_disks=(0,))
+        survives = self.wait_text(store, "any one disk, but not the loss of the machine")
+        self.assertIn("Volumes that share a file system count as one disk.", survives["notes"])
+
+    def test_two_machines_with_the_same_host_name(self):
+        store = self.store([HOST, HOST, HOST + "-10.0.0.2"], own_disks=(0,))
+        self.fill(store)
+        self.wait_text(store, "any one machine, or any two disks")
+
+    def test_only_available_replicas_count(self):
+        store = self.store(["a", "b", "c"])
+        self.fill(store)
+        self.wait_text(store, "any two zones")
+        for volume, text in zip(store.volumes, (
+                "any one zone", "no failure: some keys have only one available replica",
+                "no failure: some keys already have no available replica"), strict=True):
+            volume.kill()
+            self.wait_text(store, text)
+
+    def test_keys_that_were_stored_before_the_zones_were_set(self):
+        store = self.store([None] * 4, replicas=2)
+        self.fill(store, 60)
+        in_a = sum(store.places_with("/k%d" % n) == store.names()[:2] for n in range(60))
+        # Zone b is full, so that repair cannot move the crowded keys yet.
+        for volume, options in zip(store.volumes, (["a"], ["a"], ["b", "--reserve", "4000T"],
+                                                   ["b", "--reserve", "4000T"]), strict=True):
+            volume.stop()
+            volume.argv += ["--zone", *options]
+        store.master.stop()
+        start_together(store.volumes)
+        store.start_master(ready=False)
+        note = "  %d keys have their replicas in too few zones; repair will move them" % in_a
+        poll(note, 30 * SLOW, lambda: note in store.larder("status").stdout.decode(), every=0.2)
+        survives = self.wait_text(store, "any one volume, but not the loss of a disk: volumes share one disk")
+        self.assertEqual((survives["zones"], survives["crowded"]), (0, in_a))
+
+        for volume in store.volumes[2:]:
+            volume.stop()
+            del volume.argv[-2:]
+            volume.start()
+        self.assertEqual(self.wait_text(store, "any one zone")["crowded"], 0)
+
+    def test_the_weakest_shard_counts(self):
+        store = self.store(["a", "b", "c"], kind=Shards)
+        second = store.join()
+        survives = self.wait_text(store, "any two zones")
+        self.assertIn("A shard with a single master", survives["notes"][-1])
+        # The only key is on the second shard, and loses a replica.
+        key = store.key_of(second)
+        self.soon(lambda: store.put(key, "x"), 201)
+        store.wait_idle()
+        for path in store.files(store.volumes[0]):
+            os.remove(os.path.join(store.volumes[0].dir, path))
+        self.assertEqual(store.larder("verify").returncode, 1)
+        self.wait_text(store, "any one zone")
+        self.assertEqual(store.admin("/admin/status?own")["survives"]["text"], "any two zones")
+        second.kill()
+        survives = self.wait_text(store, "not known: a shard does not respond")
+        self.assertEqual((survives["known"], survives["volumes"]), (False, None))
+
+    @unittest.skipUnless(have_etcd(), "etcd is not installed")
+    def test_a_master_cluster(self):
+        store = self.new_store(Masters, masters=2, etcds=1)
+        for master in store.masters:
+            def survives(master=master):
+                return store.admin("/admin/status", master)["survives"]
+            poll("each master knows of the other", 30 * SLOW, every=0.1,
+                 condition=lambda: survives()["text"] == SHARED_DISK and not survives()["single_master"])
+            self.assertIn("a majority of etcd's nodes", survives()["notes"][-1])
+
+
+if __name__ == "__main__":
+    unittest.main()
