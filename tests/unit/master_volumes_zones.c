@@ -70,14 +70,18 @@ START_TEST(each_volume_holds_its_share)
 }
 END_TEST
 
-/* The new volume's share is its part of the total weight. */
+/* The new volume's share is its part of the total weight. Only the replicas that it gets are moved.
+ * A new zone that is much lighter than the others gets more; see 'Limits' in larder-placement(7).
+ */
 START_TEST(a_new_volume_moves_little_more_than_its_share)
 {
     enum { KEYS = 20000 };
     static const struct {
         const char *zone;
         unsigned weight;
-    } added[] = {{"a", 1}, {"b", 2}, {"c", 4}, {"a", 16}, {"d", 4}, {"d", 7}};
+        double limit;
+    } added[] = {{"a", 1, 1.2},  {"b", 2, 1.2}, {"c", 4, 1.2},
+                 {"a", 16, 1.2}, {"d", 7, 1.2}, {"d", 1, 1.7}};
     static unsigned before[KEYS];
     unsigned moved = 0;
     add_three_zones();
@@ -91,7 +95,7 @@ START_TEST(a_new_volume_moves_little_more_than_its_share)
         moved += gained != 0;
     }
     double share = (double)KEYS * REPLICAS * added[_i].weight / (21 + added[_i].weight);
-    ck_assert_double_le(moved / share, 1.2);
+    ck_assert_double_le(moved / share, added[_i].limit);
     ck_assert_double_ge(moved / share, 0.5);
 }
 END_TEST
@@ -229,5 +233,5 @@ int main(void)
                                    {every_chosen_zone_has_a_spare, 1},
                                    {a_zone_that_returns_causes_one_sweep, 1},
                                    {NULL, 0}};
-    return play_all("master_zones", tests, empty_table, no_volumes);
+    return play_all("master_volumes_zones", tests, empty_table, no_volumes);
 }
