@@ -1,5 +1,7 @@
 /* Any content of a credentials file yields either accounts or a message. Adding a line to a valid
  * file keeps its accounts, and the new line can be removed again. */
+#include <string.h>
+
 #include "common/access/credentials_edit.h"
 #include "tests/fuzz/credentials_file.h"
 
