@@ -30,6 +30,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/options.h"
+#include "common/base/text.h"
 #include "common/format/address.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
@@ -182,13 +183,29 @@ static enum status send_to(struct client *client, const char *master, struct htt
 enum found {
     FOUND_NOTHING, /* No server responded. */
     FOUND_MASTER,
-    /* A volume server or an unrelated server responded. No data may be sent to it. */
+    /* A volume server, an S3 port or an unrelated server responded. No data may be sent to it. */
     FOUND_OTHER_SERVER
 };
 
-/* Identifies the server from its response to a probe. A volume server names itself, and an
- * unrelated server returns 404. Any other response counts as a master's, because an unhealthy
- * master, or a proxy in front of one, may return anything. */
+/* Describes an S3 port. Older masters and other S3 servers do not report a native port. */
+static void describe_s3_port(const struct client *client, char why[WHY_SIZE])
+{
+    const char *header = client_header(client, "Larder-Native-Port");
+    uint64_t port = 0;
+    if (header && decimal_parse(header, &port))
+        (void)snprintf(why, WHY_SIZE,
+                       "that is the S3 port; this command needs the master's native port, %u",
+                       (unsigned)port);
+    else
+        (void)snprintf(why, WHY_SIZE,
+                       "that is an S3 port; this command needs the master's native port (its "
+                       "--port, 3000 by default)");
+}
+
+/* Identifies the server from its response to a probe. A volume server names itself, an S3 port
+ * sends x-amz-request-id with any status, and an unrelated server returns 404. Any other response
+ * counts as a master's, because an unhealthy master, or a proxy in front of one, may return
+ * anything. */
 static enum found identify_server(struct client *client, char why[WHY_SIZE])
 {
     struct json *json = client_json(client);
@@ -199,6 +216,8 @@ static enum found identify_server(struct client *client, char why[WHY_SIZE])
         (void)snprintf(why, WHY_SIZE, "that is a volume server; its master is %s%s",
                        master && *master ? url_scheme() : "unknown",
                        master && *master ? master : "");
+    else if (client_header(client, "x-amz-request-id"))
+        describe_s3_port(client, why);
     else if (client_status(client) == 404)
         (void)snprintf(why, WHY_SIZE, "that is not a larder master (it has no /admin/health)");
     else
@@ -463,8 +482,9 @@ bool client_should_retry(const struct client *client, enum status st, unsigned *
     int http = st ? status_http(st) : client_status(client);
     bool transient = http == 307 || http == 409 || http == 502 || http == 503;
     bool expired = client->down_since && loop_now_ms() - client->down_since >= GIVE_UP_MS;
-    bool misconfigured =
-        st == ST_UNAVAILABLE && client->count == 1 && failure_is_misconfiguration(client->why[0]);
+    bool misconfigured = st == ST_UNAVAILABLE;
+    for (size_t i = 0; i < client->count; i++)
+        misconfigured = misconfigured && failure_is_misconfiguration(client->why[i]);
     if (!transient || expired || misconfigured || *tries == RETRIES)
         return false;
     interrupt_sleep((unsigned)RETRY_PAUSE_MS << (*tries)++);

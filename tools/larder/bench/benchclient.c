@@ -681,6 +681,9 @@ static void response_complete(struct benchclient *client)
         fail(client, BENCH_STATUS, "responded with %d%s", response->status,
              response_parser_header(response, HTTP_TLS_HEADER)
                  ? ": it speaks TLS only; use https://"
+             : response_parser_header(response, "x-amz-request-id")
+                 ? ": that is an S3 port; check the bucket and the access key, or use the native "
+                   "port"
              : response->status == 401 ? ": set LARDER_ACCESS_KEY and LARDER_SECRET_KEY"
              : response->status == 403
                  ? ": the key exists, or the access key is wrong or lacks permission"

@@ -1,0 +1,140 @@
+"""The larder command finds the store on this machine, and recognizes the S3 port."""
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
+from access import Secret, file_with
+from certificates import Authority
+from harness import BIN, ROOT, ClusterTest, fetch, free_port
+
+CA, SECRET = Authority(), Secret()
+SECURE = CA.options() + SECRET.options
+ACCOUNTS = file_with("reader pw read\n")
+S3_PORT = free_port()
+
+
+class LocalConfig(ClusterTest):
+    OPTIONS = {"volumes": 1, "subvolumes": 1, "volume_options": SECURE,
+               "master_options": [*SECURE, "--credentials", ACCOUNTS, "--s3", str(S3_PORT)]}
+
+    def setUp(self):
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir=self.cluster.dir)))
+        for example in pathlib.Path(ROOT, "tools/package").glob("*.conf"):
+            shutil.copy(example, self.home)
+        self.env = dict(os.environ, LARDER_CONFIG_DIR=str(self.home))
+        self.wrapper = []
+        self.files = "tls-ca = %s\nsecret = %s\n" % (CA.cert, SECRET.path)
+
+    def tool(self, *args, status=0, **env):
+        done = subprocess.run([*self.wrapper, BIN + "/larder", *args], env={**self.env, **env},
+                              cwd=self.home, input="x", text=True, capture_output=True, timeout=120)
+        self.assertEqual(done.returncode, status, (args, done.stderr))
+        return done.stdout + done.stderr
+
+    def edit(self, name, lines):
+        with open(self.home / name, "a") as f:
+            f.write(lines)
+
+    def edit_master(self, more=""):
+        self.edit("master.conf", "listen = 0.0.0.0\nport = %d\ntls-cert = /unread\n%s%s"
+                  % (self.cluster.port, self.files, more))
+
+    def make_store(self):
+        (self.home / "disk").mkdir()
+        self.edit("disk/client.conf", "master = %s\n%sfuture = 1\n" % (self.cluster.url, self.files))
+
+    def assert_has_full_access(self, *options, **env):
+        key = self.key()
+        self.tool(*options, "put", key, **env)
+        self.assertIn("there", self.tool("stat", key, *options, **env))
+
+    def test_master_conf(self):
+        self.edit_master()
+        self.assert_has_full_access()
+        self.edit("master.conf", "advertise = localhost:%d\n" % self.cluster.port)
+        self.assertIn("https://localhost:", self.tool("rm", "absent", status=1))
+
+    def test_an_untouched_master_conf_does_not_hide_volume_conf(self):
+        (self.home / "volume.conf").write_text(
+            "dir = /v\nmaster = 127.0.0.1:%d\ntls-cert = /unread\n%s" % (self.cluster.port, self.files),
+            encoding="utf-16", newline="\r\n")
+        self.assert_has_full_access()
+
+    def test_server_conf_comes_first(self):
+        self.make_store()
+        self.edit("master.conf", "port = %d\n" % free_port())
+        (self.home / "server.conf").write_text("dir = {0}/unmounted,{0}/disk\n".format(self.home))
+        self.assert_has_full_access()
+
+    def test_store_option(self):
+        self.make_store()
+        self.assert_has_full_access("--store", "disk", LARDER_MASTER="127.0.0.1:%d" % free_port())
+        self.assert_has_full_access(LARDER_STORE="disk")
+        # Only a request with the right CA and secret can learn that the volume is in use.
+        self.assertIn("in use by the master", self.tool("rebuild", "--store", "disk", "--db", "index",
+                                                        "--volumes", self.cluster.names()[0], status=1))
+        self.assertIn("has no client.conf", self.tool("ls", "--store", ".", status=2))
+        self.assertIn("only one", self.tool("ls", "--store", "disk", "-m", self.cluster.url, status=2))
+
+    def test_nothing_local_is_used_for_a_named_server(self):
+        self.edit_master()
+        url = self.cluster.url
+        self.assertIn("certificate", self.tool("ls", "-m", url, status=1))
+        self.assertIn("401", self.tool("ls", "--tls-ca", CA.cert, status=1, LARDER_MASTER=url))
+        self.tool("bench", url, "--tls-ca", CA.cert, "--op", "missing", "-n", "1", status=1)
+        self.tool("bench", "--op", "missing", "-n", "1")
+        self.assertIn("--secret", self.tool("rebuild", "--tls-ca", CA.cert, "--db", "index", "--volumes",
+                                            self.cluster.names()[0], status=1))
+
+    def test_an_access_key_is_not_overridden(self):
+        self.edit_master()
+        self.tool("ls", "--credentials", ACCOUNTS)
+        self.assertIn("403", self.tool("put", "k", status=1, LARDER_ACCESS_KEY="reader",
+                                       LARDER_SECRET_KEY="pw"))
+
+    def test_a_missing_secret_is_named(self):
+        self.edit_master("secret = %s/gone\n" % self.home)
+        self.assertRegex(self.tool("ls", status=1), "401.*/gone could not be read")
+
+    def test_an_unreadable_secret_is_named(self):
+        (self.home / "secret").touch(mode=0)
+        self.edit_master("secret = %s/secret\n" % self.home)
+        if os.geteuid() == 0:
+            self.wrapper = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+        self.assertRegex(self.tool("status", status=1), "401.*/secret could not be read.*sudo.*access key")
+
+    def test_the_console_does_not_get_the_secret(self):
+        self.edit_master()
+        self.tool("put", "/hidden-name")
+        with subprocess.Popen([BIN + "/larder", "console", "--port", "0"], env=self.env, text=True,
+                              stdout=subprocess.PIPE) as console:
+            try:
+                page = fetch("GET", console.stdout.readline().strip())
+            finally:
+                console.terminate()
+        self.assertIn(b"401", page.body)
+
+    def test_an_installed_command_finds_its_directory(self):
+        self.edit_master()
+        prefix = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
+        (prefix / "share/larder").mkdir(parents=True)
+        (prefix / "share/larder/config-dir").write_text("%s\n" % self.home)
+        (prefix / "bin").mkdir()
+        del self.env["LARDER_CONFIG_DIR"]
+        subprocess.run([shutil.copy(BIN + "/larder", prefix / "bin"), "put", self.key()], env=self.env,
+                       input=b"x", check=True, timeout=120)
+
+    def test_the_s3_port_is_recognized(self):
+        port = free_port()
+        plain = self.new_cluster(volumes=1, subvolumes=1, master_options=["--s3", str(port)])
+        secure = ["-m", "https://127.0.0.1:%d" % S3_PORT, "--tls-ca", CA.cert]
+        for native, options in ((plain.port, ["-m", "127.0.0.1:%d" % port]), (self.cluster.port, secure),
+                                (self.cluster.port, [*secure, "--credentials", ACCOUNTS]),
+                                (self.cluster.port, [*secure, *SECRET.options])):
+            for line in "status", "ls", "put s3://b/k", "put b/k", "rm -r b", "verify", "console -p 0":
+                with self.subTest(line, options=options):
+                    self.assertRegex(self.tool(*line.split(), *options, status=2),
+                                     "S3 port.*native port(, %d| \\(its --port)" % native)
+        self.assertIn("S3 port", self.tool("bench", *secure, "-n", "1", "-c", "1", status=1))
