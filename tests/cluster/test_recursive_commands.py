@@ -196,7 +196,7 @@ class FoldersTest(Tool, ClusterTest):
 
     def test_slips(self):
         p, top = self.stored({"a": b"1"}), self.folder({"a": b"1"})
-        for args in (["mv", p + "a", "."], ["cp", "-r", p, "../here"], ["sync", top, "s3://b/"],
+        for args in (["mv", p + "a", "."], ["cp", "-r", p, "../here"], ["sync", top, "http://b/"],
                      ["put", top / "a", "./x/"]):
             self.assertIn("--raw", self.tool(*args, status=2))
         self.tool("cp", "--raw", p + "a", p + "./a")

@@ -39,6 +39,7 @@
 #include "common/http/http_fetch.h"
 #include "common/http/http_tls.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/s3_url.h"
 #include "tools/larder/bench/benchclient.h"
 #include "tools/larder/bench/benchplan.h"
 #include "tools/larder/bench/benchreport.h"
@@ -420,10 +421,17 @@ static bool make_plan(struct settings *settings, const char *url)
         output_error("bench: --size %s: %s", settings->size, why);
         return false;
     }
+    if (settings->prefix && s3_url_is(settings->prefix)) {
+        struct buf prefix = BUF_INIT;
+        s3_url_convert(settings->prefix, false, &prefix);
+        /* The result is shorter than the URL. */
+        memcpy(settings->prefix, buf_text(&prefix), prefix.len + 1);
+        buf_free(&prefix);
+    }
     plan->prefix = settings->prefix ? settings->prefix : "/bench/";
     /* Report a bad prefix once here, instead of letting the server reject every key. */
     if (plan->prefix[0] != '/' || strlen(plan->prefix) > BENCHPLAN_PREFIX_MAX) {
-        output_error("bench: --prefix must begin with '/' and be at most %d bytes long",
+        output_error("bench: --prefix must begin with '/' or s3:// and be at most %d bytes long",
                      BENCHPLAN_PREFIX_MAX);
         return false;
     }

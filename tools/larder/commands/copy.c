@@ -6,11 +6,13 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/format/stored_headers.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/s3_url.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -31,7 +33,8 @@ static const char other_headers[] =
 struct copy {
     struct batch_options options;
     bool moves, recursive;
-    bool to_folder; /* Whether `to` is a folder rather than the new key. */
+    bool to_folder;     /* Whether `to` is a folder rather than the new key. */
+    char *const *typed; /* The arguments before their URLs were resolved. */
     char *const *keys;
     size_t count;
     struct buf from, to;
@@ -221,13 +224,70 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
     return result;
 }
 
+/* Returns whether the store is known to have keys in the folder. */
+static bool has_keys(const struct copy *copy, const char *folder)
+{
+    struct buf prefix = BUF_INIT;
+    struct listed_object object;
+    struct object_list list = {
+        .client = client_new(copy->options.master), .prefix = &prefix, .quiet = true};
+    bool found = list.client && arguments_folder(folder, false, &prefix) &&
+                 !object_list_next(&list, &object);
+    object_list_free(&list);
+    client_free(list.client);
+    buf_free(&prefix);
+    return found;
+}
+
+/* Returns whether the destination for the key `source` may be meant as a local path. It counts as a
+ * key only if its first component is not a local file, and it begins with '/' or with a bucket. */
+static bool may_be_local(const struct copy *copy, const char *destination, const char *source)
+{
+    char top[PATH_MAX];
+    bool absolute = *destination == '/';
+    size_t len = absolute + strcspn(destination + absolute, "/");
+    (void)snprintf(top, sizeof top, "%.*s", (int)len, destination);
+    if (access(top, F_OK) == 0)
+        return true;
+    if (absolute || strncmp(destination, source + 1, len + 1) == 0)
+        return false;
+    return !destination[len] || !has_keys(copy, top);
+}
+
+/* In `aws s3 cp`, an argument that is not a URL is a local path. This function prints an error and
+ * returns false if the command line looks like such an upload or download. */
+static bool check_not_local(const struct copy *copy)
+{
+    const char *destination = copy->typed[copy->count];
+    for (size_t i = 0; i < copy->count && !copy->options.raw; i++) {
+        const char *source = copy->typed[i];
+        if (s3_url_is(destination) && !s3_url_is(source) &&
+            (strcmp(source, "-") == 0 || access(source, F_OK) == 0)) {
+            output_file_error("this command does not upload", source,
+                              "use 'larder put FILE s3://BUCKET/KEY' or 'larder put -r DIR "
+                              "s3://BUCKET/PREFIX/'. If you mean a key, write it with s3:// too");
+            return false;
+        }
+        bool from_bucket = s3_url_is(source) && !s3_url_is(copy->keys[i]);
+        if (from_bucket && !s3_url_is(destination) &&
+            may_be_local(copy, destination, copy->keys[i])) {
+            output_file_error(
+                "this command does not download to", destination,
+                "use 'larder get s3://BUCKET/KEY FILE' or 'larder get -r "
+                "s3://BUCKET/PREFIX/ DIR'. If you mean a key, write it with s3:// too");
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Parses the sources and the destination, `last`. Prints an error and returns false if they are not
  * valid. */
 static bool read_arguments(struct copy *copy, const char *last)
 {
     bool raw = copy->options.raw;
     struct key key;
-    if (!arguments_check_destination(last, raw))
+    if (!check_not_local(copy) || (!s3_url_is(last) && !arguments_check_destination(last, raw)))
         return false;
     copy->to_folder = arguments_is_folder(last);
     if (copy->count > 1 && (copy->recursive || !copy->to_folder)) {
@@ -273,6 +333,18 @@ static int copy_objects(void *arg, char *const *args, int count)
     return result;
 }
 
+static int resolve_urls(void *arg, char *const *args, int count)
+{
+    struct copy *copy = arg;
+    bool to_folder = copy->recursive || arguments_is_folder(args[count - 1]);
+    const struct s3_url_plan plan = {.master = copy->options.master,
+                                     .raw = copy->options.raw,
+                                     .others = copy->recursive ? S3_URL_FOLDER : S3_URL_KEY,
+                                     .last = to_folder ? S3_URL_FOLDER : S3_URL_KEY};
+    copy->typed = args;
+    return s3_url_run(&plan, copy_objects, copy, args, count);
+}
+
 static int run(bool moves, const char *synopsis, const char *summary, int argc, char **argv)
 {
     struct copy copy = {.moves = moves};
@@ -283,7 +355,7 @@ static int run(bool moves, const char *synopsis, const char *summary, int argc, 
     };
     const struct option_program program = {moves ? "larder mv" : "larder cp", synopsis, summary,
                                            options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 2, argc, copy_objects, &copy);
+    return arguments_run(&program, argc, argv, 2, argc, resolve_urls, &copy);
 }
 
 int cp_run(int argc, char **argv)

@@ -7,6 +7,7 @@
 
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/api/s3_url.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -84,6 +85,13 @@ static int du_prefix(void *arg, char *const *args, int count)
     return result;
 }
 
+static int resolve_url(void *arg, char *const *args, int count)
+{
+    const struct du *du = arg;
+    const struct s3_url_plan plan = {.master = du->master, .raw = du->raw, .last = S3_URL_FOLDER};
+    return s3_url_run(&plan, du_prefix, arg, args, count);
+}
+
 int du_run(int argc, char **argv)
 {
     struct du du = {0};
@@ -98,5 +106,5 @@ int du_run(int argc, char **argv)
         "total. Each object is counted once, however many replicas it has.\n"
         "Exit status: 0 success, 1 the listing is incomplete, 2 usage error.",
         options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 0, 1, du_prefix, &du);
+    return arguments_run(&program, argc, argv, 0, 1, resolve_url, &du);
 }

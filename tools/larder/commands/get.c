@@ -12,6 +12,7 @@
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/download.h"
+#include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/upload.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/arguments.h"
@@ -173,6 +174,19 @@ static int get_objects(void *arg, char *const *args, int count)
     return result;
 }
 
+static int resolve_urls(void *arg, char *const *args, int count)
+{
+    const struct get *get = arg;
+    enum s3_url_use source = get->recursive ? S3_URL_FOLDER : S3_URL_KEY;
+    const struct s3_url_plan plan = {
+        .master = get->options.master,
+        .raw = get->options.raw,
+        .others = source,
+        .last = count == 2 ? S3_URL_PATH : source,
+        .advice = "use 'larder put' to upload, or 'larder cp' to copy within the store"};
+    return s3_url_run(&plan, get_objects, arg, args, count);
+}
+
 int get_run(int argc, char **argv)
 {
     struct get get = {0};
@@ -187,7 +201,7 @@ int get_run(int argc, char **argv)
         "is replaced only by a complete download. Unreadable and corrupt replicas are skipped.\n"
         "Exit status: 0 everything was downloaded, 1 something failed, 2 usage error.",
         options, sizeof options / sizeof options[0]};
-    int result = arguments_run(&program, argc, argv, 1, 2, get_objects, &get);
+    int result = arguments_run(&program, argc, argv, 1, 2, resolve_urls, &get);
     buf_free(&get.prefix);
     return result;
 }

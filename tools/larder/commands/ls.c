@@ -20,6 +20,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/api/s3_url.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -208,6 +209,14 @@ static int list_keys(void *arg, char *const *args, int count)
     return result;
 }
 
+static int resolve_url(void *arg, char *const *args, int count)
+{
+    const struct ls *ls = arg;
+    const struct s3_url_plan plan = {
+        .master = ls->master, .raw = ls->raw, .unencoded = ls->null, .last = S3_URL_PREFIX};
+    return s3_url_run(&plan, list_keys, arg, args, count);
+}
+
 static const char summary[] =
     "Lists the keys that start with PREFIX (default: all keys), one per line, in byte order.\n"
     "Keys are percent-encoded as in a URL, so you can pass them to other commands as they are.\n\n"
@@ -235,5 +244,5 @@ int ls_run(int argc, char **argv)
     };
     const struct option_program program = {"larder ls", "[PREFIX] [OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 0, 1, list_keys, &ls);
+    return arguments_run(&program, argc, argv, 0, 1, resolve_url, &ls);
 }

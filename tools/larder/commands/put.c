@@ -9,6 +9,7 @@
 
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/upload.h"
 #include "tools/larder/files/media_type.h"
 #include "tools/larder/files/tree.h"
@@ -71,11 +72,13 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
 
 /* Stores one object and returns the exit status. The client is created first, so that an invalid
  * master URL is reported before any of the file is read. */
-static int put_one(const struct put *put, const char *text, const char *file)
+static int put_one(void *arg, char *const *args, int count)
 {
+    const struct put *put = arg;
+    const char *file = count == 2 ? args[1] : "-";
     struct key key;
     struct upload upload;
-    if (!arguments_key(text, put->options.raw, &key))
+    if (!arguments_key(args[0], put->options.raw, &key))
         return EXIT_TROUBLE;
     struct client *client = client_new(put->options.master);
     if (!client)
@@ -216,7 +219,8 @@ static int put_many(void *arg, char *const *args, int count)
                                     .arg = put};
     put->paths = args;
     put->count = (size_t)count - 1;
-    bool ok = arguments_check_destination(args[count - 1], put->options.raw) &&
+    bool ok = (s3_url_is(args[count - 1]) ||
+               arguments_check_destination(args[count - 1], put->options.raw)) &&
               arguments_folder(args[count - 1], put->options.raw, &put->prefix) &&
               arguments_names_differ(args, put->count, true);
     int result = ok ? batch_run(&plan) : EXIT_TROUBLE;
@@ -225,6 +229,43 @@ static int put_many(void *arg, char *const *args, int count)
 }
 
 /* --- The commands --- */
+
+static const char use_get_or_cp[] =
+    "use 'larder get' to download, or 'larder cp' to copy within the store";
+
+static int put_in_folder(void *arg, char *const *args, int count)
+{
+    const struct put *put = arg;
+    const struct s3_url_plan plan = {
+        .master = put->options.master,
+        .raw = put->options.raw,
+        .others = S3_URL_PATH,
+        .last = S3_URL_FOLDER,
+        .advice = put->recursive ? "use 'larder get -r PREFIX/ DIR' to download new and changed "
+                                   "objects, or 'larder cp -r' to copy within the store"
+                                 : use_get_or_cp};
+    return s3_url_run(&plan, put_many, arg, args, count);
+}
+
+/* Refuses a URL that has turned out to mean a folder, and otherwise stores the object. */
+static int put_at_url(void *arg, char *const *args, int count)
+{
+    if (s3_url_is(args[0]) || !arguments_is_folder(args[0]))
+        return put_one(arg, args, count);
+    output_file_error("cannot store an object as", args[0],
+                      "it is a folder. Add a name, or use 'larder put FILE s3://BUCKET/PREFIX/'");
+    return EXIT_TROUBLE;
+}
+
+static int put_as_key(struct put *put, char *const *args, int count)
+{
+    const struct s3_url_plan plan = {.master = put->options.master,
+                                     .raw = put->options.raw,
+                                     .others = S3_URL_KEY,
+                                     .last = count == 2 ? S3_URL_PATH : S3_URL_KEY,
+                                     .advice = use_get_or_cp};
+    return s3_url_run(&plan, s3_url_is(args[0]) ? put_at_url : put_one, put, args, count);
+}
 
 /* Checks the value of --type. A newline in it would start another header. */
 static bool check_type(const char *type)
@@ -238,17 +279,23 @@ static bool check_type(const char *type)
 }
 
 /* Chooses the form of `put`. If the last of several arguments ends in '/', the form is `FILE...
- * PREFIX/`. It cannot be `KEY FILE`, because a file name never ends in '/'. */
+ * PREFIX/`. It cannot be `KEY FILE`, because a file name never ends in '/'. A URL is
+ * always the destination, so `FILE s3://BUCKET/KEY` works too. */
 static int put_objects(void *arg, char *const *args, int count)
 {
     struct put *put = arg;
     if (!check_type(put->type) ||
         (put->recursive && !arguments_check_count("larder put", count, 2, 2)))
         return EXIT_TROUBLE;
-    if (put->recursive || (count > 1 && arguments_is_folder(args[count - 1])))
-        return put_many(put, args, count);
+    char *last = args[count - 1];
+    bool to_url = count > 1 && !put->options.raw && s3_url_is_remote(last);
+    if (put->recursive || (count > 1 && arguments_is_folder(last)) ||
+        (to_url && s3_url_is_folder(last)))
+        return put_in_folder(put, args, count);
+    if (count == 2 && to_url)
+        return put_as_key(put, (char *[]){last, args[0]}, count);
     if (count <= 2)
-        return put_one(put, args[0], count == 2 ? args[1] : "-");
+        return put_as_key(put, args, count);
     output_error("put: there are too many arguments; with several files, PREFIX/ must end in '/'");
     return EXIT_TROUBLE;
 }
@@ -267,7 +314,8 @@ int put_run(int argc, char **argv)
     };
     const struct option_program program = {
         "larder put",
-        "KEY [FILE|-]\n   or: larder put FILE... PREFIX/\n   or: larder put -r DIR PREFIX/",
+        "KEY [FILE|-]\n   or: larder put FILE s3://BUCKET/KEY\n   or: larder put FILE... PREFIX/\n "
+        "  or: larder put -r DIR PREFIX/",
         "Stores FILE, or standard input, as the object KEY. If the last argument ends in '/',\n"
         "stores each FILE under its own name in that folder.\n"
         "Exit status: 0 everything was stored, 1 something failed, 2 usage error.",
@@ -288,5 +336,5 @@ int sync_run(int argc, char **argv)
         "prints their keys. Nothing is deleted. Changed files require a master with --overwrite.\n"
         "Exit status: 0 all files are in the store, 1 something failed, 2 usage error.",
         options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 2, 2, put_many, &put);
+    return arguments_run(&program, argc, argv, 2, 2, put_in_folder, &put);
 }

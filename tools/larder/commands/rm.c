@@ -5,12 +5,14 @@
  */
 #include <stdbool.h>
 #include <stddef.h>
+#include <string.h>
 
 #include "common/base/options.h"
 #include "common/format/key.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/s3_url.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -27,6 +29,45 @@ struct deletion {
     bool recursive, dry_run, all;
 };
 
+/* Deletes one key and returns the exit status. If the key does not exist and `fallback` is not
+ * NULL, it deletes that key instead. */
+static int delete_key(const struct deletion *deletion, struct client *client, const char *text,
+                      const char *fallback)
+{
+    struct key key;
+    if (!arguments_key(text, deletion->options.raw, &key))
+        return EXIT_TROUBLE;
+    enum status st = client_key_request(client, deletion->verb->method, &key, "");
+    if (!st && client_status(client) == 404 && fallback) {
+        if (!arguments_key(fallback, false, &key))
+            return EXIT_TROUBLE;
+        st = client_key_request(client, deletion->verb->method, &key, "");
+    }
+    /* A larder master reports success only with 204, so even 200 and 202 count as failures. */
+    if (!st && client_status(client) == 204)
+        return EXIT_OK;
+    client_explain(client, st, deletion->verb->action, &key);
+    if (client_status(client) == 404 && arguments_is_folder(key.bytes))
+        output_error("removing a folder needs -r");
+    return EXIT_FAILED;
+}
+
+/* An access key that may not look for the literal key finds out by trying to delete it. */
+static int delete_url(const struct deletion *deletion, struct client *client, const char *url)
+{
+    struct buf text = BUF_INIT;
+    struct key literal;
+    enum s3_url_meaning meaning = s3_url_resolve(client, url, S3_URL_KEY, true, &text);
+    int result = EXIT_FAILED;
+    if (meaning == S3_URL_UNKNOWN &&
+        key_decode(literal.bytes, sizeof literal.bytes, url, strlen(url)) >= 0)
+        result = delete_key(deletion, client, url, buf_text(&text));
+    else if (meaning != S3_URL_FAILED)
+        result = delete_key(deletion, client, buf_text(&text), NULL);
+    buf_free(&text);
+    return result;
+}
+
 /* Deletes the given keys and returns the exit status. It continues after a failure, so that as much
  * as possible of a script's list is deleted. An invalid key is a usage error, which takes
  * precedence over other failures in the exit status. */
@@ -35,20 +76,10 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
     struct client *client = client_new(deletion->options.master);
     int result = client ? EXIT_OK : EXIT_TROUBLE;
     for (int i = 0; client && i < count; i++) {
-        struct key key;
-        if (!arguments_key(args[i], deletion->options.raw, &key)) {
-            result = EXIT_TROUBLE;
-            continue;
-        }
-        enum status st = client_key_request(client, deletion->verb->method, &key, "");
-        /* A larder master reports success only with 204, so even 200 and 202 count as failures. */
-        if (!st && client_status(client) == 204)
-            continue;
-        client_explain(client, st, deletion->verb->action, &key);
-        if (client_status(client) == 404 && arguments_is_folder(key.bytes))
-            output_error("removing a folder needs -r");
-        if (result == EXIT_OK)
-            result = EXIT_FAILED;
+        int key_result = !deletion->options.raw && s3_url_is(args[i])
+                             ? delete_url(deletion, client, args[i])
+                             : delete_key(deletion, client, args[i], NULL);
+        result = key_result > result ? key_result : result;
     }
     client_free(client);
     return result;
@@ -85,8 +116,9 @@ static bool read_folder(const struct deletion *deletion, const char *text, struc
 
 /* Deletes the given folders and returns the exit status. Nothing is deleted if any prefix is
  * invalid. */
-static int delete_folders(struct deletion *deletion, char *const *args, int count)
+static int delete_folders(void *arg, char *const *args, int count)
 {
+    struct deletion *deletion = arg;
     const struct verb *verb = deletion->verb;
     struct buf prefix = BUF_INIT;
     const struct batch_plan plan = {.options = &deletion->options,
@@ -114,8 +146,12 @@ static int delete_folders(struct deletion *deletion, char *const *args, int coun
 static int delete_all(void *arg, char *const *args, int count)
 {
     struct deletion *deletion = arg;
+    const struct s3_url_plan plan = {.master = deletion->options.master,
+                                     .raw = deletion->options.raw,
+                                     .others = S3_URL_FOLDER,
+                                     .last = S3_URL_FOLDER};
     if (deletion->recursive)
-        return delete_folders(deletion, args, count);
+        return s3_url_run(&plan, delete_folders, deletion, args, count);
     if (!deletion->dry_run && !deletion->all)
         return delete_keys(deletion, args, count);
     output_error("--dry-run and --all require -r");

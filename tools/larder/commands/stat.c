@@ -18,6 +18,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/arguments.h"
@@ -228,6 +229,14 @@ static int stat_key(void *arg, char *const *args, int count UNUSED)
     return output_flush() ? result : EXIT_FAILED;
 }
 
+static int resolve_url(void *arg, char *const *args, int count)
+{
+    const struct stat_options *options = arg;
+    const struct s3_url_plan plan = {
+        .master = options->master, .raw = options->raw, .last = S3_URL_KEY};
+    return s3_url_run(&plan, stat_key, arg, args, count);
+}
+
 static const char summary[] =
     "Prints the index's record of KEY as 'NAME: VALUE' lines, and then each replica's\n"
     "location and state: 'there', 'MISSING', 'DAMAGED' (wrong size or MD5, or reported as\n"
@@ -246,5 +255,5 @@ int stat_run(int argc, char **argv)
     };
     const struct option_program program = {"larder stat", "KEY", summary, options,
                                            sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 1, 1, stat_key, &stat_options);
+    return arguments_run(&program, argc, argv, 1, 1, resolve_url, &stat_options);
 }

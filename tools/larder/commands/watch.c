@@ -16,6 +16,7 @@
 #include "common/format/watch_id.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/s3_url.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -31,7 +32,7 @@ struct watcher {
     char *master, *since; /* --master and --since. */
     struct client *client;
     struct buf prefix; /* Percent-encoded, with its leading '/'. */
-    bool json;
+    bool json, raw;
     unsigned long long remaining; /* The number of events still to print, or 0 for no limit. */
     char last_id[WATCH_ID_TEXT];  /* The ID from which to resume, or "" if there is none yet. */
     /* Set once an outage has been reported, to suppress further messages. It is cleared when the
@@ -252,7 +253,7 @@ static int watch_prefix(void *arg, char *const *args, int count)
         output_error("watch: --since must be the number of a change");
         return EXIT_TROUBLE;
     }
-    if (!arguments_prefix(count ? args[0] : "", false, &bytes))
+    if (!arguments_prefix(count ? args[0] : "", watcher->raw, &bytes))
         return EXIT_TROUBLE;
     key_encode(&watcher->prefix, bytes.data, bytes.len);
     watcher->client = client_new(watcher->master);
@@ -268,6 +269,14 @@ static int watch_prefix(void *arg, char *const *args, int count)
     return result;
 }
 
+static int resolve_url(void *arg, char *const *args, int count)
+{
+    const struct watcher *watcher = arg;
+    const struct s3_url_plan plan = {
+        .master = watcher->master, .raw = watcher->raw, .last = S3_URL_PREFIX};
+    return s3_url_run(&plan, watch_prefix, arg, args, count);
+}
+
 int watch_run(int argc, char **argv)
 {
     struct watcher watcher = {0};
@@ -278,6 +287,7 @@ int watch_run(int argc, char **argv)
         {"json", 'j', OPTION_FLAG, &watcher.json, 0, 0, NULL, NULL,
          "print one JSON object per line"},
         {"count", 'n', OPTION_SIZE, &watcher.remaining, 0, 0, NULL, "N", "exit after N events"},
+        {"raw", 0, OPTION_FLAG, &watcher.raw, 0, 0, NULL, NULL, "do not percent-decode PREFIX"},
     };
     const struct option_program program = {
         "larder watch", "[PREFIX]",
@@ -288,6 +298,6 @@ int watch_run(int argc, char **argv)
         "Exit status: 0 --count events were printed, 1 the master cannot be reached, refuses the\n"
         "request or no longer has the changes that were missed, 2 usage error.",
         options, sizeof options / sizeof options[0]};
-    int result = arguments_run(&program, argc, argv, 0, 1, watch_prefix, &watcher);
+    int result = arguments_run(&program, argc, argv, 0, 1, resolve_url, &watcher);
     return output_flush() ? result : EXIT_FAILED;
 }

@@ -1,0 +1,159 @@
+"""The larder command accepts s3://BUCKET/KEY wherever it takes a key or a prefix."""
+import http.server
+import os
+import pathlib
+import subprocess
+import tempfile
+import threading
+
+from access import basic, file_with
+from harness import BIN, ClusterTest, quote
+
+ACCOUNTS = """root pw admin
+limited pw read,write /limited/
+writer pw write
+old pw write /s3
+"""
+
+
+class S3Urls(ClusterTest):
+    OPTIONS = {"volumes": 1, "subvolumes": 1,
+               "master_options": ["--overwrite", "--credentials", file_with(ACCOUNTS)]}
+
+    def setUp(self):
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir=self.cluster.dir)))
+        (self.home / "dir").mkdir()
+        (self.home / "dir/f").write_text("inner")
+        (self.home / "file").write_text("local")
+
+    def tool(self, *args, status=0, user="root", data=""):
+        """Returns standard output if the command is expected to succeed, otherwise its errors."""
+        env = dict(os.environ, LARDER_MASTER=self.cluster.url, LARDER_ACCESS_KEY=user, LARDER_SECRET_KEY="pw")
+        done = subprocess.run([BIN + "/larder", *args], env=env, cwd=self.home, input=data, text=True,
+                              capture_output=True, timeout=120)
+        self.assertEqual(done.returncode, status, (args, done.stderr))
+        return done.stderr if status else done.stdout
+
+    def store(self, *keys):
+        """Stores objects whose content is their key."""
+        for key in keys:
+            self.expect(self.cluster.request("PUT", key, key.encode(), basic("root:pw")), 201)
+
+    def keys(self, prefix):
+        return self.tool("ls", "--raw", prefix).splitlines()
+
+    def read(self, key):
+        return self.tool("get", "--raw", key)
+
+    def test_every_command(self):
+        self.store("/all2/other")
+        self.tool("put", "s3://all/a", "file")
+        self.tool("put", "file", "S3://all/b")
+        self.tool("put", "-", "s3://all/c", data="piped")
+        self.tool("put", "file", "s3://all")
+        self.tool("sync", "dir", "s3://all/p")
+        self.tool("cp", "s3://all/a", "s3://all/d")
+        self.tool("mv", "s3://all/d", "all/e")
+        self.tool("cp", "-r", "s3://all/p", "s3://all/q")
+        self.tool("cp", "all/p/f", "s3://all")
+        self.tool("cp", "s3://all/a", "all2/a")
+        names = ["a", "b", "c", "e", "f", "file", "p/f", "q/f"]
+        self.assertEqual(self.tool("ls", "s3://all").split(), ["/all/" + name for name in names])
+        self.assertEqual(self.tool("get", "s3://all/c"), "piped")
+        self.assertIn("/all/a\n", self.tool("stat", "s3://all/a"))
+        self.assertEqual(self.tool("du", "s3://all"), self.tool("du", "all"))
+        self.assertIn("put /all/a ", self.tool("watch", "--since", "0", "-n", "1", "s3://all"))
+        self.tool("get", "-r", "s3://all/q", "out")
+        self.assertEqual((self.home / "out/f").read_text(), "inner")
+        self.tool("unlink", "s3://all/a")
+        self.assertEqual(self.tool("ls", "-u", "s3://all/"), "/all/a\n")
+        self.tool("rm", "s3://all/a", "s3://all/b")
+        self.tool("rm", "-r", "s3://all")
+        self.assertEqual(self.keys("/all"), ["/all2/a", "/all2/other"])
+        self.tool("bench", "--op", "put", "--keys", "1", "--prefix", "s3://bench")
+        self.assertEqual(self.keys("/bench"), ["/bench/0000000000"])
+
+    def test_a_url_without_a_bucket_is_the_whole_store(self):
+        self.cluster = self.new_cluster(**self.OPTIONS)
+        self.store("/b/k")
+        self.assertEqual(self.tool("ls", "s3://"), "/b/k\n")
+        self.assertIn("--all", self.tool("rm", "-r", "s3://", status=2))
+        self.assertIn("bucket is missing", self.tool("rm", "s3:///b/k", status=1))
+
+    def test_names_are_not_decoded(self):
+        for name in "100%", "a%20b", "c d+?é":
+            self.tool("put", "file", "s3://names/" + name)
+            self.assertEqual(self.read("/names/" + name), "local")
+            self.assertEqual(self.tool("ls", "-0", "s3://names/" + name), "/names/%s\0" % name)
+
+    def test_the_literal_key_wins(self):
+        self.store("/s3://lit/k", "/lit/k", "/lit/only", "/s3://lit/5%", "/lit/5%")
+        self.assertEqual(self.tool("get", "s3://lit/k"), "/s3://lit/k")
+        self.assertEqual(self.tool("get", "s3://lit/5%"), "/s3://lit/5%")
+        self.assertEqual(self.tool("get", "s3://lit/only"), "/lit/only")
+        self.tool("get", "--raw", "s3://lit/only", status=1)
+        self.tool("put", "s3://lit/k", "file")
+        self.assertEqual(self.read("/s3://lit/k"), "local")
+        self.tool("sync", "dir", "s3://lit")
+        self.assertEqual(self.tool("ls", "s3://lit/"), self.tool("ls", "/s3://lit/"))
+        self.assertEqual(self.read("/s3://lit/f"), "inner")
+        self.tool("unlink", "s3://lit/k")
+        self.tool("rm", "s3://lit/k")
+        self.assertEqual(self.tool("ls", "-u", "/s3://lit/"), "")
+        self.tool("rm", "-r", "s3://lit")
+        self.assertEqual(self.keys("/s3://lit/"), [])
+        self.assertEqual(self.keys("/lit/"), ["/lit/5%", "/lit/k", "/lit/only"])
+        self.assertEqual(self.read("/lit/k"), "/lit/k")
+
+    def test_local_paths_never_become_keys(self):
+        self.store("/slip/k")
+        before = self.keys("/")
+        for line, advice in (("cp file s3://slip/x", "larder put"), ("mv -r dir s3://slip/", "larder put -r"),
+                             ("cp s3://slip/k new", "larder get"), ("cp s3://slip/k .", "larder get"),
+                             ("mv s3://slip/k dir/new", "larder get"), ("cp s3://slip/k -", "larder get"),
+                             ("cp s3://slip/k %s/new" % self.home, "larder get"),
+                             ("cp -r s3://slip new/", "larder get -r"),
+                             ("sync s3://slip dir", "larder get -r"),
+                             ("sync s3://slip s3://slip2", "larder cp -r"),
+                             ("put s3://slip/k s3://slip/x", "larder cp"),
+                             ("put s3://slip file", "larder put FILE"),
+                             ("get -r dir s3://slip/", "larder put")):
+            with self.subTest(line):
+                self.assertIn(advice, self.tool(*line.split(), status=2))
+        self.assertEqual(self.keys("/"), before)
+        self.assertEqual(sorted(os.listdir(self.home)), ["dir", "file"])
+
+    def test_limited_access_keys(self):
+        self.tool("sync", "dir", "s3://limited", user="limited")
+        self.tool("mv", "s3://limited/f", "s3://limited/g", user="limited")
+        self.assertEqual(self.tool("ls", "s3://limited", user="limited"), "/limited/g\n")
+        self.tool("put", "file", "s3://blind/k", user="writer")
+        self.store("/s3://blind/k")
+        self.tool("rm", "s3://blind/k", user="writer")
+        self.assertEqual((self.keys("/s3://blind/"), self.keys("/blind/")), ([], ["/blind/k"]))
+        self.tool("rm", "s3://blind/k", user="writer")
+        self.assertEqual(self.keys("/blind/"), [])
+        self.tool("put", "s3://old/k", "file", user="old")
+        self.assertEqual(self.read("/s3://old/k"), "local")
+
+    def test_a_failed_lookup_changes_nothing(self):
+        requests = []
+
+        class Busy(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.send_error(503)
+
+            def log_request(self, *_):
+                requests.append((self.command, self.path))
+
+            def log_message(self, *_):
+                pass
+
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Busy))
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        self.addCleanup(server.shutdown)
+        master = "127.0.0.1:%d" % server.server_port
+        for line in "rm s3://b/k", "rm -r s3://b", "put file s3://b/k", "mv s3://b/k s3://b/l":
+            self.assertIn("503", self.tool(*line.split(), "-m", master, status=1))
+        self.assertEqual({method for method, _ in requests}, {"GET"})
+        self.assertFalse([path for _, path in requests if path.startswith(quote("/b/"))])

@@ -1,0 +1,222 @@
+/* Resolves arguments of the form s3://BUCKET/KEY; see s3_url.h. */
+#include "tools/larder/api/s3_url.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/key.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/info.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/output.h"
+
+#define SCHEME "s3://"
+
+bool s3_url_is(const char *text)
+{
+    return strncasecmp(text, SCHEME, strlen(SCHEME)) == 0;
+}
+
+bool s3_url_is_remote(const char *text)
+{
+    return s3_url_is(text) && access(text, F_OK) != 0;
+}
+
+bool s3_url_is_folder(const char *url)
+{
+    return arguments_is_folder(url) || !strchr(url + strlen(SCHEME), '/');
+}
+
+static void add_text(struct buf *out, const char *text, bool encode)
+{
+    for (; *text; text++) {
+        buf_addc(out, *text);
+        if (encode && *text == '%')
+            buf_adds(out, "25");
+    }
+}
+
+void s3_url_convert(const char *url, bool encode, struct buf *out)
+{
+    buf_addc(out, '/');
+    add_text(out, url + strlen(SCHEME), encode);
+    if (s3_url_is_folder(url) && !arguments_is_folder(url))
+        buf_addc(out, '/');
+}
+
+/* --- Looking for the literal key --- */
+
+enum presence { PRESENT, ABSENT, DENIED, FAILED };
+
+/* Classifies a request that did not show whether the key exists. */
+static enum presence failure_of(const struct client *client, enum status st)
+{
+    return !st && (client_status(client) == 401 || client_status(client) == 403) ? DENIED : FAILED;
+}
+
+/* The record reveals an unlinked key, and needs no volume. However, only an ordinary read is open
+ * to a download-only access key, and fails if the master cannot be sure that the key is absent. */
+static enum presence find_key(struct client *client, const struct key *key, enum status *st)
+{
+    struct info info;
+    info_init(&info);
+    bool has_record = info_fetch_quietly(client, key, &info, st);
+    bool visible = has_record && info_is_visible(&info.record);
+    info_free(&info);
+    if (visible)
+        return PRESENT;
+    if (*st || (!has_record && client_status(client) != 404 && failure_of(client, *st) == FAILED))
+        return FAILED;
+    *st = client_key_request(client, "GET", key, "?redirect");
+    if (!*st && client_status(client) == 404)
+        return ABSENT;
+    return !*st && client_status(client) == 302 ? PRESENT : failure_of(client, *st);
+}
+
+static enum presence find_listed(struct client *client, const struct key *prefix, const char *query,
+                                 enum status *st)
+{
+    *st = client_key_request(client, "GET", prefix, query);
+    if (*st || client_status(client) != 200)
+        return failure_of(client, *st);
+    struct json *page = client_json(client);
+    const struct json *keys = json_member(page, "keys");
+    enum presence presence = !json_is_list(keys) ? FAILED : json_count(keys) ? PRESENT : ABSENT;
+    json_free(page);
+    return presence;
+}
+
+static enum presence find_prefix(struct client *client, const struct key *prefix, enum status *st)
+{
+    enum presence live = find_listed(client, prefix, "?list&limit=1", st);
+    return live == ABSENT ? find_listed(client, prefix, "?unlinked&limit=1", st) : live;
+}
+
+/* Returns PRESENT if the key may be written. A POST needs the same permission as a PUT, but the
+ * master rejects it with 405 and changes nothing. */
+static enum presence find_permission(struct client *client, const struct key *key, enum status *st)
+{
+    *st = client_key_request(client, "POST", key, "");
+    return !*st && client_status(client) == 405 ? PRESENT : failure_of(client, *st);
+}
+
+/* Decides for an access key that may not read the literal key, by what it may write. */
+static enum s3_url_meaning decide_unread(struct client *client, const char *url,
+                                         const struct key *literal, enum status *st)
+{
+    enum presence writable = find_permission(client, literal, st);
+    if (writable != PRESENT)
+        return writable == DENIED ? S3_URL_BUCKET : S3_URL_FAILED;
+    struct buf bytes = BUF_INIT;
+    struct key key;
+    s3_url_convert(url, false, &bytes);
+    if (!key_from_bytes(&key, bytes.data, bytes.len) && !key_is_admin(key.bytes, key.len))
+        writable = find_permission(client, &key, st);
+    buf_free(&bytes);
+    return writable == PRESENT  ? S3_URL_UNKNOWN
+           : writable == DENIED ? S3_URL_LITERAL
+                                : S3_URL_FAILED;
+}
+
+static enum s3_url_meaning decide(struct client *client, const char *url, const struct key *literal,
+                                  enum s3_url_use use)
+{
+    enum status st;
+    enum presence presence =
+        use == S3_URL_KEY ? find_key(client, literal, &st) : find_prefix(client, literal, &st);
+    enum s3_url_meaning meaning = presence == PRESENT  ? S3_URL_LITERAL
+                                  : presence == ABSENT ? S3_URL_BUCKET
+                                  : presence == DENIED ? decide_unread(client, url, literal, &st)
+                                                       : S3_URL_FAILED;
+    if (meaning == S3_URL_FAILED)
+        client_explain(client, st, "check whether the store has the literal name", literal);
+    return meaning;
+}
+
+enum s3_url_meaning s3_url_resolve(struct client *client, const char *url, enum s3_url_use use,
+                                   bool encoded, struct buf *out)
+{
+    char bytes[KEY_CAPACITY + 2] = "/";
+    struct key literal;
+    /* If a '%' does not begin an escape, the literal name is the text as it was typed. */
+    long len = encoded ? key_decode(bytes + 1, KEY_CAPACITY, url, strlen(url)) : -1;
+    bool decoded = len >= 0;
+    if (!decoded)
+        memcpy(bytes + 1, url, (size_t)(len = (long)strnlen(url, KEY_CAPACITY)));
+    if (use == S3_URL_FOLDER && bytes[len] != '/')
+        bytes[++len] = '/';
+    enum s3_url_meaning meaning = key_from_bytes(&literal, bytes, (size_t)len + 1)
+                                      ? S3_URL_BUCKET
+                                      : decide(client, url, &literal, use);
+    if (meaning == S3_URL_FAILED)
+        return meaning;
+    if (meaning == S3_URL_LITERAL) {
+        add_text(out, url, encoded && !decoded);
+    } else if (url[strlen(SCHEME)] == '/') {
+        output_file_error("cannot use", url, "the bucket is missing; write s3://BUCKET/KEY");
+        return S3_URL_FAILED;
+    } else {
+        s3_url_convert(url, encoded, out);
+    }
+    if (buf_ok(out))
+        return meaning;
+    output_error("out of memory");
+    return S3_URL_FAILED;
+}
+
+/* --- The arguments of a command --- */
+
+static enum s3_url_use use_of(const struct s3_url_plan *plan, int i, int count)
+{
+    return i == count - 1 ? plan->last : plan->others;
+}
+
+/* Sets `resolved` to the arguments, with each URL replaced by its text in `texts`. Returns the exit
+ * status. */
+static int resolve_all(const struct s3_url_plan *plan, char *const *args, int count,
+                       struct buf *texts, char **resolved)
+{
+    struct client *client = NULL;
+    int result = EXIT_OK;
+    for (int i = 0; i < count && result == EXIT_OK; i++) {
+        enum s3_url_use use = use_of(plan, i, count);
+        resolved[i] = args[i];
+        if (use == S3_URL_PATH || !s3_url_is(args[i]))
+            continue;
+        if (!client && !(client = client_new(plan->master)))
+            result = EXIT_TROUBLE;
+        else if (s3_url_resolve(client, args[i], use, !plan->unencoded, &texts[i]) == S3_URL_FAILED)
+            result = EXIT_FAILED;
+        resolved[i] = texts[i].data;
+    }
+    client_free(client);
+    return result;
+}
+
+int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg, char *const *args,
+               int count)
+{
+    if (plan->raw || !count)
+        return run(arg, args, count);
+    for (int i = 0; i < count; i++)
+        if (use_of(plan, i, count) == S3_URL_PATH && s3_url_is_remote(args[i])) {
+            output_file_error("a local path is needed instead of", args[i], plan->advice);
+            return EXIT_TROUBLE;
+        }
+    struct buf *texts = calloc((size_t)count, sizeof *texts);
+    char **resolved = calloc((size_t)count, sizeof *resolved);
+    int result = EXIT_FAILED;
+    if (!texts || !resolved)
+        output_error("out of memory");
+    else if ((result = resolve_all(plan, args, count, texts, resolved)) == EXIT_OK)
+        result = run(arg, resolved, count);
+    for (int i = 0; texts && i < count; i++)
+        buf_free(&texts[i]);
+    free(texts);
+    free(resolved);
+    return result;
+}
