@@ -187,6 +187,11 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
     return NULL;
 }
 
+bool secret_has_signed(const struct http_head *head)
+{
+    return is_set && http_head_header(head, SIGNATURE) && !secret_refusal(head, TICKET_FOR_MASTER);
+}
+
 /* --- The file --- */
 
 /* Removes all white space in place, and returns the new length. The result is not

@@ -42,6 +42,10 @@ void secret_add_ticket(struct buf *url, enum ticket_for target, const struct htt
 
 /* Returns whether the request has a signature or a ticket, without checking it. */
 bool secret_is_claimed(const struct http_head *head) MUST_CHECK;
+/* Returns whether there is a secret, and it has signed this request for a master. A ticket does not
+ * count, because a master also adds one when it redirects a request that it has not authenticated.
+ */
+bool secret_has_signed(const struct http_head *head) MUST_CHECK;
 /* Returns NULL if the request has a valid signature or ticket, and otherwise a message for the
  * client. The secret must be set. */
 const char *secret_refusal(const struct http_head *head, enum ticket_for server) MUST_CHECK;

@@ -1,0 +1,104 @@
+/*
+ * Describes the account that has signed a request. The console uses this to check an access key,
+ * and to offer only what the key permits.
+ */
+#include "master/api/account.h"
+
+#include <string.h>
+
+#include "common/access/secret.h"
+#include "common/access/signature.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/key.h"
+#include "common/http/http_request.h"
+#include "common/http/http_text.h"
+#include "master/config.h"
+#include "master/context.h"
+
+static void add_flag(struct buf *out, const char *name, bool value)
+{
+    buf_addf(out, ",\"%s\":%s", name, value ? "true" : "false");
+}
+
+/* Appends the members that say what the account may do with all keys that start with `prefix`. */
+static void add_permissions(struct buf *out, const struct account *account, const char *prefix)
+{
+    size_t len = strlen(prefix);
+    buf_adds(out, "\"prefix\":\"");
+    key_encode(out, prefix, len);
+    buf_addc(out, '"');
+    add_flag(out, "list", account_may(account, RIGHT_READ, prefix, len));
+    add_flag(out, "download", account_may(account, RIGHT_DOWNLOAD, prefix, len));
+    add_flag(out, "write", account_may(account, RIGHT_WRITE, prefix, len));
+}
+
+static bool names_prefix(const struct account *account, const char *prefix)
+{
+    const char *at = account_next_prefix(account, NULL);
+    while (at && strcmp(at, prefix) != 0)
+        at = account_next_prefix(account, at);
+    return at != NULL;
+}
+
+/* Appends an entry for each prefix on the line of `owner`, which is either `account` itself or the
+ * anonymous account. */
+static void add_prefixes(struct buf *out, const struct account *account,
+                         const struct account *owner)
+{
+    for (const char *at = NULL; (at = account_next_prefix(owner, at));) {
+        if (owner != account &&
+            (names_prefix(account, at) || !account_may(account, RIGHT_DOWNLOAD, at, strlen(at))))
+            continue;
+        buf_adds(out, out->len ? ",{" : "{");
+        add_permissions(out, account, at);
+        buf_addc(out, '}');
+    }
+}
+
+static void describe(const struct master *master, struct http_request *req,
+                     const struct account *account, const char *prefix)
+{
+    struct buf out = BUF_INIT, prefixes = BUF_INIT;
+    struct account *anonymous;
+    bool named = account && !account_is_anonymous(account);
+    if (account)
+        add_prefixes(&prefixes, account, account);
+    if (named && credentials_find(master->credentials, NULL, &anonymous)) {
+        add_prefixes(&prefixes, account, anonymous);
+        account_release(anonymous);
+    }
+    buf_addc(&out, '{');
+    add_permissions(&out, account, prefix);
+    add_flag(&out, "admin", account_may(account, RIGHT_ADMIN, "/", 1));
+    add_flag(&out, "overwrite", master->config->overwrite);
+    if (named) {
+        buf_adds(&out, ",\"name\":");
+        json_add_string(&out, account_name(account), strlen(account_name(account)));
+    }
+    buf_addf(&out, ",\"prefixes\":[%s]}\n", buf_text(&prefixes));
+    out.failed |= !buf_ok(&prefixes);
+    http_text_reply(req, 200, HTTP_TEXT_JSON, &out);
+    buf_free(&out);
+    buf_free(&prefixes);
+}
+
+void account_start(struct worker *worker, struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    const struct signature_context context = {.now_ms = loop_wall_ms(),
+                                              .basic = http_request_is_private(req)};
+    struct signer signer = {0};
+    char prefix[KEY_CAPACITY + 1];
+    long len = key_query(head->query, head->query_len, "prefix", prefix, sizeof prefix);
+    enum status st = secret_has_signed(head)
+                         ? ST_OK
+                         : signature_check(worker->master->credentials, head, &context, &signer);
+    if (st)
+        http_reply_status(req, st, NULL);
+    else if (len < -1)
+        http_reply_status(req, ST_BAD_REQUEST, "the prefix is too long or has a malformed escape");
+    else
+        describe(worker->master, req, signer.account, len > 0 ? prefix : "/");
+    account_release(signer.account);
+}
