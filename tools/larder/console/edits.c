@@ -279,25 +279,41 @@ void edit_delete(struct visit *visit)
 
 /* --- Buckets --- */
 
+static void refuse_bucket_name(struct visit *visit)
+{
+    visit_refuse(visit, 400, "Invalid bucket name",
+                 "A bucket name has 3 to 63 characters: lower-case letters, digits, dots and "
+                 "hyphens. It must begin and end with a letter or a digit, and a dot cannot be "
+                 "next to a dot or a hyphen. It cannot be an IP address or the word admin.");
+}
+
+/* S3 reports success if the bucket exists, even to an account that could not have created it. Both
+ * cases are therefore ruled out first. The master checks the name. */
 void edit_create_bucket(struct visit *visit)
 {
+    struct session *session = &visit->session;
+    struct permissions may;
     char typed[2 * KEY_BUCKET_MAX], folder[sizeof typed + 2];
     bool exists = false, good = visit_parameter(visit, "name", typed, sizeof typed);
     const char *name = text_trim(typed);
-    good = good && *name && !strchr(name, '/');
-    if (good && buckets_find(&visit->session, name, &exists) && !exists &&
-        buckets_create(&visit->session, name)) {
-        (void)snprintf(folder, sizeof folder, "/%s/", name);
+    if (!good || !*name || strchr(name, '/')) {
+        refuse_bucket_name(visit);
+        return;
+    }
+    (void)snprintf(folder, sizeof folder, "/%s/", name);
+    bool asked = store_permissions(session, folder, &may);
+    if (asked && !may.write)
+        visit_refuse(visit, 403, "No bucket was created",
+                     "Your access key may not create a bucket with this name.");
+    else if (asked && buckets_find(session, name, &exists) && !exists &&
+             buckets_create(session, name))
         return_to_keys(visit, folder, strlen(folder), "create");
-    } else if (exists) {
+    else if (exists)
         visit_refuse(visit, 409, "The bucket exists",
                      "A bucket with this name already exists. Choose another name.");
-    } else if (!good || visit->session.status == 400) {
-        visit_refuse(visit, 400, "Invalid bucket name",
-                     "A bucket name has 3 to 63 characters: lower-case letters, digits, dots and "
-                     "hyphens. It must begin and end with a letter or a digit, and a dot cannot be "
-                     "next to a dot or a hyphen. It cannot be an IP address or the word admin.");
-    } else {
+    else if (session->status == 400)
+        refuse_bucket_name(visit);
+    else
         visit_fail(visit, "create the bucket");
-    }
+    permissions_free(&may);
 }

@@ -19,7 +19,7 @@ void visit_fail(struct visit *visit, const char *doing)
         buf_addc(&text, '.');
     if (status == 401 || status == 403) {
         title = "The master denied access";
-        if (!visit->console->logins && !strstr(buf_text(&text), "UNLINK"))
+        if (!visit->console->logins && !strstr(buf_text(&text), "--protect"))
             buf_adds(&text, " Run 'larder console --credentials FILE' with an access key that "
                             "permits this.");
     }
