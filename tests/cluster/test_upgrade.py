@@ -150,9 +150,11 @@ class ShardedUpgradeTest(UpgradeTest):
         self.assertTrue(own_keys)
         subprocess.run([self.earlier + "/larder", "backup", "-m", store.url, store.path("backup")],
                        check=True)
+        self.start(store, BIN)
+        poll("the old shard makes the statement unknown", 30 * SLOW,
+             lambda: "too old" in store.admin("/admin/status")["survives"]["text"])
         shard.stop()
         shard.argv[0] = BIN + "/larder-master"
-        self.start(store, BIN)
         shard.start()
         poll("both shards are up", 30 * SLOW, lambda: store.larder("status").returncode == 0)
         self.assertEqual(store.own_keys(shard), own_keys)
