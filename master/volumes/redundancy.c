@@ -199,6 +199,7 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
     struct redundancy_outlook outlook = {
         .checked = true, .one_zone = true, .machines = true, .disks_known = true};
     const char *zone = NULL;
+    bool any_available = false;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     outlook.zoned = all_have_zones(volumes);
     for (size_t i = 0; i < volumes->count; i++) {
@@ -213,11 +214,13 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
         if (!volume_readable(volume->state))
             continue;
         outlook.machines &= volume->host[0] && zone_is_host(volume);
+        any_available = true;
         outlook.disks_known &= volume->subvolume_count > 0;
         for (size_t n = 0; n < volume->subvolume_count; n++)
             outlook.disks_known &=
                 volume->subvolumes[n].device || !volume_readable(volume->subvolumes[n].state);
     }
+    outlook.machines &= any_available;
     outlook.new_objects = redundancy_of_new_objects(volumes, outlook.zoned, replicas, min_replicas);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return outlook;

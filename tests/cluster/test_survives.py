@@ -97,7 +97,7 @@ class SurvivesTest(ShardsTest):
                 "any one zone", "no failure: some keys have only one available replica",
                 "no failure: some keys already have no available replica"), strict=True):
             volume.kill()
-            self.wait_text(store, text)
+            self.assertFalse(self.wait_text(store, text)["machines"])
 
     def test_keys_that_were_stored_before_the_zones_were_set(self):
         store = self.store([None] * 4, replicas=2)
