@@ -31,9 +31,6 @@ struct volume {
     size_t name_len;
     struct volume_facts facts; /* `facts.address` is never "" here. */
     size_t zone;               /* The number of the volume's zone; see volumes_zone(). */
-    /* In the first volume of a zone: the zone accepted replicas at the last call of
-     * volumes_zone_opened(). */
-    bool zone_was_open;
     /* The host name and machine ID of the last report (struct volume_report). They are empty until
      * the volume has responded to this master. */
     char host[ZONE_MAX + 1];
@@ -63,6 +60,9 @@ struct volume {
     bool lacks_shards; /* The server is too old for shards, or rejects their files. */
     bool takes_batches;
     bool checked; /* The volume has been checked at least once since startup. */
+    /* In the first volume of a zone: the zone accepted replicas at the last call of
+     * volumes_zone_opened(). */
+    bool zone_was_open;
 };
 
 struct volumes {

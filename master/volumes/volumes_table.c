@@ -245,13 +245,15 @@ enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_
     struct spread spread = {.fit = fits_if_kept};
     enum status st = volumes_rank(volumes, key, list, &spread.ranked_count);
     spread.ranked = *list;
-    if (!st)
-        spread_choose(&spread, wanted);
+    *count = 0;
+    if (st || !*list)
+        return st;
+    spread_choose(&spread, wanted);
     /* The chosen entries are in list order, so none is overwritten before it has been moved. */
     for (size_t i = 0; i < spread.count; i++)
         (*list)[i] = *spread.chosen[i];
     *count = spread.count;
-    return st;
+    return ST_OK;
 }
 
 /* Does the work of volumes_rank(). The caller holds the lock, and `list` is large enough for all

@@ -4,6 +4,7 @@ import subprocess
 import unittest
 
 from harness import BIN, SLOW, ClusterTest, fetch, poll, start_together
+from shards import Shards
 
 
 class Zones(ClusterTest):
@@ -22,8 +23,8 @@ class Zones(ClusterTest):
         self.assertEqual(done.returncode, status, done)
         return (done.stdout + done.stderr).decode()
 
-    def zoning(self, c):
-        return {v["name"]: (v["zone"], v["weight"]) for v in c.admin("/admin/volumes")["volumes"]}
+    def zoning(self, c, master=None):
+        return {v["name"]: (v["zone"], v["weight"]) for v in c.admin("/admin/volumes", master)["volumes"]}
 
     def fill(self, c, count=24, size=10):
         keys = [self.key() for _ in range(count)]
@@ -155,3 +156,15 @@ class Zones(ClusterTest):
             self.assertEqual(self.zoning(c), expected)
             self.assertEqual(self.layouts(c, keys), {"abc"})
             self.assert_balanced(c, keys)
+
+    def test_all_shards_learn_of_a_change(self):
+        c = Shards(shards=2, volumes=2, replicas=1, volume_options=["--zone", "a"])
+        self.addCleanup(self._close, c)
+        changed, restarted = c.volumes
+        self.tool(c, "add-volume", "--weight", "3", changed.address)
+        restarted.stop()
+        restarted.argv += ["--zone", "b"]
+        restarted.start()
+        for master in c.running_masters():
+            poll("the shard has both changes", 20 * SLOW, lambda master=master: self.zoning(c, master) == {
+                changed.address: ("a", 3), restarted.address: ("b", 1)})
