@@ -117,6 +117,8 @@ static void try_key(struct visit *visit)
         ask(visit, 502, "Could not check the access key, because the master is unavailable.");
     } else if (!valid && session->status == 200) {
         ask(visit, 403, "The store has no access keys. Run the console without --login.");
+    } else if (session->status == 404) {
+        ask(visit, 502, "The master is too old to check access keys for the console. Upgrade it.");
     } else if (!valid) {
         ask(visit, 403, "The access key or the secret key is wrong.");
     } else if (!logins_add(visit->console->logins, login, loop_wall_ms())) {

@@ -1,0 +1,64 @@
+/* Tests that the console's logins expire and are limited in number. */
+#include <stdio.h>
+
+#include "tests/unit/suite.h"
+#include "tools/larder/console/logins.h"
+
+static struct login add(struct logins *logins, unsigned key, uint64_t now_ms)
+{
+    struct login login = {0};
+    (void)snprintf(login.key.name, sizeof login.key.name, "key%u", key);
+    ck_assert(logins_add(logins, &login, now_ms));
+    return login;
+}
+
+static bool is_valid(struct logins *logins, const struct login *login, uint64_t now_ms)
+{
+    struct login found;
+    return logins_find(logins, login->id, now_ms, &found);
+}
+
+START_TEST(a_login_expires)
+{
+    struct logins *logins = logins_new();
+    struct login login = add(logins, 0, 0);
+    uint64_t end = (uint64_t)LOGIN_SECONDS * 1000;
+    ck_assert(is_valid(logins, &login, end - 1));
+    ck_assert(!is_valid(logins, &login, end));
+    logins_free(logins);
+}
+END_TEST
+
+START_TEST(one_key_displaces_only_its_own_logins)
+{
+    struct logins *logins = logins_new();
+    struct login other = add(logins, 1, 0), first = add(logins, 0, 1);
+    for (unsigned i = 0; i < LOGINS_MAX; i++) {
+        ck_assert(is_valid(logins, &first, i) == (i < LOGINS_PER_KEY));
+        (void)add(logins, 0, 2 + i);
+    }
+    ck_assert(is_valid(logins, &other, 0));
+    logins_free(logins);
+}
+END_TEST
+
+START_TEST(a_full_table_drops_the_oldest_login)
+{
+    struct logins *logins = logins_new();
+    struct login first = add(logins, 0, 0), second = add(logins, 1, 1);
+    for (unsigned i = 2; i <= LOGINS_MAX; i++)
+        (void)add(logins, i, i);
+    ck_assert(!is_valid(logins, &first, 0));
+    ck_assert(is_valid(logins, &second, 0));
+    logins_free(logins);
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {a_login_expires, one_key_displaces_only_its_own_logins,
+                                  a_full_table_drops_the_oldest_login, NULL};
+    Suite *suite = suite_create("tool/logins");
+    (void)suite_case(suite, "logins", tests);
+    return suite_run(suite);
+}
