@@ -28,7 +28,7 @@ class Browser(contextlib.ExitStack):
             raise RuntimeError("chromium or chromedriver is missing: run tools/deps.sh test")
         port = free_port()
         argv = ["env", "-i", "PATH=" + os.environ["PATH"], "HOME=" + home, "TMPDIR=" + tempfile.gettempdir(),
-                "chromedriver", f"--port={port}"]
+                "LC_ALL=C.UTF-8", "chromedriver", f"--port={port}"]
         driver = Server("chromedriver", argv, port, "/status", home + "/driver.log").start()
         self.callback(driver.kill)
         self.downloads = pathlib.Path(home, "downloads")

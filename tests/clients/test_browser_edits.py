@@ -1,0 +1,153 @@
+"""The console's uploads, deletions, buckets and sign-in in Chromium."""
+import pathlib
+import tempfile
+
+import test_browser
+from access import basic, file_with
+from console import Console
+from harness import SLOW, ClusterTest, poll
+from s3 import door_of, texts, with_door
+
+ACCOUNTS = "root root-secret admin\nteam s&cr+t%é read,write /team/\ndropper d write /inbox/\n"
+ROOT = basic("root:root-secret")
+NAMES = ["a b.txt", "'\"quoted\".txt", "<b>bold.txt", "100%41+&#?.txt", "naïve 日本.txt"]
+
+
+class BrowserEditTest(ClusterTest):
+    OPTIONS = with_door("--overwrite", "--credentials", file_with(ACCOUNTS), volumes=1, subvolumes=1)
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.home = cls.enterClassContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
+        cls.browser = cls.enterClassContext(test_browser.Browser(cls.home))
+
+    def setUp(self):
+        self.console = self.enterContext(Console(self.cluster, "--login"))
+        self.files = pathlib.Path(tempfile.mkdtemp(dir=self.home))
+        self.addCleanup(self.browser.do, "url", url="about:blank")
+
+    def element(self, selector):
+        poll(selector + " appears", 30 * SLOW,
+             lambda: self.browser.do("elements", using="css selector", value=selector))
+        found, = self.browser.do("element", using="css selector", value=selector).values()
+        return "element/" + found
+
+    def click(self, selector):
+        self.browser.do(self.element(selector) + "/click")
+
+    def type(self, selector, text):
+        self.browser.do(self.element(selector) + "/value", text=text)
+
+    def sign_in(self, name, secret, then):
+        self.browser.do("url", url=self.console.url)
+        self.type("[name=access-key]", name)
+        self.type("[name=secret-key]", secret + test_browser.ENTER)
+        self.browser.shows(then)
+
+    def write(self, name, content):
+        path = self.files / name
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(content)
+        return str(path)
+
+    def pick(self, *paths):
+        self.type("#picker", "\n".join(paths))
+
+    def drop(self, *paths):
+        self.element("body.uploads")
+        for step in ("dragEnter", "dragOver", "drop"):
+            data = {"items": [], "files": paths, "dragOperationsMask": 1}
+            self.browser.do("goog/cdp/execute", cmd="Input.dispatchDragEvent",
+                            params={"type": step, "x": 300, "y": 200, "data": data})
+
+    def stored(self, key):
+        return self.cluster.get(key, **ROOT)
+
+    def buckets(self):
+        s3 = door_of(self.cluster.master, account=("root", "root-secret"))
+        return texts(s3.get("/"), "Buckets/Bucket/Name")
+
+    def test_the_life_of_a_bucket(self):
+        b = self.browser
+        self.sign_in("root", "root-secret", "Volumes")
+        self.click("nav [href='/keys']")
+        self.type("#create [name=name]", "photos" + test_browser.ENTER)
+        b.shows("The bucket was created")
+        self.assertIn("photos", self.buckets())
+        b.value("void (document.getElementById('picker').onclick = () => !(window.opened = true))")
+        self.click("#upload button")
+        self.assertTrue(b.value("window.opened"))
+        self.pick(*(self.write(name, name) for name in NAMES), self.write("empty", ""))
+        b.shows("6 uploaded")
+        for name in NAMES:
+            response = self.stored("/photos/" + name)
+            self.assertEqual((response.body.decode(), response.headers["content-type"]), (name, "text/plain"))
+        self.assertEqual(self.expect(self.stored("/photos/empty"), 200).body, b"")
+        self.assertIsNone(b.value("document.querySelector('main b, #uploads b')"))
+
+        self.pick(*(self.write(name, "new") for name in NAMES[:2]))
+        for name, button in zip(NAMES, ("dialog [autofocus]", "dialog [value=replace]"), strict=False):
+            b.shows(name + " already exists")
+            self.click(button)
+        b.shows("1 uploaded, 1 skipped")
+        self.assertEqual([self.stored("/photos/" + name).body for name in NAMES[:2]], [b"a b.txt", b"new"])
+
+        self.click("#uploads button")
+        self.click("[aria-label*='100%41']")
+        b.shows("Delete this object?")
+        self.expect(self.stored("/photos/" + NAMES[3]), 200)
+        self.click("#confirm button")
+        b.shows("Deleted.")
+        self.expect(self.stored("/photos/" + NAMES[3]), 404)
+        self.click("nav [href='/keys']")
+        self.click("[aria-label='Delete /photos/']")
+        b.shows("It now holds 5 objects")
+        self.click("#confirm button")
+        b.shows("Deleted.")
+        self.assertNotIn("photos", self.buckets())
+
+    def test_a_limited_key_drops_files_and_signs_out(self):
+        b = self.browser
+        self.sign_in("team", "wrong", "the secret key is wrong")
+        self.sign_in("team", "s&cr+t%é", "team/")
+        self.assertEqual(b.value("[document.cookie, document.querySelector('nav').innerText]"), ["", "Keys"])
+        self.click("#prefixes a")
+        b.shows("No keys here")
+        self.write("<i> 50%/inner.txt", "inner")
+        self.drop(self.write("outer.txt", "outer"), str(self.files / "<i> 50%"))
+        b.shows("2 uploaded")
+        self.assertEqual(self.stored("/team/<i> 50%/inner.txt").body, b"inner")
+        self.click("#keys .folder")
+        b.shows("inner.txt")
+        self.drop(self.write("second.txt", "second"))
+        b.shows("1 uploaded")
+        self.assertEqual(self.stored("/team/<i> 50%/second.txt").body, b"second")
+        self.click("#user button")
+        b.shows("Secret key")
+
+    def test_a_write_only_key_is_asked_before_replacing_and_sees_failures(self):
+        b = self.browser
+        self.expect(self.cluster.put("/inbox/large", "old", **ROOT), 201)
+        self.sign_in("dropper", "d", "inbox/")
+        self.click("#prefixes a")
+        b.shows("may not list")
+        self.pick(self.write("large", "x" * 8_000_000))
+        self.click("dialog [value=replace]")
+        b.shows("1 uploaded")
+        self.assertEqual(len(self.stored("/inbox/large").body), 8_000_000)
+        self.console.stop()
+        self.console.start()
+        self.pick(self.write("late", "x"))
+        b.shows("1 failed")
+        b.shows("no longer signed in")
+
+    def test_a_large_folder_is_deleted_in_rounds(self):
+        for i in range(1001):
+            self.expect(self.cluster.put(f"/team/many/{i}", "x", **ROOT), 201)
+        self.sign_in("root", "root-secret", "Volumes")
+        self.browser.do("url", url=self.console.url + "/delete?prefix=/team/many/")
+        self.browser.shows("1,001 objects")
+        self.click("#confirm button")
+        self.browser.shows("Deleted.")
+        self.expect(self.stored("/team/many/999"), 404)
