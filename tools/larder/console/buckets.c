@@ -1,91 +1,64 @@
-/* This file sends the console's bucket requests, and reads their XML responses with expat. */
+/*
+ * This file sends the console's bucket requests. Their responses are XML, but the console needs
+ * only bucket names and error messages, which are plain text that follows a fixed tag.
+ */
 #include "tools/larder/console/buckets.h"
 
-#include <expat.h>
 #include <string.h>
 
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/console/store.h"
 
-struct collector {
-    const char *element;
-    bool inside;
-    struct buf *texts;
-};
-
-static void element_started(void *arg, const char *name, const char **attributes UNUSED)
+/* Returns the text after the next `tag` in `xml`, and sets *len to its length. Returns NULL if
+ * there is no such tag. */
+static const char *text_after(const char *xml, const char *tag, int *len)
 {
-    struct collector *collector = arg;
-    collector->inside = strcmp(name, collector->element) == 0;
+    const char *found = strstr(xml, tag);
+    if (!found)
+        return NULL;
+    found += strlen(tag);
+    *len = (int)strcspn(found, "<");
+    return found;
 }
 
-static void text_found(void *arg, const char *text, int len)
+static const char *response_text(const struct session *session)
 {
-    struct collector *collector = arg;
-    if (collector->inside)
-        buf_add(collector->texts, text, (size_t)len);
-}
-
-static void element_ended(void *arg, const char *name UNUSED)
-{
-    struct collector *collector = arg;
-    if (collector->inside)
-        buf_addc(collector->texts, 0);
-    collector->inside = false;
-}
-
-/* Appends the text of each `element` in the last response, followed by a NUL. Returns false if the
- * response is not XML. */
-static bool collect(const struct session *session, const char *element, struct buf *texts)
-{
-    struct collector collector = {.element = element, .texts = texts};
     size_t len;
-    const char *xml = client_body(session->client, &len);
-    XML_Parser parser = XML_ParserCreate(NULL);
-    if (!parser)
-        return false;
-    XML_SetUserData(parser, &collector);
-    XML_SetElementHandler(parser, element_started, element_ended);
-    XML_SetCharacterDataHandler(parser, text_found);
-    bool parsed = XML_Parse(parser, xml, (int)len, true) == XML_STATUS_OK;
-    XML_ParserFree(parser);
-    return parsed && buf_ok(texts);
+    return client_body(session->client, &len);
 }
 
 /* Sends a request for /admin/buckets/, followed by `query` and the encoded `name`. */
 static bool request(struct session *session, const char *method, const char *query,
                     const char *name)
 {
-    struct buf path = BUF_INIT, message = BUF_INIT;
+    struct buf path = BUF_INIT;
+    int len;
     buf_addf(&path, "/admin/buckets/%s", query);
     key_encode(&path, name, strlen(name));
     bool done = buf_ok(&path) && store_request(session, method, path.data, NULL);
-    if (!done && session->status && collect(session, "Message", &message) && message.len) {
+    const char *message =
+        !done && session->status ? text_after(response_text(session), "<Message>", &len) : NULL;
+    if (message) {
         buf_clear(&session->why);
-        buf_addf(&session->why, ": %s", message.data);
+        buf_addf(&session->why, ": %.*s", len, message);
     } else if (!done && session->status == 404) {
         buf_clear(&session->why);
         buf_adds(&session->why,
                  ": the master is too old for this. Upgrade it, or use an S3 client");
     }
     buf_free(&path);
-    buf_free(&message);
     return done;
 }
 
 bool buckets_list(struct session *session, const char *prefix, struct buf *folders)
 {
-    struct buf names = BUF_INIT;
+    int len;
     if (!request(session, "GET", "?prefix=", prefix))
         return false;
-    bool parsed = collect(session, "Name", &names);
-    for (size_t at = 0; parsed && at < names.len; at += strlen(names.data + at) + 1)
-        buf_addf(folders, "/%s/%c", names.data + at, 0);
-    buf_free(&names);
-    if (!parsed)
-        buf_adds(&session->why, ": cannot parse the master's list of buckets");
-    return parsed && buf_ok(folders);
+    for (const char *name = response_text(session); (name = text_after(name, "<Name>", &len));)
+        buf_addf(folders, "/%.*s/%c", len, name, 0);
+    return buf_ok(folders);
 }
 
 /* The list is sorted by name, so a bucket comes before all others whose names start with its. */
