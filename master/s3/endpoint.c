@@ -47,7 +47,7 @@ static bool is_allowed(const struct s3 *s3)
 {
     unsigned needs = s3->operation->needs;
     if (needs & (READS | WRITES))
-        return s3_may(s3, needs & WRITES ? RIGHT_WRITE : RIGHT_READ, &s3->key);
+        return s3_may(s3, needs & WRITES ? RIGHT_WRITE : RIGHT_DOWNLOAD, &s3->key);
     return !s3->bucket_len || account_may_see(s3->signer.account, s3->key.bytes, s3->bucket_len);
 }
 
