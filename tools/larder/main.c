@@ -35,6 +35,7 @@ static const struct command commands[] = {
     {"stat", "show the location and state of an object's replicas", stat_run},
     {"status", "show the health of the store and its volumes", status_run},
     {"console", "show the store in a web browser", console_run},
+    {"key", "add, list and remove access keys", key_run},
     {"add-volume", "add a volume server to the store", add_volume_run},
     {"drain", "move all replicas off a volume", drain_run},
     {"remove-volume", "remove an empty or lost volume from the store", remove_volume_run},
@@ -171,6 +172,8 @@ int main(int argc, char **argv)
     reserve_standard_fds();
     (void)signal(SIGXFSZ, SIG_IGN); /* Report the file size limit as a write error. */
     for (int consumed; (consumed = parse_global_option(argc, argv)) > 0;) {
+        if (strncmp(argv[1] + strspn(argv[1], "-"), "credentials", strlen("credentials")) == 0)
+            key_set_default_file(getenv("LARDER_CREDENTIALS"));
         argc -= consumed;
         argv += consumed;
     }

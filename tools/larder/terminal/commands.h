@@ -38,8 +38,13 @@ int restore_run(int argc, char **argv);
 int rebuild_run(int argc, char **argv);
 int rebalance_run(int argc, char **argv);
 int verify_run(int argc, char **argv);
+int key_run(int argc, char **argv);
 int reload_run(int argc, char **argv);
 int bench_run(int argc, char **argv);
+
+/* Names the file that `larder key` edits unless it gets --file. This is for a --credentials option
+ * before the command. LARDER_CREDENTIALS does not count, because it names a client's own file. */
+void key_set_default_file(const char *path);
 
 /* Implements `larder verify --masters`, which compares the indexes of all masters and prints the
  * keys that differ. `masters` is passed to client_new(). Returns EXIT_FAILED if the indexes differ,
