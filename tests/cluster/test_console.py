@@ -26,6 +26,7 @@ class PagesTest(ClusterTest):
     def test_one_copy_is_not_called_safe(self):
         self.console.shows(self.cluster.volumes[0].address + " up")
         self.assertNotIn("is safe", self.console.text())
+        self.console.shows("Survives: no failure: there is only one replica.")
         self.expect(fetch("HEAD", self.console.url + "/"), 200)
 
     def test_any_key_is_listed_and_downloaded(self):

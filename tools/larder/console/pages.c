@@ -92,6 +92,18 @@ static void add_button(struct page *page, const char *action, const char *volume
          action, volume, action, page->token, volume, label);
 }
 
+/* Appends which failures the store survives. Older masters do not report that. */
+static void add_survival(struct buf *out, const struct json *survives)
+{
+    const struct json *notes = json_member(survives, "notes");
+    if (!survives)
+        return;
+    html(out, "<p id=survives><b>Survives: $t.</b><br>", survey_text(survives, "text"));
+    for (size_t i = 0; json_text(json_item(notes, i)); i++)
+        html(out, "$t ", json_text(json_item(notes, i)));
+    html(out, "</p>");
+}
+
 /* Starts the page with the health summary. The heading says "Your data is safe" only if all keys
  * have been counted and have more than one replica. */
 static void add_health(struct page *page, const struct json *status)
@@ -132,6 +144,7 @@ static void add_health(struct page *page, const struct json *status)
         html(out, *advice ? "<p><b>$s.</b><br>$s.</p>" : "<p><b>$s.</b></p>",
              survey_text(json_item(problems, i), "problem"), advice);
     }
+    add_survival(out, json_member(status, "survives"));
     html(out, "</section>\n");
 }
 
