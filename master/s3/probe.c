@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "common/http/http_server.h"
 #include "master/context.h"
 #include "master/objects/health.h"
 #include "master/s3/s3.h"
@@ -43,6 +44,9 @@ const struct s3_probe *s3_probe_of(const struct s3 *s3)
 
 void s3_probe_respond(struct s3 *s3)
 {
+    /* The larder command shows this port to a user who has pointed it at the S3 port. */
+    http_reply_headerf(s3->req, "Larder-Native-Port", "%u",
+                       (unsigned)http_server_port(s3->worker->server));
     if (s3->probe->needs_ready) {
         struct health health;
         char text[HEALTH_TEXT];

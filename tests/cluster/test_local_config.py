@@ -136,5 +136,5 @@ class LocalConfig(ClusterTest):
             for line in "status", "ls", "put s3://b/k", "put b/k", "rm -r b", "verify", "console -p 0":
                 with self.subTest(line, options=options):
                     self.assertRegex(self.tool(*line.split(), *options, status=2),
-                                     "S3 port.*native port(, %d| \\(its --port)" % native)
+                                     "S3 port.*native port, %d" % native)
         self.assertIn("S3 port", self.tool("bench", *secure, "-n", "1", "-c", "1", status=1))
