@@ -27,7 +27,7 @@ class CloneTest(unittest.TestCase):
         (self.clone / "tests").mkdir()
         (self.home / "tmp").mkdir()
         self.env = {"HOME": str(self.home), "TMPDIR": str(self.home / "tmp"), "LC_ALL": "C.UTF-8",
-                    "PATH": "/usr/bin:/usr/sbin:/bin:/sbin"}
+                    "PATH": "/usr/bin:/usr/sbin:/bin:/sbin", "LARDER_CONFIG_DIR": ""}
 
     def shell(self, script, before=()):
         """What it prints; each of its commands must succeed."""
