@@ -25,11 +25,13 @@
 #include "common/http/http_server.h"
 #include "master/admin/admin.h"
 #include "master/admin/replica_info.h"
+#include "master/api/account.h"
 #include "master/api/api.h"
 #include "master/context.h"
 #include "master/http/cors.h"
 #include "master/objects/edit.h"
 #include "master/objects/shard_client.h"
+#include "master/s3/endpoint.h"
 #include "master/shards/members.h"
 #include "master/shards/route.h"
 
@@ -112,6 +114,9 @@ static const struct route routes[] = {
 
     {GET, PERMIT_ANYONE, "/admin/health", .start = admin_health},
     {GET, PERMIT_ANYONE, "/admin/ready", .start = admin_ready},
+    /* These two handlers authenticate the request and check its permissions themselves. */
+    {GET, PERMIT_ANYONE, "/admin/account", .start = account_start},
+    {ANY, PERMIT_ANYONE, S3_BUCKETS "/", .start = s3_handle_buckets},
     {GET, PERMIT_ADMIN, "/admin/status", .start = status_page_start},
     {GET, PERMIT_ADMIN, "/admin/metrics", .start = status_page_metrics},
     {GET, PERMIT_ADMIN, "/admin/volumes", .start = admin_volumes},

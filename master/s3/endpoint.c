@@ -15,9 +15,11 @@
 #include "master/s3/endpoint.h"
 
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/access/query_headers.h"
+#include "common/access/secret.h"
 #include "common/base/log.h"
 #include "common/http/http_latency.h"
 #include "master/config.h"
@@ -227,4 +229,46 @@ bool s3_handle_forwarded(struct http_request *req, struct worker *worker)
     if (s3 && s3_unwrap(s3))
         endpoint_open(s3);
     return true;
+}
+
+/* Makes s3->head the request as it would look on the S3 port. It has no Host header, so that no
+ * host name can be mistaken for a bucket. Returns false if the request was refused. */
+static bool remove_buckets_prefix(struct s3 *s3)
+{
+    struct http_head *head = malloc(sizeof *head);
+    if (!head) {
+        s3_fail(s3, ST_NO_MEMORY, NULL);
+        return false;
+    }
+    *head = *s3->sent;
+    head->path += strlen(S3_BUCKETS);
+    head->path_len -= strlen(S3_BUCKETS);
+    head->header_count = 0;
+    for (size_t i = 0; i < s3->sent->header_count; i++)
+        if (strcasecmp(s3->sent->headers[i].name, "Host") != 0)
+            head->headers[head->header_count++] = s3->sent->headers[i];
+    s3->head = s3->unwrapped = head;
+    return true;
+}
+
+void s3_handle_buckets(struct worker *worker, struct http_request *req)
+{
+    struct s3 *s3 = s3_new(worker, req);
+    if (!s3 || (!secret_has_signed(s3->sent) && !authenticate(s3)) || !remove_buckets_prefix(s3))
+        return;
+    enum s3_error error = read_target(s3);
+    if (error) {
+        s3_refuse(s3, error, NULL);
+        return;
+    }
+    if (!s3_dispatch(s3))
+        return;
+    void (*start)(struct s3 *) = s3->operation->start;
+    if (start != s3_list_buckets && start != s3_create_bucket && start != s3_delete_bucket)
+        s3_refuse(s3, S3_NotImplemented,
+                  "This route only lists, creates and deletes buckets. Use the S3 port (--s3)");
+    else if (!is_allowed(s3))
+        s3_fail(s3, ST_DENIED, NULL);
+    else
+        serve_or_forward(s3);
 }

@@ -12,6 +12,9 @@ struct worker;
 /* The path prefix, on the native API's port, of S3 requests that another master has forwarded. */
 #define S3_FORWARDED "/admin/forwarded"
 
+/* The path prefix, on the native API's port, of the requests for s3_handle_buckets(). */
+#define S3_BUCKETS "/admin/buckets"
+
 /* Handles a request on the S3 port. This is an http_handler, and `arg` is the struct worker. */
 void s3_handle(struct http_request *req, void *arg);
 /* Records the latency of a request. The HTTP server calls it when the response starts. */
@@ -19,5 +22,8 @@ void s3_responding(struct http_request *req, void *arg);
 /* Handles an S3 request that another master has forwarded. Returns false, and does nothing, for any
  * other request. */
 bool s3_handle_forwarded(struct http_request *req, struct worker *worker) MUST_CHECK;
+/* Runs ListBuckets, CreateBucket or DeleteBucket for a request on the native API's port, so that
+ * the console can manage buckets even if there is no S3 port. Refuses all other operations. */
+void s3_handle_buckets(struct worker *worker, struct http_request *req);
 
 #endif
