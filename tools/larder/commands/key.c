@@ -50,9 +50,6 @@ struct key_command {
     struct buf why;
 };
 
-int key_run(int argc, char **argv);
-void key_set_default_file(const char *path);
-
 static const char *default_file;
 
 void key_set_default_file(const char *path)
