@@ -85,6 +85,7 @@ static int help(void)
         "Instead of --credentials, you can set LARDER_ACCESS_KEY and LARDER_SECRET_KEY.\n\n"
         "Write a KEY as in a URL: %%XX is the hexadecimal byte XX. The leading '/' is "
         "optional.\n"
+        "You can also write s3://BUCKET/KEY, in which %% has no special meaning.\n"
         "Exit status: 0 success, 1 failure, 2 usage error.\n");
     return output_flush() ? EXIT_OK : EXIT_FAILED;
 }
