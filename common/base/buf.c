@@ -130,6 +130,11 @@ const char *buf_text(const struct buf *b)
     return b->data ? b->data : "";
 }
 
+bool buf_equal(const struct buf *a, const struct buf *b)
+{
+    return a->len == b->len && memcmp(buf_text(a), buf_text(b), a->len) == 0;
+}
+
 void buf_free(struct buf *b)
 {
     free(b->data);

@@ -56,6 +56,9 @@ bool buf_ok(const struct buf *b) MUST_CHECK;
 /* Returns the content as a string that belongs to the buffer. The result is never NULL. */
 const char *buf_text(const struct buf *b);
 
+/* Returns whether two buffers have the same content. */
+bool buf_equal(const struct buf *a, const struct buf *b) MUST_CHECK;
+
 /* Frees the memory and leaves an empty buffer, which can be used again. */
 void buf_free(struct buf *b);
 

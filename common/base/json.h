@@ -48,4 +48,11 @@ bool json_bool(const struct json *value, bool fallback);
 void json_each(const struct json *object,
                void (*fn)(void *arg, const char *name, const struct json *value), void *arg);
 
+/* Returns a string member of a JSON object, or "" if there is no such member. */
+static inline const char *string_member(const struct json *object, const char *name)
+{
+    const char *text = json_text(json_member(object, name));
+    return text ? text : "";
+}
+
 #endif

@@ -17,11 +17,4 @@ static inline enum status response_expect(const struct client *client, enum stat
     return st ? st : ST_PEER;
 }
 
-/* Returns a string member of a JSON object, or "" if there is no such member. */
-static inline const char *string_member(const struct json *object, const char *name)
-{
-    const char *text = json_text(json_member(object, name));
-    return text ? text : "";
-}
-
 #endif
