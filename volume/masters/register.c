@@ -39,6 +39,10 @@ enum {
  * it cannot connect. */
 enum { CHECK_TIMEOUT_MS = 1000, POLL_MS = 250 };
 
+/* A master that is started together with this volume needs a moment before it listens. During the
+ * first STARTUP_MS, a failed connection is therefore retried every POLL_MS, and is not logged. */
+enum { STARTUP_MS = 1500 };
+
 struct registration {
     struct registrar *registrar;
     char master[ACCESS_LIST_ADDRESS];
@@ -57,7 +61,8 @@ struct registrar {
     char *base;      /* this volume's address, which is the request body */
     char header[64]; /* the Larder-Identity header */
     struct access_list *masters;
-    size_t shard; /* index of the shard master to try */
+    uint64_t started_ms; /* loop_now_ms() when the volume started */
+    size_t shard;        /* index of the shard master to try */
     size_t count;
     struct registration list[]; /* one per entry of --master, then one for the shards */
 };
@@ -163,6 +168,11 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
         return;
     }
     reg->redirects = 0;
+    if (st == ST_UNAVAILABLE && !reg->registered &&
+        loop_now_ms() < reg->registrar->started_ms + STARTUP_MS) {
+        loop_timer_set(reg->timer, POLL_MS);
+        return;
+    }
     bool registered = status == 200;
     if (registered && !reg->registered)
         log_event(LOG_INFO, "register", "master=%s base=%s result=registered", reg->master,
@@ -214,6 +224,7 @@ struct registrar *registrar_new(struct loop *loop, const struct config *config,
         return NULL;
     (void)snprintf(new->header, sizeof new->header, "Larder-Identity: %s", id);
     new->masters = masters;
+    new->started_ms = loop_now_ms();
     new->base = config_base(config, port);
     new->client = http_client_new(loop, 1);
     bool ok = new->base != NULL &&new->client != NULL;
