@@ -15,11 +15,12 @@ check()
         <(sed -n 's/^| \(`-[^|]*\)|.*/\1/p' "$1" | grep -oE -- '--[a-z0-9-]+' | grep -v '^--no-' | sort -u) |
         sed -n "s|^< |$1 lacks |p; s|^> |$1 lists an option that the program lacks: |p" | grep . && bad=1
 }
-commands=$("$bin/larder" help | sed -nE 's/^  ([a-z-]+) .*/\1/p' | grep -vx -e help -e bench -e console -e key)
+commands=$("$bin/larder" help | sed -nE 's/^  ([a-z-]+) .*/\1/p' | grep -vx -e help -e bench -e console -e key -e server)
 check tools/larder/larder.1.md < <(for command in $commands; do "$bin/larder" "$command" --help; done)
 check tools/larder/larder-bench.1.md < <("$bin/larder" bench --help)
 check tools/larder/larder-console.1.md < <("$bin/larder" console --help)
 check tools/larder/larder-key.1.md < <("$bin/larder" key --help)
+check tools/larder/larder-server.8.md < <("$bin/larder" server --help)
 check master/larder-master.8.md < <("$bin/larder-master" --help)
 check volume/larder-volume.8.md < <("$bin/larder-volume" --help)
 

@@ -23,6 +23,7 @@ struct command {
 };
 
 static const struct command commands[] = {
+    {"server", "run a store on this machine's disks, or add them to a store", server_run},
     {"put", "store a file, a directory or standard input", put_run},
     {"get", "download an object or a folder", get_run},
     {"sync", "store the new and changed files of a directory", sync_run},

@@ -14,6 +14,7 @@ enum {
     EXIT_TROUBLE = 2 /* A usage error, or a check that could not be completed. */
 };
 
+int server_run(int argc, char **argv);
 int put_run(int argc, char **argv);
 int get_run(int argc, char **argv);
 int sync_run(int argc, char **argv);

@@ -1,0 +1,266 @@
+/*
+ * Implements `larder server`. This file parses the options and takes the steps of a start, which
+ * server/machine.h lists.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/text.h"
+#include "common/format/address.h"
+#include "common/format/zoning.h"
+#include "tools/larder/server/addresses.h"
+#include "tools/larder/server/banner.h"
+#include "tools/larder/server/directories.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/join.h"
+#include "tools/larder/server/master_client.h"
+#include "tools/larder/server/monitor.h"
+#include "tools/larder/server/security.h"
+#include "tools/larder/server/supervisor.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/output.h"
+
+enum { PORT_MAX = 65535, EXIT_AGAIN = -1 };
+
+/* --- Settings that the directories remember --- */
+
+static bool parse_host(const char *option, const char *typed, char host[DISK_PATH_SIZE])
+{
+    (void)snprintf(host, DISK_PATH_SIZE, "%s", strcmp(typed, "*") == 0 ? "0.0.0.0" : typed);
+    address_trim_host(host);
+    bool is_advertise = strcmp(option, "advertise") == 0;
+    if (network_is_valid_host(host) && !(is_advertise && network_is_wildcard(host)))
+        return true;
+    output_error("--%s: '%s' is not valid. Give %s, without a scheme or a port; --port sets the "
+                 "port",
+                 option, options_redact(typed),
+                 is_advertise ? "a host name or IP address at which clients reach this machine"
+                              : "an address of this machine, or 0.0.0.0 for all of them");
+    return false;
+}
+
+/* Symbolic links in the paths of files are kept, because tools such as certbot redirect them. */
+static bool parse_setting(enum setting setting, const char *typed, char value[DISK_PATH_SIZE])
+{
+    struct zoning zoning = {0};
+    if (!*typed) {
+        value[0] = 0;
+        return true;
+    }
+    if (setting == SETTING_LISTEN || setting == SETTING_ADVERTISE)
+        return parse_host(setting_names[setting], typed, value);
+    if (setting != SETTING_ZONE)
+        return files_absolute(typed, false, value);
+    const char *why = zoning_parse_zone(&zoning, typed);
+    if (why)
+        output_error("--zone: '%s' %s", typed, why);
+    (void)snprintf(value, DISK_PATH_SIZE, "%s", zoning.zone);
+    return !why;
+}
+
+static bool apply_settings(struct machine *machine)
+{
+    const struct server_options *options = machine->options;
+    struct membership *members = machine->members;
+    if (members->joined &&
+        (options->replicas || options->automatic_replicas ||
+         options->settings[SETTING_CREDENTIALS] || options->settings[SETTING_SECRET])) {
+        output_error("--replicas, --credentials and --secret apply to the whole store, so give "
+                     "them only on the first machine");
+        return false;
+    }
+    for (enum setting setting = 0; setting < SETTINGS; setting++)
+        if (options->settings[setting] &&
+            !parse_setting(setting, options->settings[setting], members->settings[setting]))
+            return false;
+    monitor_choose_replicas(machine);
+    return true;
+}
+
+/* --- Running --- */
+
+static bool check_rebuild(const struct machine *machine)
+{
+    if (!machine->members->needs_rebuild || !machine->options->without.count)
+        return true;
+    output_error("the index must be rebuilt, which needs all other disks. Mount the disk that "
+                 "--without names, or give it up with --forget");
+    return false;
+}
+
+static int run_machine(struct machine *machine)
+{
+    if (!directories_load(machine) || !check_rebuild(machine) || !join_load_token(machine))
+        return EXIT_FAILED;
+    if (!apply_settings(machine))
+        return EXIT_TROUBLE;
+    if (!addresses_choose(machine))
+        return EXIT_FAILED;
+    if (!security_decide(machine))
+        return EXIT_TROUBLE;
+    if (!addresses_check_ports(machine) ||
+        (machine->is_new && machine->members->joined && !join_contact_master(machine)) ||
+        !directories_initialize(machine) || !security_prepare(machine) ||
+        !master_client_open(machine))
+        return EXIT_FAILED;
+    if (machine->options->setup_only) {
+        banner_print_setup(machine);
+        return output_flush() ? EXIT_OK : EXIT_FAILED;
+    }
+    static const int exits[] = {[SUPERVISOR_STOPPED] = EXIT_OK,
+                                [SUPERVISOR_FAILED] = EXIT_FAILED,
+                                [SUPERVISOR_REFUSED] = EXIT_TROUBLE,
+                                [SUPERVISOR_AGAIN] = EXIT_AGAIN};
+    return exits[supervisor_run(machine)];
+}
+
+/* The variables are meant for commands that the user types. They must not redirect the programs
+ * that run here, or lend them an access key. */
+static void clear_environment(void)
+{
+    static const char *const names[] = {
+        "LARDER_MASTER", "LARDER_STORE",      "LARDER_TLS_CA",     "LARDER_CREDENTIALS",
+        "LARDER_PROXY",  "LARDER_ACCESS_KEY", "LARDER_SECRET_KEY", "LARDER_SECRET_FILE"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        (void)unsetenv(names[i]);
+    (void)setenv("LARDER_CONFIG_DIR", "", 1);
+}
+
+static int run(const struct server_options *options)
+{
+    int result = EXIT_AGAIN;
+    clear_environment();
+    while (result == EXIT_AGAIN) {
+        struct machine machine = {.options = options, .port = options->port};
+        result = run_machine(&machine);
+        master_client_close(&machine);
+        security_free(&machine);
+        directories_close(&machine);
+        if (result == EXIT_AGAIN)
+            say("\nThe store now has a credentials file, so it restarts to require access keys.\n");
+    }
+    return result;
+}
+
+/* --- The command line --- */
+
+/* Parses a number from 1 to `max`, or the word that stands for 0. It leaves `*number` unchanged if
+ * the option was not given. */
+static bool parse_number(const char *option, const char *text, const char *word, unsigned max,
+                         unsigned *number)
+{
+    uint64_t parsed = 0;
+    if (!text)
+        return true;
+    if (text_choice(word, text, strlen(text)) < 0 &&
+        (!decimal_parse(text, &parsed) || parsed < 1 || parsed > max)) {
+        output_error("--%s: '%s' is neither a number from 1 to %u nor '%s'", option, text, max,
+                     word);
+        return false;
+    }
+    *number = (unsigned)parsed;
+    return true;
+}
+
+static bool add_directories(struct option_list *dirs, char *const *args, size_t count)
+{
+    char **items = (char **)realloc((void *)dirs->items, (dirs->count + count + 1) * sizeof *items);
+    bool ok = items != NULL;
+    if (ok)
+        dirs->items = items;
+    for (size_t i = 0; i < count && ok; i++)
+        ok = (items[dirs->count++] = strdup(args[i])) != NULL;
+    if (!ok)
+        output_error("out of memory");
+    return ok;
+}
+
+static const char summary[] =
+    "Runs a whole store on this machine: the master, one volume server for each DIR, the S3\n"
+    "endpoint and the console. Put each DIR on a disk of its own. The store keeps one replica\n"
+    "per disk, up to three. To add a disk, start it again with one more DIR.\n\n"
+    "On loopback, a new store is open to all users of the machine. With --listen 0.0.0.0, it\n"
+    "creates credentials, TLS certificates and a token, with which other machines can add their\n"
+    "disks. Ctrl-C or SIGTERM stops everything. See larder-server(8).";
+
+int server_run(int argc, char **argv)
+{
+    static const char *const levels[] = {"debug", "info", "warn", "error"};
+    struct server_options o = {
+        .port = 3000, .s3_port = 9000, .console_port = 3080, .overwrite = true, .rebalance = true};
+    char *s3 = NULL, *console = NULL, *replicas = NULL, **settings = o.settings;
+    unsigned level = 2;
+    const struct option_spec options[] = {
+        {"dir", 0, OPTION_LIST, &o.dirs, 0, 0, NULL, "DIR",
+         "directories, in addition to the arguments; for --config"},
+        {"token", 0, OPTION_TEXT, &o.token, 0, 0, NULL, "FILE",
+         "add the directories to the store that made this token"},
+        {"replace", 0, OPTION_LIST, &o.replace, 0, 0, NULL, "DIR",
+         "refill this empty directory in place of a lost disk"},
+        {"without", 0, OPTION_LIST, &o.without, 0, 0, NULL, "DIR", "run without this disk for now"},
+        {"forget", 0, OPTION_LIST, &o.forget, 0, 0, NULL, "DIR", "give up this disk for good"},
+        {"replicas", 'r', OPTION_TEXT, &replicas, 0, 0, NULL, "N|auto",
+         "replicas of each object (default: auto, one per disk up to 3)"},
+        {"zone", 0, OPTION_TEXT, &settings[SETTING_ZONE], 0, 0, NULL, "NAME",
+         "zone of this machine's disks (default: the host name)"},
+        {"listen", 0, OPTION_TEXT, &settings[SETTING_LISTEN], 0, 0, NULL, "ADDRESS",
+         "address to listen on; 0.0.0.0 for all (default: 127.0.0.1)"},
+        {"advertise", 0, OPTION_TEXT, &settings[SETTING_ADVERTISE], 0, 0, NULL, "HOST",
+         "name at which others reach this machine (default: its IP address)"},
+        {"port", 'p', OPTION_UNSIGNED, &o.port, 1, PORT_MAX, NULL, "PORT",
+         "port of the native API (default: 3000)"},
+        {"volume-port", 0, OPTION_UNSIGNED, &o.volume_port, 1, PORT_MAX, NULL, "PORT",
+         "port of the first disk; the others follow (default: --port plus 1)"},
+        {"s3", 0, OPTION_TEXT, &s3, 0, 0, NULL, "PORT|off",
+         "port of the S3 endpoint (default: 9000)"},
+        {"console", 0, OPTION_TEXT, &console, 0, 0, NULL, "PORT|off",
+         "port of the console (default: 3080)"},
+        {"credentials", 0, OPTION_TEXT, &settings[SETTING_CREDENTIALS], 0, 0, NULL, "FILE",
+         "your own credentials file"},
+        {"secret", 0, OPTION_TEXT, &settings[SETTING_SECRET], 0, 0, NULL, "FILE",
+         "your own cluster secret"},
+        {"tls", 0, OPTION_SWITCH, &o.tls, 0, 0, NULL, NULL,
+         "use TLS (default: on beyond loopback); --no-tls turns it off"},
+        {"tls-cert", 0, OPTION_TEXT, &settings[SETTING_TLS_CERT], 0, 0, NULL, "FILE",
+         "your own TLS certificate"},
+        {"tls-key", 0, OPTION_TEXT, &settings[SETTING_TLS_KEY], 0, 0, NULL, "FILE",
+         "its private key (default: read from the certificate file)"},
+        {"tls-ca", 0, OPTION_TEXT, &settings[SETTING_TLS_CA], 0, 0, NULL, "FILE",
+         "CA certificates to trust with --tls-cert (default: the system's)"},
+        {"overwrite", 0, OPTION_FLAG, &o.overwrite, 0, 0, NULL, NULL,
+         "let a PUT replace an existing object (default: on)"},
+        {"relay", 0, OPTION_FLAG, &o.relay, 0, 0, NULL, NULL,
+         "respond to a GET with the object instead of a redirect"},
+        {"rebalance", 0, OPTION_FLAG, &o.rebalance, 0, 0, NULL, NULL,
+         "move objects to new disks automatically (default: on)"},
+        {"master-config", 0, OPTION_TEXT, &o.master_config, 0, 0, NULL, "FILE",
+         "further options for larder-master"},
+        {"volume-config", 0, OPTION_TEXT, &o.volume_config, 0, 0, NULL, "FILE",
+         "further options for each larder-volume"},
+        {"log-level", 0, OPTION_CHOICE, &level, 0, 0, "debug|info|warn|error", "LEVEL",
+         "debug, info, warn or error (default: warn)"},
+        {"setup-only", 0, OPTION_FLAG, &o.setup_only, 0, 0, NULL, NULL,
+         "prepare the directories, and exit without starting the store"},
+    };
+    const struct option_program program = {"larder server", "[OPTION]... DIR...", summary, options,
+                                           sizeof options / sizeof options[0]};
+    int rest = argc;
+    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    bool ok = parsed == OPTIONS_OK &&
+              add_directories(&o.dirs, argv + rest, (size_t)(argc - rest)) &&
+              parse_number("s3", s3, "off", PORT_MAX, &o.s3_port) &&
+              parse_number("console", console, "off", PORT_MAX, &o.console_port) &&
+              parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas);
+    if (ok && !o.dirs.count && !o.replace.count) {
+        output_error("server: give at least one directory, as in 'larder server data'; see "
+                     "'larder server --help'");
+        ok = false;
+    }
+    o.automatic_replicas = replicas && !o.replicas;
+    o.volume_port = o.volume_port ? o.volume_port : o.port + 1;
+    o.log_level = levels[level];
+    int result = ok ? run(&o) : parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
+    options_free(&program);
+    return result;
+}

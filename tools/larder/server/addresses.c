@@ -1,0 +1,213 @@
+/*
+ * Masters redirect clients to the volume servers, so each machine must advertise an address that
+ * all clients and machines can reach. By default that is an IP address, because host names often
+ * resolve only on the machine itself.
+ */
+#include "tools/larder/server/addresses.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/base/file_advice.h"
+#include "common/base/loop.h"
+#include "common/format/address.h"
+#include "common/http/http_listen.h"
+#include "tools/larder/server/certificates.h"
+#include "tools/larder/server/inspection.h"
+#include "tools/larder/terminal/output.h"
+
+/* The programs of a run that was just killed release their ports within this time. */
+enum { RELEASE_MS = 1000, RELEASE_POLL_NS = 50 * 1000 * 1000, PORT_MAX = 65535 };
+
+unsigned addresses_port(const struct machine *machine, const struct disk *disk)
+{
+    return machine->options->volume_port + disk->slot;
+}
+
+void addresses_of_disk(const struct machine *machine, const struct disk *disk,
+                       char address[VOLUME_NAME_MAX + 1])
+{
+    (void)address_format(address, VOLUME_NAME_MAX + 1, machine->members->host,
+                         addresses_port(machine, disk));
+}
+
+unsigned addresses_split(const char *address, char host[NETWORK_HOST_SIZE])
+{
+    struct address parsed;
+    host[0] = 0;
+    if (address_parse(&parsed, address, strlen(address), ADDRESS_PATH))
+        return 0;
+    (void)snprintf(host, NETWORK_HOST_SIZE, "%.*s", NETWORK_HOST_SIZE - 1, parsed.host);
+    return parsed.port;
+}
+
+bool addresses_is_local(const struct membership *members, const struct member_volume *volume)
+{
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (strcmp(members->disks[i].name, volume->name) == 0)
+            return true;
+    return false;
+}
+
+/* --- Choosing the addresses --- */
+
+static bool has_other_machines(const struct membership *members)
+{
+    for (size_t i = 0; i < members->volumes.count; i++)
+        if (!members->volumes.items[i].lost &&
+            !addresses_is_local(members, &members->volumes.items[i]))
+            return true;
+    return members->joined;
+}
+
+static void set_host(char to[NETWORK_HOST_SIZE], const char *host)
+{
+    (void)snprintf(to, NETWORK_HOST_SIZE, "%.*s", NETWORK_HOST_SIZE - 1, host);
+}
+
+/* A store on one machine is exposed only while --listen says so. A store on several machines cannot
+ * work on loopback, so it listens where it did before. */
+static void choose_listen(struct machine *machine, const char *master_host)
+{
+    const struct membership *members = machine->members;
+    const char *stored = members->settings[SETTING_LISTEN];
+    bool spans_machines = has_other_machines(members);
+    if (*stored && (machine->options->settings[SETTING_LISTEN] || spans_machines))
+        set_host(machine->listen, stored);
+    else if (!spans_machines || (members->joined && network_is_loopback(master_host)))
+        set_host(machine->listen, "127.0.0.1");
+    else
+        set_host(machine->listen, strchr(master_host, ':') ? "::" : "0.0.0.0");
+    machine->is_exposed = !network_is_loopback(machine->listen);
+}
+
+static bool is_advertise_in_force(const struct machine *machine)
+{
+    return machine->members->settings[SETTING_ADVERTISE][0] &&
+           (machine->is_exposed || machine->options->settings[SETTING_ADVERTISE]);
+}
+
+/* The previous address is kept while the machine has it, because tokens contain it. */
+static bool choose_host(const struct machine *machine, const char *master_host,
+                        char host[NETWORK_HOST_SIZE])
+{
+    const struct membership *members = machine->members;
+    if (is_advertise_in_force(machine))
+        set_host(host, members->settings[SETTING_ADVERTISE]);
+    else if (!network_is_wildcard(machine->listen))
+        set_host(host, machine->listen);
+    else if (members->host[0] && !network_check_port(members->host, 0) &&
+             !(network_is_numeric(members->host) && network_is_loopback(members->host)))
+        set_host(host, members->host);
+    else if (!members->joined)
+        network_own_address(strchr(machine->listen, ':') != NULL, host);
+    else if (!network_address_towards(master_host, host)) {
+        output_error("cannot reach the master at %s: its name does not resolve, or there is no "
+                     "route to it. Check the network",
+                     machine->token.master);
+        return false;
+    }
+    return true;
+}
+
+/* With the operator's own certificate, the host must be a name for which it is valid. */
+static bool fit_certificate(const struct machine *machine, char host[NETWORK_HOST_SIZE])
+{
+    const char *path = machine->members->settings[SETTING_TLS_CERT];
+    struct buf pem = BUF_INIT, certificates = BUF_INIT;
+    char name[NETWORK_HOST_SIZE];
+    const char *why = NULL;
+    network_host_name(name);
+    if (!machine->is_exposed)
+        set_host(name, "localhost");
+    if (durable_read(AT_FDCWD, path, &pem))
+        why = file_advice_unreadable(path, errno);
+    else if (!certificates_extract(&pem, &certificates))
+        why = "it contains no certificate in PEM format";
+    bool fits = !why && certificates_cover(&pem, host);
+    if (!why && !fits && !is_advertise_in_force(machine) &&
+        (certificates_cover(&pem, name) || certificates_first_name(&pem, name, sizeof name))) {
+        set_host(host, name);
+        fits = true;
+    }
+    if (why)
+        output_file_error("--tls-cert: cannot use", path, why);
+    else if (!fits)
+        output_error("the certificate %s is not valid for %s. Add '--advertise HOST' with a name "
+                     "of this machine that the certificate has",
+                     path, host);
+    buf_free(&pem);
+    buf_free(&certificates);
+    return fits;
+}
+
+bool addresses_choose(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    char master_host[NETWORK_HOST_SIZE], host[NETWORK_HOST_SIZE];
+    (void)addresses_split(machine->token.master, master_host);
+    choose_listen(machine, master_host);
+    if (!choose_host(machine, master_host, host) ||
+        (members->settings[SETTING_TLS_CERT][0] && !fit_certificate(machine, host)))
+        return false;
+    memcpy(members->host, host, strlen(host) + 1);
+    if (members->joined)
+        memcpy(machine->master, machine->token.master, sizeof machine->master);
+    else
+        (void)address_format(machine->master, sizeof machine->master, host, machine->port);
+    return true;
+}
+
+/* --- Checking the ports --- */
+
+struct port_use {
+    unsigned port;
+    const char *user, *option;
+};
+
+static bool check_port(const struct machine *machine, const struct port_use *use, uint64_t until_ms)
+{
+    int error = use->port > PORT_MAX ? ERANGE : network_check_port(machine->listen, use->port);
+    while (error == EADDRINUSE && loop_now_ms() < until_ms) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = RELEASE_POLL_NS}, NULL);
+        error = network_check_port(machine->listen, use->port);
+    }
+    if (error)
+        output_error("cannot listen on port %u of %s for %s: %s (%s)", use->port, machine->listen,
+                     use->user, http_listen_advice(error),
+                     error == EADDRNOTAVAIL || error == EAFNOSUPPORT ? "--listen" : use->option);
+    return !error;
+}
+
+bool addresses_check_ports(const struct machine *machine)
+{
+    const struct server_options *options = machine->options;
+    const struct membership *members = machine->members;
+    struct port_use uses[DISKS_MAX + 3];
+    size_t count = 0;
+    if (!members->joined)
+        uses[count++] = (struct port_use){machine->port, "the native API", "--port"};
+    if (!members->joined && options->s3_port)
+        uses[count++] = (struct port_use){options->s3_port, "S3", "--s3"};
+    if (!members->joined && options->console_port)
+        uses[count++] = (struct port_use){options->console_port, "the console", "--console"};
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (!inspection_is_listed(&options->without, members->disks[i].path))
+            uses[count++] = (struct port_use){addresses_port(machine, &members->disks[i]),
+                                              members->disks[i].path, "--volume-port"};
+    uint64_t until_ms = loop_now_ms() + RELEASE_MS;
+    for (size_t i = 0; i < count; i++) {
+        for (size_t j = 0; j < i; j++)
+            if (uses[j].port == uses[i].port) {
+                output_error("both %s and %s would use port %u. Change %s or %s", uses[j].user,
+                             uses[i].user, uses[i].port, uses[j].option, uses[i].option);
+                return false;
+            }
+        if (!check_port(machine, &uses[i], until_ms))
+            return false;
+    }
+    return true;
+}

@@ -1,0 +1,24 @@
+/* Chooses where the servers listen, and the address at which others reach them. */
+#ifndef LARDER_TOOLS_ADDRESSES_H
+#define LARDER_TOOLS_ADDRESSES_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+/* Sets `listen`, `master` and `is_exposed` in the machine, and `host` in its record. */
+bool addresses_choose(struct machine *machine) MUST_CHECK;
+/* Checks that the ports of all programs are free and differ from each other. */
+bool addresses_check_ports(const struct machine *machine) MUST_CHECK;
+
+unsigned addresses_port(const struct machine *machine, const struct disk *disk);
+/* Writes the address of the disk's volume server, as HOST:PORT. */
+void addresses_of_disk(const struct machine *machine, const struct disk *disk,
+                       char address[VOLUME_NAME_MAX + 1]);
+/* Copies the host of the address HOST:PORT, and returns its port. */
+unsigned addresses_split(const char *address, char host[NETWORK_HOST_SIZE]);
+/* Returns whether the volume is one of this machine's disks, judging by its name. */
+bool addresses_is_local(const struct membership *members, const struct member_volume *volume);
+
+#endif

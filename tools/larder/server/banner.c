@@ -1,0 +1,153 @@
+/* Formats the text that `larder server` prints to standard output. */
+#include "tools/larder/server/banner.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/format/address.h"
+#include "common/format/scheme.h"
+#include "tools/larder/server/addresses.h"
+#include "tools/larder/server/directories.h"
+#include "tools/larder/server/master_client.h"
+#include "tools/larder/server/programs.h"
+#include "tools/larder/terminal/output.h"
+
+static const char *plural(size_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+/* Prints a word so that a shell reads it unchanged. */
+static void say_word(const char *word)
+{
+    static const char safe[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:@,=";
+    const char *quote = word[strspn(word, safe)] ? "'" : "";
+    say("%s", quote);
+    while (*word) {
+        size_t len = strcspn(word, "'");
+        say("%.*s%s", (int)len, word, word[len] ? "'\\''" : "");
+        word += len + (word[len] != 0);
+    }
+    say("%s", quote);
+}
+
+static void say_state(const struct machine *machine, const struct json *status, bool disks_up)
+{
+    const struct membership *members = machine->members;
+    size_t disks =
+        members->volumes.count > members->disk_count ? members->volumes.count : members->disk_count;
+    size_t replicas = (size_t)json_int(json_member(status, "replicas"), members->replicas);
+    const char *verdict = string_member(status, "verdict");
+    if (!status) {
+        say("larder is running, but the master at %s does not respond: %s.\n", machine->master,
+            master_client_why(machine));
+        return;
+    }
+    if (!disks_up) {
+        say("larder is running, but the master does not use all disks of this machine. It must be "
+            "able to reach their ports at %s. 'larder status' has the details.\n",
+            members->host);
+        return;
+    }
+    say("larder %s, with %zu disk%s and %zu replica%s of each object.\n",
+        members->joined                               ? "has joined the store"
+        : machine->is_new && !machine->options->token ? "has created a new store"
+                                                      : "is running",
+        disks, plural(disks), replicas, plural(replicas));
+    if (strcmp(verdict, "ready") != 0)
+        say("Status: %s. 'larder status' has the details.\n", verdict);
+    if (replicas == 1)
+        say("With one replica, a disk failure loses data.%s\n",
+            members->fixed_replicas ? "" : " Add directories on other disks to keep more.");
+}
+
+static void say_disks(const struct machine *machine)
+{
+    bool shared = false;
+    for (size_t i = 0; i < machine->members->disk_count; i++) {
+        const struct disk *disk = &machine->members->disks[i];
+        say("  Disk        %s (port %u%s%s)\n", disk->path, addresses_port(machine, disk),
+            disk->has_index ? ", holds the index" : "",
+            directories_uses(disk) ? "" : ", NOT IN USE because of --without");
+        shared = shared || (directories_uses(disk) && programs_sharing_count(machine, disk) > 1);
+    }
+    if (shared)
+        say("Some of these directories are on the same file system, so they will fail together.\n");
+}
+
+static void say_service(const struct machine *machine, const char *name, unsigned port)
+{
+    char address[VOLUME_NAME_MAX + 1];
+    (void)address_format(address, sizeof address, machine->members->host, port);
+    if (port)
+        say("  %-11s %s%s\n", name, url_scheme(), address);
+}
+
+static void say_security(const struct machine *machine)
+{
+    const struct security_paths *paths = &machine->paths;
+    const char *home = directories_home(machine)->path;
+    if (!machine->members->secured) {
+        say("\nThe store is open to every user of this machine, and S3 clients can use any "
+            "keys.\n");
+        return;
+    }
+    say("\n  Credentials %s%s\n", paths->credentials,
+        machine->created_credentials ? " (new, with the access key 'admin')" : "");
+    say("  Secret      %s\n", paths->secret);
+    if (paths->ca[0])
+        say("  CA          %s (give this certificate to clients)\n", paths->ca);
+    if (!machine->is_exposed)
+        return;
+    say("  Token       %s/security/token (grants full access)\n", home);
+    say("To add a machine, copy the token to it and run: larder server --token FILE DIR...\n");
+}
+
+/* Prints the start of a `larder` command for this store, with the program as the user named it. */
+static void say_command(const struct machine *machine)
+{
+    say_word(program_invocation_name);
+    say(" --store ");
+    say_word(directories_home(machine)->path);
+}
+
+static void say_examples(const struct machine *machine)
+{
+    say("\nTry it:\n");
+    if (machine->members->secured || machine->members->tls) {
+        say("  echo hello | ");
+        say_command(machine);
+        say(" put greeting\n");
+    } else {
+        say("  curl -L -X PUT -d hello http://%s/greeting\n", machine->master);
+        say("  curl -L http://%s/greeting\n", machine->master);
+    }
+    say("  ");
+    say_command(machine);
+    say(" status\n");
+}
+
+void banner_print(const struct machine *machine, const struct json *status, bool disks_up)
+{
+    say_state(machine, status, disks_up);
+    say("\n  Native API  %s%s\n", url_scheme(), machine->master);
+    if (!machine->members->joined) {
+        say_service(machine, "S3", machine->options->s3_port);
+        say_service(machine, "Console", machine->options->console_port);
+    }
+    say_disks(machine);
+    if (!machine->members->joined)
+        say_security(machine);
+    say_examples(machine);
+    (void)!output_flush();
+}
+
+void banner_print_setup(const struct machine *machine)
+{
+    say("The directories are ready. Start the store without --setup-only.\n\n");
+    say_disks(machine);
+    if (!machine->members->joined)
+        say_security(machine);
+}

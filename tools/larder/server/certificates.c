@@ -1,0 +1,225 @@
+/*
+ * The certificates have P-256 keys, and the extensions that strict clients demand: key identifiers
+ * and key usages for Python, and CA:FALSE for Rust. Apple's systems reject a server certificate
+ * that is valid for more than 825 days.
+ */
+#include "tools/larder/server/certificates.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/base/buf.h"
+#include "tools/larder/server/network.h"
+
+enum {
+    DAY_S = 24 * 60 * 60,
+    CA_DAYS = 30 * 365,
+    SERVER_DAYS = 820,
+    RENEW_DAYS = 90, /* A certificate is renewed this long before it expires. */
+    EARLY_DAYS = 1   /* A certificate is valid this long before it is made, for slow clocks. */
+};
+
+/* --- PEM text --- */
+
+static BIO *reader(const struct buf *pem)
+{
+    return BIO_new_mem_buf(buf_text(pem), (int)pem->len);
+}
+
+static X509 *read_certificate(const struct buf *pem)
+{
+    BIO *in = reader(pem);
+    X509 *certificate = in ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
+    BIO_free(in);
+    return certificate;
+}
+
+/* The empty password keeps OpenSSL from asking for one on the terminal. */
+static EVP_PKEY *read_key(const struct buf *pem)
+{
+    char password[] = "";
+    BIO *in = reader(pem);
+    EVP_PKEY *key = in ? PEM_read_bio_PrivateKey(in, NULL, NULL, password) : NULL;
+    BIO_free(in);
+    return key;
+}
+
+/* Appends the certificate if it is not NULL, and otherwise the key. */
+static bool write_pem(X509 *certificate, EVP_PKEY *key, struct buf *out)
+{
+    char *text = NULL;
+    BIO *memory = BIO_new(BIO_s_mem());
+    bool ok =
+        memory && (certificate ? PEM_write_bio_X509(memory, certificate)
+                               : PEM_write_bio_PrivateKey(memory, key, NULL, NULL, 0, NULL, NULL));
+    long len = ok ? BIO_get_mem_data(memory, &text) : 0;
+    if (len > 0)
+        buf_add(out, text, (size_t)len);
+    BIO_free(memory);
+    return len > 0 && buf_ok(out);
+}
+
+/* --- Creating certificates --- */
+
+struct extension {
+    int nid; /* NID_undef ends a list. */
+    const char *value;
+};
+
+static bool add_extensions(X509 *certificate, X509 *issuer, const struct extension *extensions)
+{
+    X509V3_CTX context;
+    X509V3_set_ctx(&context, issuer, certificate, NULL, NULL, 0);
+    bool ok = true;
+    for (; ok && extensions->nid != NID_undef; extensions++) {
+        X509_EXTENSION *extension =
+            X509V3_EXT_nconf_nid(NULL, &context, extensions->nid, extensions->value);
+        ok = extension && X509_add_ext(certificate, extension, -1);
+        X509_EXTENSION_free(extension);
+    }
+    return ok;
+}
+
+/* Creates a key pair and its certificate, and appends both. If `issuer` is NULL, the certificate
+ * signs itself. */
+static bool create(const char *name, int days, const struct extension *extensions, X509 *issuer,
+                   EVP_PKEY *issuer_key, struct buf *certificate_out, struct buf *key_out)
+{
+    uint64_t serial = 0;
+    EVP_PKEY *key = EVP_EC_gen("P-256");
+    X509 *made = X509_new();
+    bool ok = key && made && RAND_bytes((unsigned char *)&serial, sizeof serial) == 1 &&
+              X509_set_version(made, X509_VERSION_3) &&
+              ASN1_INTEGER_set_uint64(X509_get_serialNumber(made), serial | 1) &&
+              X509_time_adj_ex(X509_getm_notBefore(made), -EARLY_DAYS, 0, NULL) &&
+              X509_time_adj_ex(X509_getm_notAfter(made), days, 0, NULL) &&
+              X509_NAME_add_entry_by_txt(X509_get_subject_name(made), "CN", MBSTRING_ASC,
+                                         (const unsigned char *)name, -1, -1, 0) &&
+              X509_set_issuer_name(made, X509_get_subject_name(issuer ? issuer : made)) &&
+              X509_set_pubkey(made, key) &&
+              add_extensions(made, issuer ? issuer : made, extensions) &&
+              X509_sign(made, issuer ? issuer_key : key, EVP_sha256()) > 0 &&
+              write_pem(made, NULL, certificate_out) && write_pem(NULL, key, key_out);
+    X509_free(made);
+    EVP_PKEY_free(key);
+    return ok;
+}
+
+bool certificates_create_ca(const char *store, struct buf *ca, struct buf *ca_key)
+{
+    static const struct extension extensions[] = {
+        {NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
+        {NID_key_usage, "critical,keyCertSign,cRLSign"},
+        {NID_subject_key_identifier, "hash"},
+        {NID_undef, NULL}};
+    char name[32];
+    (void)snprintf(name, sizeof name, "larder CA %.8s", store);
+    return create(name, CA_DAYS, extensions, NULL, NULL, ca, ca_key);
+}
+
+/* Appends the hosts in OpenSSL's syntax for subjectAltName. */
+static void add_alternative_names(struct buf *out, const char *hosts)
+{
+    while (*hosts) {
+        char host[NETWORK_HOST_SIZE];
+        size_t len = strcspn(hosts, ",");
+        (void)snprintf(host, sizeof host, "%.*s", (int)len, hosts);
+        buf_addf(out, "%s%s:%s", out->len ? "," : "", network_is_numeric(host) ? "IP" : "DNS",
+                 host);
+        hosts += len + (hosts[len] == ',');
+    }
+}
+
+bool certificates_issue(const struct buf *ca, const struct buf *ca_key, const char *hosts,
+                        struct buf *out)
+{
+    struct buf names = BUF_INIT;
+    add_alternative_names(&names, hosts);
+    const struct extension extensions[] = {{NID_basic_constraints, "critical,CA:FALSE"},
+                                           {NID_key_usage, "critical,digitalSignature"},
+                                           {NID_ext_key_usage, "serverAuth"},
+                                           {NID_subject_key_identifier, "hash"},
+                                           {NID_authority_key_identifier, "keyid"},
+                                           {NID_subject_alt_name, buf_text(&names)},
+                                           {NID_undef, NULL}};
+    X509 *issuer = read_certificate(ca);
+    EVP_PKEY *issuer_key = read_key(ca_key);
+    bool ok = buf_ok(&names) && issuer && issuer_key &&
+              X509_check_private_key(issuer, issuer_key) == 1 &&
+              create("larder server", SERVER_DAYS, extensions, issuer, issuer_key, out, out);
+    X509_free(issuer);
+    EVP_PKEY_free(issuer_key);
+    buf_free(&names);
+    return ok;
+}
+
+/* --- Examining certificates --- */
+
+bool certificates_cover(const struct buf *pem, const char *host)
+{
+    X509 *certificate = read_certificate(pem);
+    bool covers = certificate &&
+                  (network_is_numeric(host) ? X509_check_ip_asc(certificate, host, 0)
+                                            : X509_check_host(certificate, host, 0, 0, NULL)) == 1;
+    X509_free(certificate);
+    return covers;
+}
+
+bool certificates_signed_by(const struct buf *pem, const struct buf *ca)
+{
+    X509 *certificate = read_certificate(pem), *issuer = read_certificate(ca);
+    bool is_signed =
+        certificate && issuer && X509_verify(certificate, X509_get0_pubkey(issuer)) == 1;
+    X509_free(certificate);
+    X509_free(issuer);
+    return is_signed;
+}
+
+bool certificates_are_fresh(const struct buf *pem)
+{
+    time_t renewal = time(NULL) + (time_t)RENEW_DAYS * DAY_S;
+    X509 *certificate = read_certificate(pem);
+    bool fresh = certificate && X509_cmp_time(X509_get0_notBefore(certificate), NULL) < 0 &&
+                 X509_cmp_time(X509_get0_notAfter(certificate), &renewal) > 0;
+    X509_free(certificate);
+    return fresh;
+}
+
+bool certificates_first_name(const struct buf *pem, char *name, size_t size)
+{
+    X509 *certificate = read_certificate(pem);
+    GENERAL_NAMES *names =
+        certificate ? X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL) : NULL;
+    bool found = false;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names) && !found; i++) {
+        const GENERAL_NAME *entry = sk_GENERAL_NAME_value(names, i);
+        if (entry->type != GEN_DNS)
+            continue;
+        (void)snprintf(name, size, "%.*s", ASN1_STRING_length(entry->d.dNSName),
+                       (const char *)ASN1_STRING_get0_data(entry->d.dNSName));
+        found = network_is_valid_host(name);
+    }
+    GENERAL_NAMES_free(names);
+    X509_free(certificate);
+    return found;
+}
+
+bool certificates_extract(const struct buf *pem, struct buf *out)
+{
+    BIO *in = reader(pem);
+    size_t before = out->len;
+    bool ok = in != NULL;
+    for (X509 *certificate; ok && (certificate = PEM_read_bio_X509(in, NULL, NULL, NULL));) {
+        ok = write_pem(certificate, NULL, out);
+        X509_free(certificate);
+    }
+    ERR_clear_error(); /* OpenSSL reports the end of the text as an error. */
+    BIO_free(in);
+    return ok && out->len > before;
+}

@@ -1,0 +1,40 @@
+/*
+ * Creates and examines TLS certificates with OpenSSL. All certificates and keys are PEM text, and
+ * the functions read and write no files.
+ */
+#ifndef LARDER_TOOLS_CERTIFICATES_H
+#define LARDER_TOOLS_CERTIFICATES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+
+/* Creates a certificate authority (CA), and appends its certificate and its private key. `store` is
+ * the store's ID, which distinguishes the CA's name from those of other stores. */
+bool certificates_create_ca(const char *store, struct buf *ca, struct buf *ca_key) MUST_CHECK;
+
+/* Appends a new server certificate, followed by its private key. `hosts` is a comma-separated list
+ * of host names and IP addresses. Returns false if the CA is unusable. */
+bool certificates_issue(const struct buf *ca, const struct buf *ca_key, const char *hosts,
+                        struct buf *out) MUST_CHECK;
+
+/* The following functions examine the first certificate in `pem`. They return false if there is
+ * none. */
+
+/* Returns whether the certificate is valid for the host name or IP address. */
+bool certificates_cover(const struct buf *pem, const char *host) MUST_CHECK;
+/* Returns whether the first certificate in `ca` has signed it. */
+bool certificates_signed_by(const struct buf *pem, const struct buf *ca) MUST_CHECK;
+/* Returns whether it is valid now and will not have to be renewed soon. */
+bool certificates_are_fresh(const struct buf *pem) MUST_CHECK;
+/* Copies the first host name in the certificate that has no wildcard. */
+bool certificates_first_name(const struct buf *pem, char *name, size_t size) MUST_CHECK;
+
+/* Appends all certificates in `pem`, without any private key that it may contain. Returns false if
+ * there is no certificate. */
+bool certificates_extract(const struct buf *pem, struct buf *out) MUST_CHECK;
+
+#endif

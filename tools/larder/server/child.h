@@ -1,0 +1,54 @@
+/*
+ * A child process of `larder server`. Its standard output and standard error go to a pipe, and are
+ * copied line by line to the parent's standard error, after a label.
+ */
+#ifndef LARDER_TOOLS_CHILD_H
+#define LARDER_TOOLS_CHILD_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+
+enum { CHILD_LINE_MAX = 8192 };
+
+/* A zeroed struct is a child that has no command line and is not running. */
+struct child {
+    const char *label;    /* Names the child in the log. The caller owns the string. */
+    struct buf arguments; /* The program and its arguments, each followed by a NUL. */
+    bool hides_output;    /* Standard output is discarded, and only standard error is copied. */
+    pid_t pid;            /* 0 unless the child is running. */
+    int output;           /* The pipe, which is valid only while the child is running. */
+    int status;           /* The result of waitpid() for the last run. */
+    uint64_t started_ms;  /* When the last run started, from loop_now_ms(). */
+    char line[CHILD_LINE_MAX]; /* Output that does not end with a newline yet. */
+    size_t line_len;
+};
+
+/* Begins a new command line. `program` is the name of a program in the same directory as this
+ * one. */
+void child_set_program(struct child *child, const char *label, const char *program);
+/* Appends one argument. */
+void child_add(struct child *child, const char *format, ...) PRINTF_LIKE(2, 3);
+
+/* Starts the child. On failure, it prints an error and returns false. The kernel kills the child if
+ * this process dies. */
+bool child_start(struct child *child) MUST_CHECK;
+/* Sends a signal if the child is running. */
+void child_signal(const struct child *child, int number);
+/* Copies the output that is waiting, without blocking. Returns true if the child has just
+ * exited. */
+bool child_poll(struct child *child);
+/* Returns whether the last run ended with exit status `code`. */
+bool child_exited_with(const struct child *child, int code) MUST_CHECK;
+/* Returns whether a signal ended the last run. */
+bool child_was_killed(const struct child *child) MUST_CHECK;
+/* Describes how the last run ended, as in "exited with status 1". The text is valid until the next
+ * call. */
+const char *child_describe_exit(const struct child *child);
+void child_free(struct child *child);
+
+#endif

@@ -1,0 +1,37 @@
+/*
+ * Decides what each directory on the command line is: a known disk, a new one, or the replacement
+ * for a lost one. A known disk that is empty or absent may merely be unmounted, so the start fails
+ * unless the operator has said what to do about it.
+ */
+#ifndef LARDER_TOOLS_DIRECTORIES_H
+#define LARDER_TOOLS_DIRECTORIES_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+/* The volume server and the master create these files when they first start. */
+#define VOLUME_EVIDENCE "volume/.larder/id"
+#define INDEX_EVIDENCE  "index/CURRENT"
+
+/* Sets `machine->members` to the newest record, or to a new one, with the changes that the command
+ * line asks for. It writes nothing. */
+bool directories_load(struct machine *machine) MUST_CHECK;
+/* Creates the directories that do not exist, and writes the record to all of them. */
+bool directories_initialize(struct machine *machine) MUST_CHECK;
+/* Writes the record if it has changed. A directory that cannot be written is reported and skipped,
+ * because the newest record in any directory counts. */
+void directories_save(struct machine *machine);
+void directories_close(struct machine *machine);
+
+/* Returns whether this run uses the disk, which is false for one that --without names. It is valid
+ * after directories_initialize(). */
+static inline bool directories_uses(const struct disk *disk)
+{
+    return disk->fd >= 0;
+}
+/* Returns the disk that holds DIR/security: the one with the index, or else the first in use. */
+const struct disk *directories_home(const struct machine *machine);
+
+#endif

@@ -1,0 +1,123 @@
+/* Implements the file operations of `larder server` on top of common/base/durable.h. */
+#include "tools/larder/server/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+#include "common/base/text.h"
+#include "tools/larder/terminal/output.h"
+
+/* A file that cannot be examined counts as existing, so that it is never created again. */
+bool files_exist(const struct disk *disk, const char *name)
+{
+    return faccessat(disk->fd, name, F_OK, 0) == 0 || errno != ENOENT;
+}
+
+bool files_read(const struct disk *disk, const char *name, struct buf *out)
+{
+    buf_clear(out);
+    return durable_read(disk->fd, name, out) == ST_OK;
+}
+
+static bool has_content(const struct disk *disk, const char *name, const struct buf *content)
+{
+    struct buf old = BUF_INIT;
+    bool same = files_read(disk, name, &old) && buf_equal(&old, content);
+    buf_free(&old);
+    return same;
+}
+
+/* Returns a descriptor for the directory that contains the file, or -1. */
+static int open_parent(const struct disk *disk, const char *name)
+{
+    char parent[NAME_MAX + 1] = ".";
+    const char *slash = strchr(name, '/');
+    if (slash)
+        (void)snprintf(parent, sizeof parent, "%.*s", (int)(slash - name), name);
+    if (slash && durable_mkdir(disk->fd, parent))
+        return -1;
+    return openat(disk->fd, parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+/* The umask makes a private file unreadable for others from the moment of its creation. */
+bool files_write(const struct disk *disk, const char *name, const struct buf *content,
+                 enum file_access access)
+{
+    if (!buf_ok(content)) {
+        output_error("out of memory");
+        return false;
+    }
+    if (has_content(disk, name, content))
+        return true;
+    const char *slash = strchr(name, '/');
+    int parent = open_parent(disk, name);
+    mode_t mask = umask(0077);
+    if (access == FILE_PUBLIC)
+        (void)umask(mask);
+    bool ok = parent >= 0 &&
+              !durable_write(parent, slash ? slash + 1 : name, buf_text(content), content->len);
+    if (!ok)
+        output_error("cannot write %s/%s: %s", disk->path, name, strerror(errno));
+    (void)umask(mask);
+    if (parent >= 0)
+        (void)close(parent);
+    return ok;
+}
+
+/* --- Paths --- */
+
+/* Appends one component to an absolute path, in which the root is "". */
+static void add_component(struct buf *path, const char *name, size_t len, bool resolve)
+{
+    char real[PATH_MAX];
+    if (len == 0 || (len == 1 && *name == '.'))
+        return;
+    buf_addf(path, "/%.*s", (int)len, name);
+    if (resolve && realpath(buf_text(path), real)) {
+        buf_clear(path);
+        buf_adds(path, real[1] ? real : "");
+    }
+}
+
+/* A path is stored in JSON and in quotes in client.conf, which restricts its characters. */
+static bool is_storable(const char *path)
+{
+    for (size_t len = strlen(path), n; len; path += n, len -= n)
+        if ((unsigned char)*path < ' ' || *path == '"' || !(n = text_utf8(path, len)))
+            return false;
+    return true;
+}
+
+bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE])
+{
+    char here[PATH_MAX] = "";
+    struct buf full = BUF_INIT;
+    const char *why = NULL;
+    if (*typed != '/' && !getcwd(here, sizeof here))
+        why = "the current directory does not exist any more";
+    buf_adds(&full, strcmp(here, "/") == 0 ? "" : here);
+    for (const char *at = typed; *at && full.len < DISK_PATH_SIZE;) {
+        size_t len = strcspn(at, "/");
+        add_component(&full, at, len, resolve);
+        at += len + (at[len] == '/');
+    }
+    if (!*typed)
+        why = "the path is empty";
+    else if (!buf_ok(&full) || full.len >= DISK_PATH_SIZE)
+        why = "the path is longer than 1023 bytes";
+    else if (!is_storable(buf_text(&full)))
+        why = "a path must be UTF-8, without control characters or double quotes";
+    if (why)
+        output_file_error("cannot use", typed, why);
+    else
+        (void)snprintf(path, DISK_PATH_SIZE, "%s", full.len ? buf_text(&full) : "/");
+    buf_free(&full);
+    return !why;
+}

@@ -1,0 +1,29 @@
+/* Reads and writes the small files that `larder server` keeps in its directories. */
+#ifndef LARDER_TOOLS_SERVER_FILES_H
+#define LARDER_TOOLS_SERVER_FILES_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/membership.h"
+
+struct buf;
+
+enum file_access { FILE_PUBLIC, FILE_PRIVATE }; /* Only its owner can read a private file. */
+
+/* In these functions, `name` is relative to the directory of `disk`, which must be open. */
+
+bool files_exist(const struct disk *disk, const char *name) MUST_CHECK;
+/* Replaces the content of `out` with that of the file. Returns false if the file cannot be read,
+ * but prints nothing. */
+bool files_read(const struct disk *disk, const char *name, struct buf *out) MUST_CHECK;
+/* Durably replaces the file, unless it already has this content. `name` may have one directory,
+ * which is created if necessary. On failure, it prints an error and returns false. */
+bool files_write(const struct disk *disk, const char *name, const struct buf *content,
+                 enum file_access access) MUST_CHECK;
+
+/* Converts a path that the user typed to an absolute one. If `resolve` is set, symbolic links are
+ * resolved as far as the path exists. On failure, it prints an error and returns false. */
+bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE]) MUST_CHECK;
+
+#endif

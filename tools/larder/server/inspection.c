@@ -1,0 +1,217 @@
+/* Reads the membership records of the directories on the command line. */
+#include "tools/larder/server/inspection.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/file_advice.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/terminal/output.h"
+
+bool inspection_is_listed(const struct option_list *list, const char *path)
+{
+    char listed[DISK_PATH_SIZE];
+    for (size_t i = 0; i < list->count; i++)
+        if (files_absolute(list->items[i], true, listed) && strcmp(listed, path) == 0)
+            return true;
+    return false;
+}
+
+/* --- Collecting the paths --- */
+
+static bool is_inside(const char *inner, const char *outer)
+{
+    size_t len = strlen(outer);
+    return strncmp(inner, outer, len) == 0 && inner[len] == '/';
+}
+
+/* A directory that is named twice is added once, because --replace usually repeats an argument. */
+static bool add_path(struct inspection *inspection, const struct server_options *options,
+                     const char *typed, bool replace)
+{
+    char path[DISK_PATH_SIZE];
+    if (!files_absolute(typed, true, path))
+        return false;
+    if (inspection_is_listed(&options->forget, path)) {
+        output_error("--forget %s: the directory is still listed. Remove it from the command line "
+                     "or the configuration file first, or the next start would add it again",
+                     path);
+        return false;
+    }
+    if (inspection_is_listed(&options->without, path)) {
+        if (replace)
+            output_error("%s cannot be given to both --replace and --without", path);
+        return !replace;
+    }
+    for (size_t i = 0; i < inspection->count; i++) {
+        struct inspected *dir = &inspection->dirs[i];
+        if (strcmp(dir->path, path) == 0) {
+            dir->replace = dir->replace || replace;
+            return true;
+        }
+        if (is_inside(dir->path, path) || is_inside(path, dir->path)) {
+            output_error("one of %s and %s is inside the other. Give separate directories",
+                         dir->path, path);
+            return false;
+        }
+    }
+    if (inspection->count == DISKS_MAX) {
+        output_error("there are too many directories; the limit is %d per machine", DISKS_MAX);
+        return false;
+    }
+    struct inspected *dir = &inspection->dirs[inspection->count++];
+    *dir = (struct inspected){.fd = -1, .replace = replace};
+    memcpy(dir->path, path, sizeof dir->path);
+    return true;
+}
+
+/* --- Examining a directory --- */
+
+int inspection_open(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0)
+        return fd;
+    if (fd >= 0 && errno == EWOULDBLOCK)
+        output_error("another 'larder server' is using %s. Stop it first", path);
+    else if (errno == EIO)
+        output_error("cannot open %s: %s. If the disk has failed, add '--without %s'", path,
+                     strerror(errno), path);
+    else
+        output_file_error("cannot open the directory", path, strerror(errno));
+    if (fd >= 0)
+        (void)close(fd);
+    return -1;
+}
+
+/* A new file system has lost+found, and a crash can leave the record's temporary file. */
+static bool is_ignored(const char *name)
+{
+    return !strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, "lost+found") ||
+           !strcmp(name, RECORD_FILE ".new");
+}
+
+static bool check_empty(const struct inspected *dir)
+{
+    DIR *listing = opendir(dir->path);
+    const struct dirent *entry = NULL;
+    if (!listing) {
+        output_file_error("cannot list", dir->path, strerror(errno));
+        return false;
+    }
+    while ((entry = readdir(listing)) && is_ignored(entry->d_name)) {
+    }
+    if (entry && faccessat(dir->fd, ".larder/id", F_OK, 0) == 0)
+        output_error("%s belongs to a separately started larder-volume. Keep running it with "
+                     "larder-volume, or give 'larder server' an empty directory",
+                     dir->path);
+    else if (entry && faccessat(dir->fd, "volume/.larder/id", F_OK, 0) == 0)
+        output_error("%s holds a volume, but no " RECORD_FILE ". If the store was started with "
+                     "larder-master and larder-volume, keep using those. Otherwise, restore the "
+                     "file, or empty the directory and refill it from other disks with --replace",
+                     dir->path);
+    else if (entry)
+        output_error("%s is not empty, and is not part of a store. Give an empty directory, such "
+                     "as %s/larder",
+                     dir->path, dir->path);
+    bool empty = !entry;
+    (void)closedir(listing);
+    return empty;
+}
+
+/* Files that root created here could not be used by the store's usual user afterwards. */
+static bool check_owner(const struct inspected *dir)
+{
+    struct stat info;
+    if (fstatat(dir->fd, RECORD_FILE, &info, 0) || info.st_uid == geteuid() || geteuid() != 0)
+        return true;
+    const struct passwd *owner = getpwuid(info.st_uid);
+    if (!owner)
+        return true;
+    output_error("the store in %s belongs to the user %s. Put 'runuser -u %s --' before the "
+                 "command",
+                 dir->path, owner->pw_name, owner->pw_name);
+    return false;
+}
+
+/* Keeps the record if it is the newest so far, and frees it otherwise. */
+static bool add_record(struct inspection *inspection, const struct inspected *dir,
+                       struct membership *record)
+{
+    struct membership *newest = inspection->newest;
+    bool fits = !newest || strcmp(newest->machine, record->machine) == 0;
+    if (!fits)
+        output_error("%s and %s belong to different %s. Start them separately",
+                     inspection->newest_path, dir->path,
+                     strcmp(newest->store, record->store) == 0 ? "machines of the store"
+                                                               : "stores");
+    if (fits && (!newest || record->revision > newest->revision)) {
+        inspection->newest = record;
+        inspection->newest_path = dir->path;
+        record = newest;
+    }
+    membership_free(record);
+    return fits;
+}
+
+static bool examine(struct inspection *inspection, struct inspected *dir)
+{
+    if (access(dir->path, F_OK) && errno == ENOENT)
+        return true;
+    dir->fd = inspection_open(dir->path);
+    if (dir->fd < 0)
+        return false;
+    struct buf text = BUF_INIT;
+    enum status st = durable_read(dir->fd, RECORD_FILE, &text);
+    const char *why = st == ST_CORRUPT ? "it is corrupt" : strerror(errno);
+    struct membership *record =
+        st ? NULL : membership_parse(buf_text(&text), text.len, dir->id, &why);
+    buf_free(&text);
+    if (st == ST_NOT_FOUND)
+        return check_empty(dir);
+    if (!record)
+        output_error("cannot read %s/" RECORD_FILE ": %s. If the store has other disks, you can "
+                     "start it with '--without %s'",
+                     dir->path, why, dir->path);
+    return record && add_record(inspection, dir, record) && check_owner(dir);
+}
+
+struct inspection *inspection_run(const struct server_options *options)
+{
+    struct inspection *inspection = calloc(1, sizeof *inspection);
+    if (!inspection) {
+        output_error("out of memory");
+        return NULL;
+    }
+    bool ok = true;
+    for (size_t i = 0; i < options->dirs.count && ok; i++)
+        ok = add_path(inspection, options, options->dirs.items[i], false);
+    for (size_t i = 0; i < options->replace.count && ok; i++)
+        ok = add_path(inspection, options, options->replace.items[i], true);
+    if (ok && !inspection->count) {
+        output_error("--without leaves no directory to use");
+        ok = false;
+    }
+    for (size_t i = 0; i < inspection->count && ok; i++)
+        ok = examine(inspection, &inspection->dirs[i]);
+    if (ok)
+        return inspection;
+    inspection_free(inspection);
+    return NULL;
+}
+
+void inspection_free(struct inspection *inspection)
+{
+    for (size_t i = 0; i < inspection->count; i++)
+        if (inspection->dirs[i].fd >= 0)
+            (void)close(inspection->dirs[i].fd);
+    membership_free(inspection->newest);
+    free(inspection);
+}

@@ -1,0 +1,41 @@
+/*
+ * Examines the directories on the command line: it locks them, reads their membership records, and
+ * checks that they all belong to one machine of one store. It changes nothing on disk.
+ */
+#ifndef LARDER_TOOLS_INSPECTION_H
+#define LARDER_TOOLS_INSPECTION_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+#define RECORD_FILE "members.json"
+
+struct inspected {
+    char path[DISK_PATH_SIZE];
+    int fd; /* The open and locked directory, or -1 if it does not exist or was handed on. */
+    char id[IDENTITY_SIZE + 1]; /* The ID in its record, or "" if the directory is empty. */
+    bool replace;               /* --replace names it. */
+    bool matched;               /* directories.c has assigned it to a disk. */
+};
+
+struct inspection {
+    struct inspected dirs[DISKS_MAX];
+    size_t count;
+    struct membership *newest; /* The newest record, or NULL if there is none. */
+    const char *newest_path;   /* The directory that has it. */
+};
+
+/* Examines the directories that are named as arguments or by --replace, except for those that
+ * --without names. Returns NULL after printing an error. */
+struct inspection *inspection_run(const struct server_options *options) MUST_CHECK;
+/* Frees the inspection, and closes the descriptors and frees the record that are still in it. */
+void inspection_free(struct inspection *inspection);
+
+/* Opens and locks a directory that exists. Returns -1 after printing an error. */
+int inspection_open(const char *path) MUST_CHECK;
+/* Returns whether one of the paths that the user typed in `list` is the absolute path `path`. */
+bool inspection_is_listed(const struct option_list *list, const char *path) MUST_CHECK;
+
+#endif

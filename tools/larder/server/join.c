@@ -1,0 +1,174 @@
+/* Applies a join token to this machine's membership record. */
+#include "tools/larder/server/join.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/json.h"
+#include "common/format/address.h"
+#include "tools/larder/server/addresses.h"
+#include "tools/larder/server/directories.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/master_client.h"
+#include "tools/larder/terminal/output.h"
+
+/* --- Loading the token --- */
+
+/* Every directory of a machine that has joined has the token, or a copy of it. */
+static bool read_stored_token(struct machine *machine)
+{
+    static const char *const names[] = {"security/token", "security-copy/token"};
+    const struct membership *members = machine->members;
+    char path[FILE_PATH_SIZE];
+    for (size_t n = 0; n < sizeof names / sizeof *names; n++)
+        for (size_t i = 0; i < members->disk_count; i++) {
+            const struct disk *disk = &members->disks[i];
+            if (!directories_uses(disk) || !files_exist(disk, names[n]))
+                continue;
+            (void)snprintf(path, sizeof path, "%s/%s", disk->path, names[n]);
+            return token_read(&machine->token, path);
+        }
+    output_error("these directories have joined a store, but its token is missing from them. Add "
+                 "'--token FILE' with the file DIR/security/token from the first machine");
+    return false;
+}
+
+/* Adds the token's volumes that the record lacks. If `lost_host` is not NULL, the volumes on that
+ * host are marked as lost. */
+static bool adopt_volumes(struct machine *machine, const char *lost_host)
+{
+    struct member_volumes *volumes = &machine->members->volumes;
+    for (size_t i = 0; i < machine->token.volumes.count; i++) {
+        const struct member_volume *volume = &machine->token.volumes.items[i];
+        char host[NETWORK_HOST_SIZE];
+        (void)addresses_split(volume->address, host);
+        if (!member_volumes_find(volumes, volume->name) &&
+            !member_volumes_add(volumes, volume->name, volume->address,
+                                lost_host && strcasecmp(host, lost_host) == 0)) {
+            output_error("out of memory");
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Makes this machine the first machine again, after it has lost all its disks. */
+static bool take_over(struct machine *machine, const char *host, unsigned port)
+{
+    struct membership *members = machine->members;
+    size_t others = 0;
+    if (!adopt_volumes(machine, host))
+        return false;
+    for (size_t i = 0; i < members->volumes.count; i++)
+        others += !members->volumes.items[i].lost;
+    if (!others) {
+        output_error("this token lists no other machine from which the index could be rebuilt. Use "
+                     "the file DIR/security/token from a machine that has joined, which is kept up "
+                     "to date");
+        return false;
+    }
+    for (size_t i = 0; i < members->disk_count; i++)
+        members->disks[i].replaces = true;
+    memcpy(members->host, host, strlen(host) + 1);
+    machine->port = port;
+    members->needs_rebuild = true;
+    return true;
+}
+
+/* A machine without a record joins the store, unless it is replacing the disks of the machine that
+ * the token names as the master. */
+static bool start_record(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    char host[NETWORK_HOST_SIZE];
+    unsigned port = addresses_split(machine->token.master, host);
+    memcpy(members->store, machine->token.store, sizeof members->store);
+    members->replicas = machine->token.replicas;
+    members->fixed_replicas = machine->token.fixed_replicas;
+    members->joined = !machine->options->replace.count || network_check_port(host, port) != 0;
+    return members->joined || take_over(machine, host, port);
+}
+
+bool join_load_token(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    struct token *token = &machine->token;
+    const char *path = machine->options->token;
+    if (!path && !members->joined)
+        return true;
+    if (!(path ? token_read(token, path) : read_stored_token(machine)) ||
+        (machine->is_new && !start_record(machine)))
+        return false;
+    if (strcmp(members->store, token->store) != 0) {
+        output_error("the directories belong to a different store from the token. Leave out "
+                     "--token, or give empty directories to join the token's store");
+        return false;
+    }
+    if (!members->joined && !members->needs_rebuild) {
+        token_free(token); /* The first machine makes its own token. */
+        return true;
+    }
+    members->secured = true;
+    members->tls = token->tls;
+    members->tls_declined = !token->tls;
+    return members->joined || adopt_volumes(machine, NULL);
+}
+
+/* --- The first contact --- */
+
+/* An empty directory at the address of a volume may be an unmounted disk. */
+static bool check_address(const struct machine *machine, const struct disk *disk,
+                          const struct json *volumes)
+{
+    char address[VOLUME_NAME_MAX + 1];
+    addresses_of_disk(machine, disk, address);
+    for (size_t i = 0; i < json_count(volumes) && !disk->replaces; i++)
+        if (address_same(string_member(json_item(volumes, i), "address"), address)) {
+            output_error("the store already has a disk at %s, but %s is empty. If the disk is not "
+                         "mounted, mount it. If you have put in a new disk, add '--replace %s' to "
+                         "refill it from the others",
+                         address, disk->path, disk->path);
+            return false;
+        }
+    return true;
+}
+
+/* Machines that were installed from one image often have the same host name. They must still be
+ * different zones, so the address is appended to a name that another machine already uses. */
+static void choose_zone(struct membership *members, const struct json *volumes)
+{
+    char name[NETWORK_HOST_SIZE], host[NETWORK_HOST_SIZE];
+    char *zone = members->settings[SETTING_ZONE];
+    network_host_name(name);
+    for (size_t i = 0; i < json_count(volumes) && !*zone; i++) {
+        const struct json *volume = json_item(volumes, i);
+        (void)addresses_split(string_member(volume, "address"), host);
+        if (strcasecmp(string_member(volume, "zone"), name) != 0 ||
+            strcasecmp(host, members->host) == 0)
+            continue;
+        (void)snprintf(zone, DISK_PATH_SIZE, "%s-%s", name, members->host);
+        for (char *colon; (colon = strchr(zone, ':'));)
+            *colon = '-';
+    }
+}
+
+bool join_contact_master(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    if (!master_client_open(machine))
+        return false;
+    struct json *response = master_client_get(machine, "/admin/volumes");
+    const struct json *volumes = json_member(response, "volumes");
+    bool ok = volumes != NULL;
+    if (!ok)
+        output_error("cannot join the store at %s: %s. Check that 'larder server --listen 0.0.0.0' "
+                     "is running there, that no firewall blocks its ports, and that the token is "
+                     "current",
+                     machine->master, master_client_why(machine));
+    for (size_t i = 0; i < members->disk_count && ok; i++)
+        ok = check_address(machine, &members->disks[i], volumes);
+    choose_zone(members, volumes);
+    json_free(response);
+    return ok;
+}

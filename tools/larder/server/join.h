@@ -1,0 +1,21 @@
+/*
+ * Handles the join token. A token has three uses: it adds a machine to a store, it tells a machine
+ * that has joined where the master has moved, and it brings back a machine that has lost all its
+ * disks.
+ */
+#ifndef LARDER_TOOLS_JOIN_H
+#define LARDER_TOOLS_JOIN_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+/* Loads the token that --token names or that an earlier run stored, if there is one, and applies it
+ * to the membership record. It writes nothing. */
+bool join_load_token(struct machine *machine) MUST_CHECK;
+/* Checks with the master that this machine can join with its addresses, and chooses its zone. Call
+ * it only for a machine that is joining for the first time. */
+bool join_contact_master(struct machine *machine) MUST_CHECK;
+
+#endif

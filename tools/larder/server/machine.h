@@ -1,0 +1,76 @@
+/*
+ * The state of `larder server`, which runs this machine's part of a store. The machine that holds
+ * the index is called the first machine, and the others have joined it.
+ *
+ * The command is a supervisor: the master, the volume servers and the console do all the work. It
+ * has one thread and makes blocking calls. A start takes these steps, and nothing is written before
+ * step 4:
+ *
+ * 1. directories.c compares the directories with their membership records.
+ * 2. addresses.c chooses the addresses, and checks the ports.
+ * 3. join.c contacts the master, if this machine is new to the store.
+ * 4. directories.c writes the records, and security.c the credentials and certificates.
+ * 5. supervisor.c runs the programs, with the command lines from programs.c. Meanwhile, monitor.c
+ *    keeps the record and the master's list of volumes in agreement.
+ *
+ * Functions that return false have printed an error, unless their comment says otherwise.
+ */
+#ifndef LARDER_TOOLS_MACHINE_H
+#define LARDER_TOOLS_MACHINE_H
+
+#include <stdbool.h>
+
+#include "common/base/buf.h"
+#include "common/base/options.h"
+#include "tools/larder/server/membership.h"
+#include "tools/larder/server/network.h"
+#include "tools/larder/server/token.h"
+
+enum {
+    FILE_PATH_SIZE = DISK_PATH_SIZE + 64, /* Large enough for a file in one of the directories. */
+    SECURITY_FILES = 6                    /* The number of files in DIR/security. */
+};
+
+/* The command line. A string is NULL, and a number is 0, if its option was not given. */
+struct server_options {
+    struct option_list dirs, replace, without, forget;
+    char *settings[SETTINGS];
+    char *token, *master_config, *volume_config;
+    unsigned port, volume_port;     /* These have their defaults filled in. */
+    unsigned s3_port, console_port; /* 0 means that the service is turned off. */
+    unsigned replicas;
+    bool automatic_replicas; /* --replicas auto was given. */
+    enum option_switch tls;
+    bool overwrite, relay, rebalance, setup_only;
+    const char *log_level;
+};
+
+/* The paths that the programs are given. A path is "" if the store does not use that file. */
+struct security_paths {
+    char credentials[FILE_PATH_SIZE], secret[FILE_PATH_SIZE];
+    char ca[FILE_PATH_SIZE], cert[FILE_PATH_SIZE], key[FILE_PATH_SIZE];
+};
+
+struct machine {
+    const struct server_options *options;
+    struct membership *members;
+    bool is_new;      /* None of the directories had a record. */
+    struct buf saved; /* The record as it was last loaded or saved, to detect changes. */
+    /* Until security_prepare(), this is the token that the operator gave or that an earlier run
+     * stored, if there is one. Afterwards, it is the token of a store that has credentials. */
+    struct token token;
+    struct buf token_text; /* The token as it was last written. */
+
+    char listen[NETWORK_HOST_SIZE];
+    char master[VOLUME_NAME_MAX + 1]; /* The master's address, as HOST:PORT. */
+    unsigned port;                    /* The master's port. */
+    bool is_exposed;                  /* The servers listen beyond loopback. */
+
+    struct security_paths paths;
+    struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */
+    bool created_credentials;
+
+    struct http_fetcher *fetcher; /* The client for requests to the master, or NULL. */
+};
+
+#endif

@@ -1,0 +1,102 @@
+/* Makes short, blocking requests to the master. */
+#include "tools/larder/server/master_client.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/access/secret.h"
+#include "common/base/json.h"
+#include "common/format/scheme.h"
+#include "common/http/http_fetch.h"
+#include "common/http/http_tls.h"
+#include "tools/larder/terminal/output.h"
+
+/* A POST may wait for the master to claim a volume's disks, which takes up to three seconds. */
+enum { GET_TIMEOUT_MS = 2000, POST_TIMEOUT_MS = 10000, WHY_SIZE = SECRET_WHY + HTTP_TLS_WHY_SIZE };
+
+static bool load_ca(const char *path, char *why)
+{
+    return http_tls_setup(&(struct http_tls_files){.ca = (char *)path}, why);
+}
+
+/* Passes `content` to a function that reads a file. The file exists only in memory, because a
+ * machine that has yet to join must not leave the store's secrets on its disks. */
+static bool load_from_memory(const struct buf *content, bool (*load)(const char *path, char *why))
+{
+    char path[32], why[WHY_SIZE];
+    int fd = memfd_create("larder", MFD_CLOEXEC);
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    bool ok = fd >= 0 && !fchmod(fd, 0600) &&
+              write(fd, content->data, content->len) == (ssize_t)content->len;
+    if (!ok)
+        output_error("cannot create a file in memory: %s", strerror(errno));
+    else if (!(ok = load(path, why)))
+        output_error("cannot use the store's cluster secret or CA certificates: %s", why);
+    if (fd >= 0)
+        (void)close(fd);
+    return ok;
+}
+
+bool master_client_open(struct machine *machine)
+{
+    const struct token *token = &machine->token;
+    url_scheme_set(machine->members->tls);
+    if ((token->secret.len && !secret_is_set() &&
+         !load_from_memory(&token->secret, secret_setup)) ||
+        (token->ca.len && !load_from_memory(&token->ca, load_ca)))
+        return false;
+    if (!machine->fetcher && !(machine->fetcher = http_fetcher_new()))
+        output_error("out of memory");
+    return machine->fetcher != NULL;
+}
+
+void master_client_close(struct machine *machine)
+{
+    http_fetcher_free(machine->fetcher);
+    machine->fetcher = NULL;
+}
+
+static bool request(struct machine *machine, const char *path, struct http_call_spec spec)
+{
+    char url[VOLUME_NAME_MAX + 64];
+    (void)snprintf(url, sizeof url, "%s%s%s", url_scheme(), machine->master, path);
+    spec.url = url;
+    return http_fetch(machine->fetcher, &spec) == ST_OK &&
+           http_fetch_status(machine->fetcher) / 100 == 2;
+}
+
+struct json *master_client_get(struct machine *machine, const char *path)
+{
+    size_t len;
+    if (!request(machine, path,
+                 (struct http_call_spec){.method = "GET", .timeout_ms = GET_TIMEOUT_MS}))
+        return NULL;
+    const char *body = http_fetch_body(machine->fetcher, &len);
+    return json_parse(body, len, NULL);
+}
+
+bool master_client_post(struct machine *machine, const char *path, const char *text)
+{
+    return request(machine, path,
+                   (struct http_call_spec){.method = "POST",
+                                           .has_body = text != NULL,
+                                           .body = text,
+                                           .body_length = text ? (int64_t)strlen(text) : 0,
+                                           .timeout_ms = POST_TIMEOUT_MS});
+}
+
+const char *master_client_why(const struct machine *machine)
+{
+    static char text[512];
+    size_t len;
+    if (*http_fetch_why(machine->fetcher))
+        return http_fetch_why(machine->fetcher);
+    const char *body = http_fetch_body(machine->fetcher, &len);
+    (void)snprintf(text, sizeof text, "it responded with %d: %.*s",
+                   http_fetch_status(machine->fetcher), (int)strcspn(body, "\r\n"), body);
+    return text;
+}

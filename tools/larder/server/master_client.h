@@ -1,0 +1,28 @@
+/*
+ * Sends the requests of `larder server` to the store's master. Unlike api/client.h, this client
+ * prints nothing and never waits long, because the supervisor polls a master that may be down.
+ */
+#ifndef LARDER_TOOLS_MASTER_CLIENT_H
+#define LARDER_TOOLS_MASTER_CLIENT_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+struct json;
+
+/* Prepares the client with the cluster secret and the CA certificates in the machine's token. Call
+ * it again if the certificates change. On failure, it prints an error and returns false. */
+bool master_client_open(struct machine *machine) MUST_CHECK;
+void master_client_close(struct machine *machine);
+
+/* Returns the JSON response to a GET, or NULL. The caller calls json_free(). */
+struct json *master_client_get(struct machine *machine, const char *path) MUST_CHECK;
+/* Sends a POST with `text` as its body, or with none if that is NULL. Returns whether the status
+ * was 2xx. */
+bool master_client_post(struct machine *machine, const char *path, const char *text) MUST_CHECK;
+/* Returns the reason why the last request failed. It is valid until the next call. */
+const char *master_client_why(const struct machine *machine);
+
+#endif

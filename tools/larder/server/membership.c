@@ -1,0 +1,231 @@
+/* Converts the membership record to and from JSON. */
+#include "tools/larder/server/membership.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/address.h"
+
+enum { FORMAT = 1, SLOT_MAX = 65535 };
+
+const char *const setting_names[SETTINGS] = {
+    [SETTING_LISTEN] = "listen",   [SETTING_ADVERTISE] = "advertise",
+    [SETTING_ZONE] = "zone",       [SETTING_CREDENTIALS] = "credentials",
+    [SETTING_SECRET] = "secret",   [SETTING_TLS_CERT] = "tls-cert",
+    [SETTING_TLS_KEY] = "tls-key", [SETTING_TLS_CA] = "tls-ca",
+};
+
+/* --- The volumes of the store --- */
+
+struct member_volume *member_volumes_find(const struct member_volumes *list, const char *text)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (strcmp(list->items[i].name, text) == 0)
+            return &list->items[i];
+    for (size_t i = 0; i < list->count; i++)
+        if (address_same(list->items[i].address, text))
+            return &list->items[i];
+    return NULL;
+}
+
+bool member_volumes_add(struct member_volumes *list, const char *name, const char *address,
+                        bool lost)
+{
+    struct member_volume volume = {.lost = lost};
+    if (!name || !address || address_volume_name(name, strlen(name), volume.name) ||
+        address_volume_name(address, strlen(address), volume.address))
+        return false;
+    size_t at = 0;
+    while (at < list->count && strcmp(list->items[at].name, volume.name) != 0)
+        at++;
+    if (at == list->count) {
+        struct member_volume *more = realloc(list->items, (at + 1) * sizeof *more);
+        if (!more)
+            return false;
+        list->items = more;
+        list->count++;
+    }
+    list->items[at] = volume;
+    return true;
+}
+
+bool member_volumes_parse(struct member_volumes *list, const struct json *array)
+{
+    bool ok = json_is_list(array);
+    for (size_t i = 0; i < json_count(array) && ok; i++) {
+        const struct json *item = json_item(array, i);
+        ok = member_volumes_add(list, json_text(json_member(item, "name")),
+                                json_text(json_member(item, "address")),
+                                json_bool(json_member(item, "lost"), false));
+    }
+    return ok;
+}
+
+/* Names and addresses were validated on input, so they need no escaping. */
+void member_volumes_format(const struct member_volumes *list, struct buf *out)
+{
+    buf_addc(out, '[');
+    for (size_t i = 0; i < list->count; i++)
+        buf_addf(out, "%s\n  {\"name\":\"%s\",\"address\":\"%s\"%s}", i ? "," : "",
+                 list->items[i].name, list->items[i].address,
+                 list->items[i].lost ? ",\"lost\":true" : "");
+    buf_addc(out, ']');
+}
+
+void member_volumes_free(struct member_volumes *list)
+{
+    free(list->items);
+    *list = (struct member_volumes){NULL, 0};
+}
+
+/* --- Reading a record --- */
+
+/* Copies a string member, or "" if it is missing. Returns false if it does not fit. */
+static bool read_text(const struct json *object, const char *name, char *to, size_t size)
+{
+    const char *text = string_member(object, name);
+    if (strlen(text) >= size)
+        return false;
+    memcpy(to, text, strlen(text) + 1);
+    return true;
+}
+
+static bool read_id(const struct json *object, const char *name, char id[IDENTITY_SIZE + 1])
+{
+    return read_text(object, name, id, IDENTITY_SIZE + 1) &&
+           strspn(id, "0123456789abcdef") == IDENTITY_SIZE;
+}
+
+static bool read_number(const struct json *object, const char *name, int64_t min, int64_t max,
+                        unsigned *to)
+{
+    int64_t number = json_int(json_member(object, name), -1);
+    *to = (unsigned)number;
+    return number >= min && number <= max;
+}
+
+static bool read_flag(const struct json *object, const char *name)
+{
+    return json_bool(json_member(object, name), false);
+}
+
+static bool read_disk(const struct json *json, struct disk *disk)
+{
+    *disk = (struct disk){.has_index = read_flag(json, "index"),
+                          .initialized = read_flag(json, "initialized"),
+                          .replaces = read_flag(json, "replaces"),
+                          .fd = -1};
+    return read_id(json, "id", disk->id) && read_number(json, "slot", 0, SLOT_MAX, &disk->slot) &&
+           read_text(json, "path", disk->path, sizeof disk->path) &&
+           read_text(json, "name", disk->name, sizeof disk->name);
+}
+
+static bool read_record(const struct json *json, struct membership *m)
+{
+    const struct json *disks = json_member(json, "disks");
+    int64_t revision = json_int(json_member(json, "revision"), -1);
+    m->revision = (uint64_t)revision;
+    m->joined = read_flag(json, "joined");
+    m->fixed_replicas = read_flag(json, "fixed_replicas");
+    m->secured = read_flag(json, "secured");
+    m->tls = read_flag(json, "tls");
+    m->tls_declined = read_flag(json, "tls_declined");
+    m->needs_rebuild = read_flag(json, "needs_rebuild");
+    m->needs_rebalance = read_flag(json, "needs_rebalance");
+    bool ok = revision >= 0 && read_id(json, "store", m->store) &&
+              read_id(json, "machine", m->machine) &&
+              read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &m->replicas) &&
+              read_number(json, "next_slot", 0, SLOT_MAX, &m->next_slot) &&
+              read_text(json, "host", m->host, sizeof m->host) &&
+              member_volumes_parse(&m->volumes, json_member(json, "volumes")) &&
+              json_count(disks) >= 1 && json_count(disks) <= DISKS_MAX;
+    for (size_t i = 0; i < SETTINGS && ok; i++)
+        ok = read_text(json_member(json, "settings"), setting_names[i], m->settings[i],
+                       sizeof m->settings[i]);
+    size_t indexes = 0;
+    for (; ok && m->disk_count < json_count(disks); m->disk_count++) {
+        ok = read_disk(json_item(disks, m->disk_count), &m->disks[m->disk_count]);
+        indexes += m->disks[m->disk_count].has_index;
+    }
+    return ok && indexes == (m->joined ? 0 : 1);
+}
+
+struct membership *membership_parse(const char *text, size_t len, char self[IDENTITY_SIZE + 1],
+                                    const char **why)
+{
+    struct json *json = json_parse(text, len, NULL);
+    struct membership *membership = calloc(1, sizeof *membership);
+    int64_t format = json_int(json_member(json, "format"), 0);
+    if (!membership)
+        *why = "there is not enough memory";
+    else if (format > FORMAT)
+        *why = "a newer release of larder wrote it";
+    else if (format != FORMAT || !read_id(json, "self", self) || !read_record(json, membership))
+        *why = "it is corrupt";
+    else
+        *why = NULL;
+    json_free(json);
+    if (!*why)
+        return membership;
+    membership_free(membership);
+    return NULL;
+}
+
+/* --- Writing a record --- */
+
+static void add_text(struct buf *out, const char *before, const char *name, const char *text)
+{
+    buf_addf(out, "%s\"%s\":", before, name);
+    json_add_string(out, text, strlen(text));
+}
+
+static void add_flag(struct buf *out, const char *name, bool set)
+{
+    if (set)
+        buf_addf(out, ",\"%s\":true", name);
+}
+
+void membership_format(const struct membership *membership, const char *self, struct buf *out)
+{
+    const struct membership *m = membership;
+    buf_addf(out,
+             "{\"format\":%d,\"store\":\"%s\",\"machine\":\"%s\",\n\"self\":\"%s\","
+             "\"revision\":%" PRIu64 ",\n\"replicas\":%u,\"next_slot\":%u",
+             FORMAT, m->store, m->machine, self, m->revision, m->replicas, m->next_slot);
+    add_text(out, ",", "host", m->host);
+    add_flag(out, "joined", m->joined);
+    add_flag(out, "fixed_replicas", m->fixed_replicas);
+    add_flag(out, "secured", m->secured);
+    add_flag(out, "tls", m->tls);
+    add_flag(out, "tls_declined", m->tls_declined);
+    add_flag(out, "needs_rebuild", m->needs_rebuild);
+    add_flag(out, "needs_rebalance", m->needs_rebalance);
+    buf_adds(out, ",\n\"settings\":{");
+    for (size_t i = 0, shown = 0; i < SETTINGS; i++)
+        if (m->settings[i][0])
+            add_text(out, shown++ ? "," : "", setting_names[i], m->settings[i]);
+    buf_adds(out, "},\n\"disks\":[");
+    for (size_t i = 0; i < m->disk_count; i++) {
+        const struct disk *disk = &m->disks[i];
+        buf_addf(out, "%s\n  {\"id\":\"%s\",\"slot\":%u", i ? "," : "", disk->id, disk->slot);
+        add_text(out, ",", "path", disk->path);
+        add_text(out, ",", "name", disk->name);
+        add_flag(out, "index", disk->has_index);
+        add_flag(out, "initialized", disk->initialized);
+        add_flag(out, "replaces", disk->replaces);
+        buf_addc(out, '}');
+    }
+    buf_adds(out, "],\n\"volumes\":");
+    member_volumes_format(&m->volumes, out);
+    buf_adds(out, "}\n");
+}
+
+void membership_free(struct membership *membership)
+{
+    if (membership)
+        member_volumes_free(&membership->volumes);
+    free(membership);
+}

@@ -1,0 +1,194 @@
+/* Polls the master's list of volumes, and acts on the differences from the record. */
+#include "tools/larder/server/monitor.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/format/address.h"
+#include "tools/larder/server/addresses.h"
+#include "tools/larder/server/directories.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/master_client.h"
+#include "tools/larder/terminal/output.h"
+
+/* --- The number of replicas --- */
+
+static void set_replicas(struct machine *machine, unsigned replicas)
+{
+    struct membership *members = machine->members;
+    members->needs_rebalance |= replicas != members->replicas && members->volumes.count;
+    members->replicas = replicas;
+}
+
+static void grow_replicas(struct machine *machine, size_t disks)
+{
+    const struct membership *members = machine->members;
+    unsigned wanted = disks < AUTOMATIC_REPLICAS_MAX ? (unsigned)disks : AUTOMATIC_REPLICAS_MAX;
+    if (!members->joined && !members->fixed_replicas && wanted > members->replicas)
+        set_replicas(machine, wanted);
+}
+
+void monitor_choose_replicas(struct machine *machine)
+{
+    const struct server_options *options = machine->options;
+    if (options->replicas)
+        set_replicas(machine, options->replicas);
+    if (options->replicas || options->automatic_replicas)
+        machine->members->fixed_replicas = !options->automatic_replicas;
+    grow_replicas(machine, machine->members->disk_count);
+}
+
+/* --- Telling the master about lost disks --- */
+
+/* A request that fails is repeated at every check, so only a new reason is printed. */
+static bool post(struct machine *machine, const char *path, const char *volume, const char *action)
+{
+    static char reported[512];
+    if (master_client_post(machine, path, volume))
+        return true;
+    const char *why = master_client_why(machine);
+    if (strncmp(why, reported, sizeof reported - 1) != 0)
+        output_error("could not %s the volume %s: %s; trying again", action, volume, why);
+    (void)snprintf(reported, sizeof reported, "%s", why);
+    return false;
+}
+
+/* Returns the master's entry in which `member` has this value, or NULL. */
+static const struct json *find_entry(const struct json *entries, const char *member,
+                                     const char *value)
+{
+    for (size_t i = 0; i < json_count(entries); i++)
+        if (address_same(string_member(json_item(entries, i), member), value))
+            return json_item(entries, i);
+    return NULL;
+}
+
+/* Returns the disk that this run serves at `address`, or NULL. */
+static const struct disk *disk_at(const struct machine *machine, const char *address)
+{
+    char own[VOLUME_NAME_MAX + 1];
+    for (size_t i = 0; i < machine->members->disk_count; i++) {
+        const struct disk *disk = &machine->members->disks[i];
+        addresses_of_disk(machine, disk, own);
+        if (directories_uses(disk) && address_same(own, address))
+            return disk;
+    }
+    return NULL;
+}
+
+/* Makes the master accept the replacement disks. Returns true if there were none. */
+static bool accept_replacements(struct machine *machine)
+{
+    bool none = true;
+    for (size_t i = 0; i < machine->members->disk_count; i++) {
+        struct disk *disk = &machine->members->disks[i];
+        char address[VOLUME_NAME_MAX + 1];
+        if (!disk->replaces || !directories_uses(disk))
+            continue;
+        none = false;
+        addresses_of_disk(machine, disk, address);
+        if (network_accepts(machine->members->host, addresses_port(machine, disk)) &&
+            post(machine, "/admin/add-volume?replace", address, "replace"))
+            disk->replaces = false;
+    }
+    return none;
+}
+
+/* Removes the lost volumes whose place no replacement has taken. Returns true if there were
+ * none. */
+static bool remove_lost(struct machine *machine, const struct json *entries)
+{
+    bool none = true;
+    for (size_t i = 0; i < machine->members->volumes.count; i++) {
+        const struct member_volume *volume = &machine->members->volumes.items[i];
+        const struct json *entry = volume->lost ? find_entry(entries, "name", volume->name) : NULL;
+        if (!entry || disk_at(machine, string_member(entry, "address")))
+            continue;
+        none = false;
+        (void)post(machine, "/admin/remove-volume?lost", volume->name, "remove");
+    }
+    return none;
+}
+
+/* --- Learning from the master --- */
+
+/* Returns the master's entry for the disk's volume, found by the volume's identity, or NULL. */
+static const struct json *entry_of_disk(const struct disk *disk, const struct json *entries)
+{
+    struct buf id = BUF_INIT;
+    bool has_id = files_read(disk, VOLUME_EVIDENCE, &id) && id.len >= IDENTITY_SIZE;
+    buf_truncate(&id, IDENTITY_SIZE);
+    const struct json *entry = has_id ? find_entry(entries, "id", buf_text(&id)) : NULL;
+    buf_free(&id);
+    return entry;
+}
+
+/* Records the names of this machine's volumes. Returns whether the master uses them all, at their
+ * present addresses. */
+static bool learn_names(struct machine *machine, const struct json *entries)
+{
+    bool all_used = true;
+    for (size_t i = 0; i < machine->members->disk_count; i++) {
+        struct disk *disk = &machine->members->disks[i];
+        if (!directories_uses(disk))
+            continue;
+        const struct json *entry =
+            disk->name[0] ? find_entry(entries, "name", disk->name) : entry_of_disk(disk, entries);
+        const char *state = string_member(entry, "state");
+        if (entry)
+            (void)snprintf(disk->name, sizeof disk->name, "%s", string_member(entry, "name"));
+        all_used = all_used && disk_at(machine, string_member(entry, "address")) == disk &&
+                   (!strcmp(state, "up") || !strcmp(state, "full") || !strcmp(state, "draining"));
+    }
+    return all_used;
+}
+
+/* Replaces the record's list of volumes with the master's. Returns true if it has a new volume. */
+static bool learn_volumes(struct membership *members, const struct json *entries)
+{
+    struct member_volumes now = {NULL, 0};
+    bool has_grown = false;
+    if (!member_volumes_parse(&now, entries)) {
+        member_volumes_free(&now);
+        return false;
+    }
+    for (size_t i = 0; i < now.count; i++)
+        has_grown = has_grown || !member_volumes_find(&members->volumes, now.items[i].name);
+    member_volumes_free(&members->volumes);
+    members->volumes = now;
+    return has_grown;
+}
+
+/* The number of replicas never falls, so it follows only the volumes that are up. A mistyped
+ * `larder add-volume` therefore does not raise it. */
+static struct observation observe(struct machine *machine, const struct json *entries)
+{
+    struct membership *members = machine->members;
+    struct observation seen = {.responded = true};
+    bool was_complete = true; /* All disks of this machine were in the store before this check. */
+    for (size_t i = 0; i < members->disk_count; i++)
+        was_complete = was_complete && members->disks[i].name[0];
+    seen.disks_up = learn_names(machine, entries);
+    seen.has_grown = learn_volumes(members, entries) && (was_complete || !machine->is_new);
+    for (size_t i = 0; i < json_count(entries); i++)
+        seen.usable += strcmp(string_member(json_item(entries, i), "state"), "up") == 0;
+    seen.all_up = seen.usable == json_count(entries);
+    members->needs_rebalance |= seen.has_grown && !members->joined;
+    grow_replicas(machine, seen.usable);
+    return seen;
+}
+
+/* A request that changes the master's list makes `entries` outdated, so the check ends there. */
+struct observation monitor_check(struct machine *machine)
+{
+    struct json *response = master_client_get(machine, "/admin/volumes");
+    const struct json *entries = json_member(response, "volumes");
+    struct observation seen = {.responded = entries != NULL};
+    if (entries && accept_replacements(machine) && remove_lost(machine, entries) &&
+        json_count(entries))
+        seen = observe(machine, entries);
+    json_free(response);
+    directories_save(machine);
+    return seen;
+}

@@ -1,0 +1,29 @@
+/*
+ * Keeps the membership record and the master's list of volumes in agreement. The master learns of
+ * disks that were replaced or forgotten, and the record learns of the volumes on other machines.
+ */
+#ifndef LARDER_TOOLS_MONITOR_H
+#define LARDER_TOOLS_MONITOR_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+/* What one check has found. All members are false if the master did not respond. */
+struct observation {
+    bool responded;
+    bool disks_up;  /* The master uses every disk that this run has started. */
+    bool all_up;    /* Every volume of the store is up. */
+    bool has_grown; /* A volume was added since the last check. */
+    size_t usable;  /* The number of volumes that are up. */
+};
+
+/* Checks once, and saves the record if it has changed. On the first machine, the check may raise
+ * the record's number of replicas, and the caller must then restart the master. */
+struct observation monitor_check(struct machine *machine);
+
+/* Sets the record's number of replicas from the options and from this machine's disks. */
+void monitor_choose_replicas(struct machine *machine);
+
+#endif

@@ -1,0 +1,42 @@
+/*
+ * Answers questions about this machine's addresses and ports. A `host` is a host name, or an IP
+ * address without brackets. The functions may block while a name is resolved.
+ */
+#ifndef LARDER_TOOLS_NETWORK_H
+#define LARDER_TOOLS_NETWORK_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+
+enum { NETWORK_HOST_SIZE = 200 }; /* A host and a port must fit into a volume's name. */
+
+bool network_is_numeric(const char *host) MUST_CHECK;
+/* Returns whether `host` has the syntax of a host name or an IP address. */
+bool network_is_valid_host(const char *host) MUST_CHECK;
+/* Returns whether `host` stands for all addresses, as 0.0.0.0 does. */
+bool network_is_wildcard(const char *host) MUST_CHECK;
+/* Returns whether all addresses of `host` are loopback addresses. */
+bool network_is_loopback(const char *host) MUST_CHECK;
+
+/* Checks that a server could listen there. Returns 0 or an errno, which is EADDRNOTAVAIL if `host`
+ * is not this machine. With port 0, it checks only the host. */
+int network_check_port(const char *host, unsigned port) MUST_CHECK;
+/* Returns whether a server accepts connections there, within a second. */
+bool network_accepts(const char *host, unsigned port) MUST_CHECK;
+
+/* Copies the address at which other machines most probably reach this one. That is the address of
+ * the interface with the default route, or of any other interface, or else 127.0.0.1. If `ipv6` is
+ * set and there is no IPv4 address, an IPv6 address is chosen. */
+void network_own_address(bool ipv6, char host[NETWORK_HOST_SIZE]);
+/* Copies the address from which this machine would contact `peer`. It sends nothing. Returns false
+ * if there is no route. */
+bool network_address_towards(const char *peer, char host[NETWORK_HOST_SIZE]) MUST_CHECK;
+/* Copies the host name, or "localhost" if the machine has no valid one. */
+void network_host_name(char host[NETWORK_HOST_SIZE]);
+/* Appends the machine's names and addresses, each after a comma. */
+void network_add_own_hosts(struct buf *out);
+
+#endif

@@ -1,0 +1,379 @@
+/* Creates, restores and copies the files that secure a store. */
+#include "tools/larder/server/security.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/file_advice.h"
+#include "common/base/text.h"
+#include "tools/larder/server/certificates.h"
+#include "tools/larder/server/directories.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/master_client.h"
+#include "tools/larder/terminal/output.h"
+
+enum file { CREDENTIALS, SECRET, CA, CA_KEY, SERVER_CERT, TOKEN };
+
+/* clang-format off */
+#define FILE_NAMES(name) {"security/" name, "security-copy/" name}
+/* clang-format on */
+static const struct {
+    const char *name, *copy;
+} files[SECURITY_FILES] = {
+    [CREDENTIALS] = FILE_NAMES("credentials"),
+    [SECRET] = FILE_NAMES("secret"),
+    [CA] = FILE_NAMES("ca.pem"),
+    [CA_KEY] = FILE_NAMES("ca-key.pem"),
+    [SERVER_CERT] = FILE_NAMES("server.pem"),
+    [TOKEN] = FILE_NAMES("token"),
+};
+
+enum { SECRET_BYTES = 32, SECRET_KEY_BYTES = 20 };
+
+static bool exists(const struct machine *machine, enum file file)
+{
+    return files_exist(directories_home(machine), files[file].name);
+}
+
+static bool store(const struct machine *machine, enum file file, const struct buf *content)
+{
+    return files_write(directories_home(machine), files[file].name, content,
+                       file == CA ? FILE_PUBLIC : FILE_PRIVATE);
+}
+
+/* Sets `path` to the operator's file if there is one, and otherwise to the store's own. */
+static void set_path(const struct machine *machine, char path[FILE_PATH_SIZE], const char *given,
+                     enum file file)
+{
+    if (*given)
+        (void)snprintf(path, FILE_PATH_SIZE, "%s", given);
+    else
+        (void)snprintf(path, FILE_PATH_SIZE, "%s/%s", directories_home(machine)->path,
+                       files[file].name);
+}
+
+static bool read_path(const char *path, struct buf *content)
+{
+    buf_clear(content);
+    if (durable_read(AT_FDCWD, path, content) == ST_OK)
+        return true;
+    output_file_error("cannot read", path, file_advice_unreadable(path, errno));
+    return false;
+}
+
+/* --- Copies on the other disks --- */
+
+/* Restores a missing file from its newest copy, if there is one. */
+static bool restore(const struct machine *machine, enum file file)
+{
+    const struct disk *source = NULL;
+    time_t newest = 0;
+    for (size_t i = 0; i < machine->members->disk_count; i++) {
+        const struct disk *disk = &machine->members->disks[i];
+        struct stat info;
+        if (directories_uses(disk) && !fstatat(disk->fd, files[file].copy, &info, 0) &&
+            (!source || info.st_mtime > newest)) {
+            source = disk;
+            newest = info.st_mtime;
+        }
+    }
+    struct buf content = BUF_INIT;
+    bool ok = !source || exists(machine, file) || !files_read(source, files[file].copy, &content) ||
+              store(machine, file, &content);
+    buf_free(&content);
+    return ok;
+}
+
+/* A failed write is reported once, and repeated only after the next change or start. */
+static void copy_if_changed(struct machine *machine, enum file file)
+{
+    const struct disk *home = directories_home(machine);
+    struct buf content = BUF_INIT;
+    if (!files_read(home, files[file].name, &content) ||
+        buf_equal(&content, &machine->copied[file])) {
+        buf_free(&content);
+        return;
+    }
+    for (size_t i = 0; i < machine->members->disk_count; i++) {
+        const struct disk *disk = &machine->members->disks[i];
+        if (directories_uses(disk) && disk != home)
+            (void)!files_write(disk, files[file].copy, &content,
+                               file == CA ? FILE_PUBLIC : FILE_PRIVATE);
+    }
+    buf_free(&machine->copied[file]);
+    machine->copied[file] = content;
+}
+
+/* --- The cluster secret and the credentials --- */
+
+/* Creates a file that consists of random hex digits between two texts. */
+static bool create_random(const struct machine *machine, enum file file, const char *before,
+                          size_t size, const char *after)
+{
+    unsigned char bytes[SECRET_BYTES];
+    char hex[2 * SECRET_BYTES + 1];
+    struct buf content = BUF_INIT;
+    if (getrandom(bytes, size, 0) != (ssize_t)size) {
+        output_error("the kernel provides no random numbers");
+        return false;
+    }
+    hex_encode(hex, bytes, size);
+    buf_addf(&content, "%s%s%s\n", before, hex, after);
+    bool ok = store(machine, file, &content);
+    buf_free(&content);
+    return ok;
+}
+
+static bool prepare_secret(struct machine *machine)
+{
+    const char *given = machine->members->settings[SETTING_SECRET];
+    struct buf *secret = &machine->token.secret;
+    set_path(machine, machine->paths.secret, given, SECRET);
+    if (!*given && secret->len)
+        return store(machine, SECRET, secret);
+    return (*given || exists(machine, SECRET) ||
+            create_random(machine, SECRET, "", SECRET_BYTES, "")) &&
+           read_path(machine->paths.secret, secret);
+}
+
+static bool prepare_credentials(struct machine *machine)
+{
+    const char *given = machine->members->settings[SETTING_CREDENTIALS];
+    set_path(machine, machine->paths.credentials, given, CREDENTIALS);
+    machine->created_credentials = !*given && !exists(machine, CREDENTIALS);
+    return !machine->created_credentials ||
+           create_random(machine, CREDENTIALS, "admin ", SECRET_KEY_BYTES, " admin");
+}
+
+/* --- Certificates --- */
+
+/* Issues the machine's certificate, unless the present one is still good. */
+static bool issue_certificate(const struct machine *machine)
+{
+    const struct token *token = &machine->token;
+    const char *host = machine->members->host;
+    struct buf pem = BUF_INIT, hosts = BUF_INIT;
+    bool ok = files_read(directories_home(machine), files[SERVER_CERT].name, &pem) &&
+              certificates_are_fresh(&pem) && certificates_cover(&pem, host) &&
+              certificates_signed_by(&pem, &token->ca);
+    if (!ok) {
+        buf_clear(&pem);
+        buf_adds(&hosts, host);
+        network_add_own_hosts(&hosts);
+        ok = buf_ok(&hosts) &&
+             certificates_issue(&token->ca, &token->ca_key, buf_text(&hosts), &pem);
+        if (!ok)
+            output_error("cannot issue a certificate, because %s or its private key is corrupt. "
+                         "Restore both from another machine or from DIR/security-copy",
+                         machine->paths.ca);
+        ok = ok && store(machine, SERVER_CERT, &pem);
+    }
+    buf_free(&pem);
+    buf_free(&hosts);
+    return ok;
+}
+
+/* Takes the store's own CA from the token or from the disk, or creates it. The key is written
+ * first, so that the certificate never exists without it. */
+static bool prepare_own_ca(struct machine *machine)
+{
+    struct token *token = &machine->token;
+    char key_path[FILE_PATH_SIZE];
+    set_path(machine, machine->paths.ca, "", CA);
+    set_path(machine, key_path, "", CA_KEY);
+    if (!token->ca_key.len && exists(machine, CA))
+        return read_path(machine->paths.ca, &token->ca) && read_path(key_path, &token->ca_key);
+    if (!token->ca_key.len &&
+        !certificates_create_ca(machine->members->store, &token->ca, &token->ca_key)) {
+        output_error("OpenSSL could not create a CA. Give your own certificate with --tls-cert");
+        return false;
+    }
+    return store(machine, CA_KEY, &token->ca_key) && store(machine, CA, &token->ca);
+}
+
+/* Chooses whom to trust if the operator has given a certificate: the CA in --tls-ca, that of the
+ * token, a self-signed certificate itself, or else the system's CAs. */
+static bool prepare_given_ca(struct machine *machine)
+{
+    struct security_paths *paths = &machine->paths;
+    struct token *token = &machine->token;
+    const char *given = machine->members->settings[SETTING_TLS_CA];
+    if (!*given && token->ca.len) {
+        set_path(machine, paths->ca, "", CA);
+        return store(machine, CA, &token->ca);
+    }
+    struct buf pem = BUF_INIT;
+    bool ok = read_path(*given ? given : paths->cert, &pem);
+    if (ok && (*given || certificates_signed_by(&pem, &pem))) {
+        set_path(machine, paths->ca, *given ? given : paths->cert, CA);
+        buf_clear(&token->ca);
+        ok = certificates_extract(&pem, &token->ca);
+        if (!ok)
+            output_file_error("--tls-ca: cannot use", given, "it has no certificate in PEM format");
+    }
+    buf_free(&pem);
+    return ok;
+}
+
+static bool prepare_tls(struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    const char *cert = members->settings[SETTING_TLS_CERT];
+    const char *key = members->settings[SETTING_TLS_KEY];
+    set_path(machine, machine->paths.cert, cert, SERVER_CERT);
+    set_path(machine, machine->paths.key, *key ? key : cert, SERVER_CERT);
+    return *cert ? prepare_given_ca(machine)
+                 : prepare_own_ca(machine) && issue_certificate(machine);
+}
+
+void security_renew(struct machine *machine)
+{
+    if (machine->members->tls && !machine->members->settings[SETTING_TLS_CERT][0])
+        (void)issue_certificate(machine);
+}
+
+/* --- The token and client.conf --- */
+
+/* The token is written only if its text has changed since the last attempt. */
+static void write_token(struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    struct token token = machine->token;
+    struct buf text = BUF_INIT;
+    memcpy(token.store, members->store, sizeof token.store);
+    memcpy(token.master, machine->master, sizeof token.master);
+    token.tls = members->tls;
+    token.replicas = members->replicas;
+    token.fixed_replicas = members->fixed_replicas;
+    token.volumes = members->volumes;
+    token_format(&token, &text);
+    if (!buf_equal(&text, &machine->token_text))
+        (void)store(machine, TOKEN, &text);
+    buf_free(&machine->token_text);
+    machine->token_text = text;
+}
+
+static void add_setting(struct buf *text, const char *name, const char *value)
+{
+    if (*value)
+        buf_addf(text, "%s = \"%s\"\n", name, value);
+}
+
+/* The file names the credentials even if there are none, so that `larder key add` can create
+ * them. */
+static void write_client_files(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    char accounts[FILE_PATH_SIZE];
+    struct buf text = BUF_INIT;
+    set_path(machine, accounts, members->settings[SETTING_CREDENTIALS], CREDENTIALS);
+    buf_addf(&text,
+             "# 'larder server' writes this file, and 'larder --store DIR' reads it.\n"
+             "master = %s://%s\n",
+             members->tls ? "https" : "http", machine->master);
+    add_setting(&text, "tls-ca", machine->paths.ca);
+    add_setting(&text, "secret", machine->paths.secret);
+    add_setting(&text, "accounts", members->joined ? "" : accounts);
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (directories_uses(&members->disks[i]))
+            (void)!files_write(&members->disks[i], "client.conf", &text, FILE_PUBLIC);
+    buf_free(&text);
+}
+
+/* --- The interface --- */
+
+bool security_decide(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    const struct token *token = &machine->token;
+    enum option_switch tls = machine->options->tls;
+    bool has_cert = members->settings[SETTING_TLS_CERT][0];
+    if (tls != OPTION_UNSET && !token->store[0])
+        members->tls_declined = tls == OPTION_OFF;
+    members->tls = !members->tls_declined &&
+                   (members->tls || machine->is_exposed || has_cert || tls == OPTION_ON);
+    members->secured = members->secured || machine->is_exposed ||
+                       members->settings[SETTING_CREDENTIALS][0] ||
+                       members->settings[SETTING_SECRET][0];
+    const char *why = NULL;
+    if (tls != OPTION_UNSET && members->tls != (tls == OPTION_ON))
+        why = "the token decides whether the store uses TLS, so leave out --tls and --no-tls";
+    else if (has_cert && !members->tls)
+        why = "the store does not use TLS, but has a --tls-cert. Add --tls on the first machine to "
+              "use it, or --tls-cert '' to drop it";
+    else if (!has_cert &&
+             (members->settings[SETTING_TLS_KEY][0] || members->settings[SETTING_TLS_CA][0]))
+        why = "--tls-key and --tls-ca need --tls-cert. To drop them, give them the value ''";
+    else if (token->tls && !token->ca_key.len && !has_cert)
+        why = "the store uses certificates that larder did not issue. Give this machine's "
+              "certificate with --tls-cert and --tls-key";
+    if (why)
+        output_error("%s", why);
+    return !why;
+}
+
+bool security_is_requested(const struct machine *machine)
+{
+    return !machine->members->secured &&
+           faccessat(directories_home(machine)->fd, files[CREDENTIALS].name, F_OK, 0) == 0;
+}
+
+bool security_prepare(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    /* `larder key add` needs the directory. If it cannot be created, later writes report that. */
+    (void)!durable_mkdir(directories_home(machine)->fd, "security");
+    bool ok = true;
+    for (enum file file = CREDENTIALS; file <= CA_KEY && ok; file++)
+        ok = restore(machine, file);
+    members->secured = members->secured || security_is_requested(machine);
+    ok = ok && (!members->secured || prepare_secret(machine)) &&
+         (!members->secured || members->joined || prepare_credentials(machine)) &&
+         (!members->tls || prepare_tls(machine));
+    if (ok) {
+        directories_save(machine);
+        write_client_files(machine);
+        security_refresh(machine);
+    }
+    return ok;
+}
+
+/* The operator's --tls-ca may get another CA while the store runs. The servers reload it
+ * themselves, and this function does so for the supervisor and the token. */
+static void follow_given_ca(struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    struct buf pem = BUF_INIT, ca = BUF_INIT;
+    if (members->settings[SETTING_TLS_CERT][0] && machine->paths.ca[0] &&
+        !durable_read(AT_FDCWD, machine->paths.ca, &pem) && certificates_extract(&pem, &ca) &&
+        !buf_equal(&ca, &machine->token.ca)) {
+        buf_clear(&machine->token.ca);
+        buf_add(&machine->token.ca, ca.data, ca.len);
+        (void)!master_client_open(machine);
+    }
+    buf_free(&pem);
+    buf_free(&ca);
+}
+
+void security_refresh(struct machine *machine)
+{
+    follow_given_ca(machine);
+    if (machine->members->secured)
+        write_token(machine);
+    for (enum file file = CREDENTIALS; file <= TOKEN; file++)
+        if (file != SERVER_CERT)
+            copy_if_changed(machine, file);
+}
+
+void security_free(struct machine *machine)
+{
+    token_free(&machine->token);
+    buf_free(&machine->token_text);
+    for (size_t i = 0; i < SECURITY_FILES; i++)
+        buf_free(&machine->copied[i]);
+}

@@ -1,0 +1,28 @@
+/*
+ * Manages the files in DIR/security: the credentials, the cluster secret, the certificates and the
+ * join token. They are in one directory of each machine, and its other directories keep copies in
+ * DIR/security-copy, so that losing a disk does not lock anyone out.
+ */
+#ifndef LARDER_TOOLS_SECURITY_H
+#define LARDER_TOOLS_SECURITY_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+/* Decides whether the store uses credentials and TLS, and notes that in the record. It writes
+ * nothing. */
+bool security_decide(struct machine *machine) MUST_CHECK;
+/* Creates the files that are missing, sets `machine->paths` and `machine->token`, and writes
+ * DIR/client.conf. */
+bool security_prepare(struct machine *machine) MUST_CHECK;
+/* Brings the token and the copies up to date. Call it every second or so. */
+void security_refresh(struct machine *machine);
+/* Renews the certificate if it will expire soon. */
+void security_renew(struct machine *machine);
+/* Returns whether a credentials file has appeared in a store that is running without one. */
+bool security_is_requested(const struct machine *machine) MUST_CHECK;
+void security_free(struct machine *machine);
+
+#endif

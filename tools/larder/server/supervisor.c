@@ -1,0 +1,293 @@
+/*
+ * Decides which programs run, and when:
+ *
+ * 1. start_servers() starts the volume servers, the master and the console, in that order. If the
+ *    index was lost, rebuild_index() runs `larder rebuild` before the master starts.
+ * 2. await_store() waits for the store to be usable, and prints the banner.
+ * 3. keep_running() checks the store once per second. It restarts the master if the number of
+ *    replicas has risen, and runs `larder rebalance` after disks were added.
+ */
+#include "tools/larder/server/supervisor.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/base/notify.h"
+#include "tools/larder/server/addresses.h"
+#include "tools/larder/server/banner.h"
+#include "tools/larder/server/directories.h"
+#include "tools/larder/server/master_client.h"
+#include "tools/larder/server/monitor.h"
+#include "tools/larder/server/parts.h"
+#include "tools/larder/server/programs.h"
+#include "tools/larder/server/security.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/output.h"
+
+enum {
+    START_POLL_MS = 50,
+    POLL_MS = 100,
+    CHECK_MS = 1000,
+    /* The banner is printed after this time even if the store is not usable yet. */
+    READY_MS = 15000,
+    /* A rebalance waits this long after a volume was added, because more may follow. */
+    SETTLE_MS = 2000,
+    RETRY_MIN_MS = 60 * 1000,
+    RETRY_MAX_MS = 6 * 60 * 60 * 1000,
+    RENEW_MS = 60 * 60 * 1000
+};
+
+struct supervisor {
+    struct machine *machine;
+    struct parts *parts;
+    unsigned master_replicas; /* The --replicas on the master's command line. */
+    bool requested_repair;    /* The master that is running has been asked to repair. */
+    enum { IDLE, REBALANCING, OUTDATED } job; /* OUTDATED: the store grew during the rebalance. */
+    uint64_t rebalance_due_ms;
+    unsigned retry_ms; /* The delay after the last failed rebalance, or 0. */
+};
+
+static struct part *part_at(const struct supervisor *supervisor, size_t position)
+{
+    return &supervisor->parts->list[position];
+}
+
+/* --- Starting --- */
+
+/* Waits until a part listens. There is no deadline, because a master may need minutes to open a
+ * large index, and a part that cannot start exits. */
+static bool await_port(struct supervisor *supervisor, unsigned port)
+{
+    while (!network_accepts(supervisor->machine->listen, port))
+        if (!parts_wait(supervisor->parts, START_POLL_MS))
+            return false;
+    return true;
+}
+
+static bool start_volumes(struct supervisor *supervisor)
+{
+    const struct machine *machine = supervisor->machine;
+    const struct membership *members = machine->members;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        struct part *part = part_at(supervisor, PART_VOLUMES + i);
+        if (!directories_uses(&members->disks[i]))
+            continue;
+        programs_volume(machine, &members->disks[i], &part->child);
+        if (!parts_start(part))
+            return false;
+    }
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (directories_uses(disk) && !await_port(supervisor, addresses_port(machine, disk)))
+            return false;
+        (void)snprintf(part_at(supervisor, PART_VOLUMES + i)->needs, FILE_PATH_SIZE,
+                       "%s/" VOLUME_EVIDENCE, disk->path);
+    }
+    return true;
+}
+
+static bool rebuild_index(struct supervisor *supervisor)
+{
+    struct machine *machine = supervisor->machine;
+    struct child *job = &part_at(supervisor, PART_JOB)->child;
+    output_note("Rebuilding the index from the objects on the remaining disks.");
+    programs_rebuild(machine, job);
+    if (!child_start(job))
+        return false;
+    while (job->pid)
+        if (!parts_wait(supervisor->parts, CHECK_MS))
+            return false;
+    /* A rebuild that could not read some files exits with 1, although it has made the index. */
+    if (faccessat(directories_home(machine)->fd, INDEX_EVIDENCE, F_OK, 0)) {
+        output_error("the index could not be rebuilt. All other disks must be available, so start "
+                     "the store's other machines, and run the command again. To give up a disk of "
+                     "another machine, add '--forget HOST:PORT'");
+        return false;
+    }
+    machine->members->needs_rebuild = false;
+    directories_save(machine);
+    return true;
+}
+
+static bool start_master(struct supervisor *supervisor)
+{
+    const struct machine *machine = supervisor->machine;
+    struct part *master = part_at(supervisor, PART_MASTER);
+    programs_master(machine, &master->child);
+    supervisor->master_replicas = machine->members->replicas;
+    if (!parts_start(master) || !await_port(supervisor, machine->port))
+        return false;
+    (void)snprintf(master->needs, sizeof master->needs, "%s/" INDEX_EVIDENCE,
+                   directories_home(machine)->path);
+    return true;
+}
+
+static bool start_servers(struct supervisor *supervisor)
+{
+    const struct machine *machine = supervisor->machine;
+    struct part *console = part_at(supervisor, PART_CONSOLE);
+    if (!start_volumes(supervisor))
+        return false;
+    if (machine->members->joined)
+        return true;
+    if ((machine->members->needs_rebuild && !rebuild_index(supervisor)) ||
+        !start_master(supervisor))
+        return false;
+    if (!machine->options->console_port)
+        return true;
+    programs_console(machine, &console->child);
+    return parts_start(console) && await_port(supervisor, machine->options->console_port);
+}
+
+/* --- Following the store --- */
+
+static struct observation check_store(struct supervisor *supervisor)
+{
+    struct machine *machine = supervisor->machine;
+    struct part *master = part_at(supervisor, PART_MASTER);
+    struct observation seen = monitor_check(machine);
+    security_refresh(machine);
+    if (seen.has_grown) {
+        supervisor->rebalance_due_ms = loop_now_ms() + SETTLE_MS;
+        supervisor->retry_ms = 0;
+        supervisor->job = supervisor->job == IDLE ? IDLE : OUTDATED;
+    }
+    if (machine->members->joined || supervisor->master_replicas == machine->members->replicas)
+        return seen;
+    supervisor->master_replicas = machine->members->replicas;
+    supervisor->requested_repair = false;
+    say("The store now has %zu disks, so the master restarts to keep %u replicas.\n", seen.usable,
+        supervisor->master_replicas);
+    (void)!output_flush();
+    programs_master(machine, &master->child);
+    parts_restart(master);
+    return (struct observation){.responded = false};
+}
+
+/* Returns whether the master has the number of replicas that it will keep. A machine that joins
+ * waits for this, so that the master does not restart just after the banner. */
+static bool has_final_replicas(struct machine *machine, const struct json *status, size_t disks)
+{
+    struct membership *members = machine->members;
+    int64_t replicas = json_int(json_member(status, "replicas"), 0);
+    if (members->joined && replicas >= 1 && replicas <= PLACEMENT_BEST_MAX)
+        members->replicas = (unsigned)replicas;
+    return !members->joined || members->fixed_replicas || replicas >= AUTOMATIC_REPLICAS_MAX ||
+           replicas >= (int64_t)disks;
+}
+
+static bool await_store(struct supervisor *supervisor)
+{
+    struct machine *machine = supervisor->machine;
+    uint64_t until_ms = loop_now_ms() + READY_MS;
+    for (;;) {
+        struct observation seen = check_store(supervisor);
+        struct json *status = master_client_get(machine, "/admin/status");
+        bool done = (seen.disks_up && json_bool(json_member(status, "ready"), false) &&
+                     has_final_replicas(machine, status, seen.usable)) ||
+                    loop_now_ms() >= until_ms;
+        if (done)
+            banner_print(machine, status, seen.disks_up);
+        json_free(status);
+        if (done)
+            return true;
+        if (!parts_wait(supervisor->parts, START_POLL_MS))
+            return false;
+    }
+}
+
+/* A rebalance fails if a volume goes down or is full, and is then repeated later. */
+static void finish_rebalance(struct supervisor *supervisor, const struct child *job)
+{
+    bool outdated = supervisor->job == OUTDATED;
+    supervisor->job = IDLE;
+    if (outdated)
+        return;
+    if (child_exited_with(job, EXIT_OK)) {
+        supervisor->machine->members->needs_rebalance = false;
+        directories_save(supervisor->machine);
+        return;
+    }
+    supervisor->retry_ms = supervisor->retry_ms ? 2 * supervisor->retry_ms : RETRY_MIN_MS;
+    if (supervisor->retry_ms > RETRY_MAX_MS)
+        supervisor->retry_ms = RETRY_MAX_MS;
+    supervisor->rebalance_due_ms = loop_now_ms() + supervisor->retry_ms;
+    output_error("[rebalance] %s; running it again in %u min", child_describe_exit(job),
+                 supervisor->retry_ms / RETRY_MIN_MS);
+}
+
+/* The repair adds the replicas that existing objects now lack, and the rebalance moves each disk's
+ * share to it. */
+static void spread_objects(struct supervisor *supervisor, const struct observation *seen)
+{
+    struct machine *machine = supervisor->machine;
+    struct child *job = &part_at(supervisor, PART_JOB)->child;
+    if (supervisor->job != IDLE && !job->pid)
+        finish_rebalance(supervisor, job);
+    if (!machine->members->needs_rebalance || !seen->responded ||
+        part_at(supervisor, PART_MASTER)->restarting)
+        return;
+    if (!supervisor->requested_repair)
+        supervisor->requested_repair = master_client_post(machine, "/admin/repair", NULL);
+    if (supervisor->job != IDLE || !machine->options->rebalance || !seen->all_up ||
+        loop_now_ms() < supervisor->rebalance_due_ms)
+        return;
+    programs_rebalance(machine, job);
+    if (child_start(job))
+        supervisor->job = REBALANCING;
+    else
+        supervisor->rebalance_due_ms = loop_now_ms() + RETRY_MIN_MS;
+}
+
+/* Returns true if the store has been given credentials. */
+static bool keep_running(struct supervisor *supervisor)
+{
+    uint64_t check_ms = 0, renew_ms = loop_now_ms() + RENEW_MS;
+    supervisor->parts->have_started = true;
+    notify_manager("READY=1");
+    while (parts_wait(supervisor->parts, POLL_MS)) {
+        if (security_is_requested(supervisor->machine))
+            return true;
+        if (loop_now_ms() >= renew_ms) {
+            security_renew(supervisor->machine);
+            renew_ms = loop_now_ms() + RENEW_MS;
+        }
+        if (loop_now_ms() >= check_ms) {
+            struct observation seen = check_store(supervisor);
+            spread_objects(supervisor, &seen);
+            check_ms = loop_now_ms() + CHECK_MS;
+        }
+    }
+    notify_manager("STOPPING=1");
+    return false;
+}
+
+static enum supervisor_end explain_failure(const struct parts *parts)
+{
+    const struct child *failed = parts->failed;
+    if (!failed)
+        return SUPERVISOR_FAILED;
+    bool is_volume = failed >= &parts->list[PART_VOLUMES].child;
+    bool refused = child_exited_with(failed, EXIT_TROUBLE);
+    output_error("the store cannot start, because [%s] %s; its messages are above%s", failed->label,
+                 child_describe_exit(failed),
+                 is_volume && !refused ? ". If that disk has failed, name it in --without" : "");
+    return refused ? SUPERVISOR_REFUSED : SUPERVISOR_FAILED;
+}
+
+enum supervisor_end supervisor_run(struct machine *machine)
+{
+    struct supervisor supervisor = {.machine = machine, .parts = parts_new()};
+    if (!supervisor.parts)
+        return SUPERVISOR_FAILED;
+    bool started = start_servers(&supervisor) && await_store(&supervisor);
+    bool again = started && keep_running(&supervisor);
+    parts_stop(supervisor.parts);
+    enum supervisor_end end = supervisor.parts->stops ? SUPERVISOR_STOPPED
+                              : again                 ? SUPERVISOR_AGAIN
+                                                      : explain_failure(supervisor.parts);
+    parts_free(supervisor.parts);
+    return end;
+}

@@ -1,0 +1,18 @@
+/* Runs this machine's programs until a signal stops them. */
+#ifndef LARDER_TOOLS_SUPERVISOR_H
+#define LARDER_TOOLS_SUPERVISOR_H
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+enum supervisor_end {
+    SUPERVISOR_STOPPED, /* SIGINT or SIGTERM arrived. */
+    SUPERVISOR_FAILED,  /* The store could not start, and the reason was printed. */
+    SUPERVISOR_REFUSED, /* The same, because a program rejected its options or files. */
+    SUPERVISOR_AGAIN    /* The store has just been given credentials, and must start again. */
+};
+
+/* All programs have exited when this function returns. */
+enum supervisor_end supervisor_run(struct machine *machine) MUST_CHECK;
+
+#endif

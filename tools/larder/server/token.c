@@ -1,0 +1,101 @@
+/* Converts the join token to and from JSON. */
+#include "tools/larder/server/token.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+
+#include "common/base/file_advice.h"
+#include "common/base/json.h"
+#include "common/base/text.h"
+#include "common/format/address.h"
+#include "tools/larder/terminal/output.h"
+
+enum { FORMAT = 1 };
+
+static const char not_a_token[] =
+    "it is not a complete token. Copy the file DIR/security/token from the first machine";
+
+/* The secret is in base64, because its file may be binary. */
+static bool read_secret(struct buf *secret, const char *text)
+{
+    size_t len = strlen(text);
+    char *bytes = len ? buf_extend(secret, len) : NULL;
+    long decoded = bytes ? base64_decode(bytes, len, text, len) : -1;
+    buf_truncate(secret, decoded > 0 ? (size_t)decoded : 0);
+    return decoded > 0;
+}
+
+static bool read_members(struct token *token, const struct json *json)
+{
+    const char *store = string_member(json, "store"), *master = string_member(json, "master");
+    int64_t replicas = json_int(json_member(json, "replicas"), 0);
+    if (strlen(store) != IDENTITY_SIZE || strspn(store, "0123456789abcdef") != IDENTITY_SIZE ||
+        replicas < 1 || replicas > PLACEMENT_BEST_MAX)
+        return false;
+    memcpy(token->store, store, sizeof token->store);
+    token->replicas = (unsigned)replicas;
+    token->fixed_replicas = json_bool(json_member(json, "fixed_replicas"), false);
+    token->tls = json_bool(json_member(json, "tls"), false);
+    buf_adds(&token->ca, string_member(json, "ca"));
+    buf_adds(&token->ca_key, string_member(json, "ca_key"));
+    return !address_volume_name(master, strlen(master), token->master) &&
+           read_secret(&token->secret, string_member(json, "secret")) &&
+           member_volumes_parse(&token->volumes, json_member(json, "volumes")) &&
+           buf_ok(&token->ca) && buf_ok(&token->ca_key);
+}
+
+const char *token_parse(struct token *token, const char *text, size_t len)
+{
+    struct buf decoded = BUF_INIT;
+    struct json *json =
+        text_decode(&decoded, text, len) ? json_parse(buf_text(&decoded), decoded.len, NULL) : NULL;
+    int64_t format = json_int(json_member(json, "larder_token"), 0);
+    const char *why = NULL;
+    if (format > FORMAT)
+        why = "a newer release of larder made it. Upgrade larder on this machine";
+    else if (format != FORMAT || !read_members(token, json))
+        why = not_a_token;
+    json_free(json);
+    buf_free(&decoded);
+    return why;
+}
+
+bool token_read(struct token *token, const char *path)
+{
+    struct buf text = BUF_INIT;
+    enum status st = durable_read(AT_FDCWD, path, &text);
+    const char *why = st == ST_CORRUPT ? not_a_token
+                      : st             ? file_advice_unreadable(path, errno)
+                                       : token_parse(token, buf_text(&text), text.len);
+    if (why)
+        output_file_error("cannot use the token", path, why);
+    buf_free(&text);
+    return !why;
+}
+
+void token_format(const struct token *token, struct buf *out)
+{
+    buf_addf(out,
+             "{\"larder_token\":%d,\"store\":\"%s\",\"master\":\"%s\",\"tls\":%s,\n"
+             "\"replicas\":%u,\"fixed_replicas\":%s,\n\"volumes\":",
+             FORMAT, token->store, token->master, token->tls ? "true" : "false", token->replicas,
+             token->fixed_replicas ? "true" : "false");
+    member_volumes_format(&token->volumes, out);
+    buf_adds(out, ",\n\"secret\":\"");
+    base64_add(out, buf_text(&token->secret), token->secret.len);
+    buf_adds(out, "\",\n\"ca\":");
+    json_add_string(out, buf_text(&token->ca), token->ca.len);
+    buf_adds(out, ",\n\"ca_key\":");
+    json_add_string(out, buf_text(&token->ca_key), token->ca_key.len);
+    buf_adds(out, "}\n");
+}
+
+void token_free(struct token *token)
+{
+    buf_free(&token->secret);
+    buf_free(&token->ca);
+    buf_free(&token->ca_key);
+    member_volumes_free(&token->volumes);
+    memset(token, 0, sizeof *token);
+}
