@@ -183,20 +183,7 @@ start_etcds()
     fail "etcd does not start"
 }
 
-if [ -n "$masters" ]; then
-    tools/deps.sh masters || exit 1
-else
-    tools/deps.sh build || exit 1
-fi
-echo "Building…"
-build_log=$(mktemp) || exit 1
-if ! make -j"$(nproc)" >"$build_log" 2>&1; then
-    cat "$build_log" >&2
-    rm -f "$build_log"
-    echo "demo.sh: the build failed" >&2
-    exit 1
-fi
-rm -f "$build_log"
+tools/build.sh ${masters:+masters} || exit 1
 
 dir=$(mktemp -d "${TMPDIR:-/tmp}/larder-demo.XXXXXX") || exit 1
 volumes=
