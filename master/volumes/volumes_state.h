@@ -37,20 +37,20 @@ struct volume {
     uint64_t machine;
     enum volume_state state;
     enum volume_kind kind;
-    bool lost;                 /* The volume has been down for longer than --down-after. */
     uint64_t down_since_ms;    /* When the volume went down (loop_now_ms()), or 0. */
     uint64_t up_since_ms;      /* When the volume came up (loop_now_ms()), or 0 if it is not up. */
     uint64_t check_started_ms; /* When the check in progress started (loop_now_ms()), or 0. */
-    unsigned missed_checks;    /* The number of consecutive checks without a response. */
     uint64_t errors;           /* The number of failed requests and checks since startup. */
     uint64_t free, total;      /* The free and total space in bytes. */
     uint64_t scrub_objects, scrub_bytes;
-    bool waits;      /* The volume must not be written to yet. */
-    unsigned claims; /* The number of disks that are about to be claimed. */
-    bool recent;     /* This WebDAV volume was just claimed, so garbage must not be removed yet. */
+    unsigned missed_checks;   /* The number of consecutive checks without a response. */
+    unsigned claims;          /* The number of disks that are about to be claimed. */
     uint64_t claims_since_ms; /* When `claims` last changed (loop_now_ms()). */
-    bool refused;             /* This store must not use the server, regardless of its identity. */
-    char why[VOLUMES_WHY];    /* The problem with the volume, for operators, or "". */
+    bool lost;                /* The volume has been down for longer than --down-after. */
+    bool waits;               /* The volume must not be written to yet. */
+    bool recent;  /* This WebDAV volume was just claimed, so garbage must not be removed yet. */
+    bool refused; /* This store must not use the server, regardless of its identity. */
+    char why[VOLUMES_WHY]; /* The problem with the volume, for operators, or "". */
     struct subvolume_report *subvolumes;
     size_t subvolume_count;
     uint64_t marks[VOLUME_DISKS];            /* The disks' last reported marks; see disks.h. */

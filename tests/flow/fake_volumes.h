@@ -4,6 +4,7 @@
 #define LARDER_TESTS_FLOW_FAKE_VOLUMES_H
 
 #include "common/base/buf.h"
+#include "master/volumes/redundancy.h"
 #include "master/volumes/volumes.h"
 #include "tests/flow/fake_base.h"
 
@@ -121,6 +122,31 @@ bool volumes_can_spread(struct volumes *volumes UNUSED, const struct key *key UN
                         const char *const *places UNUSED, size_t count UNUSED, size_t wanted UNUSED)
 {
     return false;
+}
+
+bool volumes_lack_zones(struct volumes *volumes UNUSED, const char *const *places UNUSED,
+                        size_t count UNUSED, size_t wanted UNUSED)
+{
+    return false;
+}
+
+/* Every volume has a disk of its own. */
+struct redundancy redundancy_of_places(struct volumes *volumes UNUSED,
+                                       const char *const *places UNUSED, size_t count UNUSED,
+                                       uint64_t chosen)
+{
+    unsigned replicas = (unsigned)__builtin_popcountll(chosen);
+    return (struct redundancy){.volumes = replicas, .disks = replicas, .zones = replicas > 0};
+}
+
+struct redundancy redundancy_min(struct redundancy a, struct redundancy b)
+{
+    return a.volumes < b.volumes ? a : b;
+}
+
+uint64_t redundancy_stamp(struct volumes *volumes UNUSED)
+{
+    return 0;
 }
 
 uint64_t volumes_reach_stamp(struct volumes *volumes UNUSED)
