@@ -99,7 +99,7 @@ class BrowserTest(ClusterTest):
         b.choose(volumes[0].address)
         b.tab_to("Drain")
         self.put("/first")
-        b.shows("Your data is safe")
+        b.shows("a failed disk can lose data")
         b.press(ENTER)
         b.shows("No keys are left")
         b.choose("Stop draining")

@@ -105,12 +105,14 @@ static void add_survival(struct buf *out, const struct json *survives)
 }
 
 /* Starts the page with the health summary. The heading says "Your data is safe" only if all keys
- * have been counted and have more than one replica. */
+ * have been counted and have more than one replica, and no single disk is known to hold all the
+ * replicas of a key. */
 static void add_health(struct page *page, const struct json *status)
 {
     struct buf *out = &page->out;
     const struct json *problems = json_member(status, "problems");
     const struct json *census = json_member(status, "census");
+    const struct json *survives = json_member(status, "survives");
     const char *refuses = survey_text(json_item(problems, 0), "refuses");
     uint64_t replicas = json_unsigned(status, "replicas");
     char title[80];
@@ -122,8 +124,10 @@ static void add_health(struct page *page, const struct json *status)
         begin_health(page, "bad", title);
     } else if (replicas == 1) {
         begin_health(page, "care", "The store works, with one replica of each object");
-        html(out, "<p>A failed disk loses data. To keep more replicas, add volumes and start the "
-                  "master with <code>--replicas 3</code>.</p>");
+        html(out,
+             "<p>A failed disk loses data. To keep more replicas, start <code>larder server</code> "
+             "with another directory on a different disk. If you run <code>larder-master</code> "
+             "yourself, add volumes and start it with <code>--replicas 3</code>.</p>");
     } else if (!flag(census, "whole") || json_unsigned(json_member(status, "repair"), "queue")) {
         begin_health(page, "busy", "The store works");
         html(out, "<p>Replicas are being $t.</p>",
@@ -133,6 +137,12 @@ static void add_health(struct page *page, const struct json *status)
         html(out,
              "<p>Store your first object with <code>larder put KEY FILE</code>. "
              "It will have $n replicas.</p>",
+             replicas);
+    } else if (json_int(json_member(survives, "disks"), -1) == 0) {
+        begin_health(page, "care", "The store works, but a failed disk can lose data");
+        html(out,
+             "<p>Every object has $n available replicas, but they are not always on different "
+             "disks. Give each directory or volume a disk of its own.</p>",
              replicas);
     } else {
         begin_health(page, "good", "Your data is safe");
@@ -144,7 +154,7 @@ static void add_health(struct page *page, const struct json *status)
         html(out, *advice ? "<p><b>$s.</b><br>$s.</p>" : "<p><b>$s.</b></p>",
              survey_text(json_item(problems, i), "problem"), advice);
     }
-    add_survival(out, json_member(status, "survives"));
+    add_survival(out, survives);
     html(out, "</section>\n");
 }
 
