@@ -29,6 +29,7 @@
 
 #include "common/base/log.h"
 #include "common/format/key.h"
+#include "common/format/scheme.h"
 
 enum {
     /* The limit keeps one client's pipelined requests from delaying other connections. */
@@ -345,7 +346,7 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
         log_event(LOG_DEBUG, "http", "request=%s peer=%s refused=\"%s\"", req->id, conn->peer,
                   status_text(st));
         req->body = HTTP_BODY_BROKEN;
-        bool plain = !conn->tls && http_server_uses_tls(server) && !http_conn_is_embedded(conn);
+        bool plain = !conn->tls && url_scheme_is_tls() && !http_conn_is_embedded(conn);
         if (plain)
             http_reply_header(req, HTTP_TLS_HEADER, "required");
         const char *why = st == ST_BAD_REQUEST ? http_malformed_why(&req->head) : NULL;
@@ -516,7 +517,7 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
     struct http_conn *conn = calloc(1, sizeof *conn);
     if (!conn)
         return false;
-    if (http_server_uses_tls(server) && !(conn->tls = http_tls_accept(socket))) {
+    if (url_scheme_is_tls() && !(conn->tls = http_tls_accept(socket))) {
         free(conn);
         return false;
     }

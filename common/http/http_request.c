@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/format/key.h"
+#include "common/format/scheme.h"
 #include "common/http/http_conn.h"
 
 /* At most this much of an unread body is discarded in order to keep the connection open. */
@@ -70,8 +71,7 @@ bool http_request_is_private(const struct http_request *req)
     for (size_t i = 0; i < sizeof loopback / sizeof *loopback; i++)
         if (strncmp(req->conn->peer, loopback[i], strlen(loopback[i])) == 0)
             return true;
-    /* A TLS server passes no unencrypted request to a handler. */
-    return http_server_uses_tls(req->conn->server);
+    return url_scheme_is_tls(); /* A TLS server passes no unencrypted request to a handler. */
 }
 
 struct loop *http_request_loop(const struct http_request *req)

@@ -173,7 +173,7 @@ static void admit(struct http_server *server, int socket, const struct sockaddr_
     }
     server->stats.refused++;
     /* The 503 is sent only if that needs no waiting and no TLS handshake. */
-    if (!http_server_uses_tls(server))
+    if (!url_scheme_is_tls())
         (void)send(socket, busy, sizeof busy - 1, MSG_NOSIGNAL | MSG_DONTWAIT);
     (void)close(socket);
 }
@@ -268,12 +268,6 @@ enum status http_server_start(struct http_server **started,
     loop_timer_set(server->sweep, server->sweep_ms);
     *started = server;
     return ST_OK;
-}
-
-bool http_server_uses_tls(const struct http_server *server)
-{
-    enum http_server_tls tls = server->options.tls;
-    return tls == HTTP_TLS_AS_SCHEME ? url_scheme_is_tls() : tls == HTTP_TLS_ON;
 }
 
 uint16_t http_server_port(const struct http_server *server)

@@ -3,7 +3,7 @@
  * Handlers use http_request.h. Everything runs on the loop's thread.
  *
  * The process must ignore SIGPIPE, because sendfile() can raise it. If the process has a
- * certificate (http_tls.h), its servers require TLS by default.
+ * certificate (http_tls.h), all of its servers require TLS.
  *
  * larder-design(7), 'HTTP', explains why the server does not use evhttp. It does not use
  * bufferevents either. In libevent 2.1, they read 4 KiB at a time, call FIONREAD before each read,
@@ -29,16 +29,11 @@ struct http_server;
  */
 typedef void (*http_handler)(struct http_request *req, void *arg);
 
-/* Whether a server requires TLS. The servers of a store follow url_scheme(). The console does not,
- * because that is the scheme of its requests to the store. */
-enum http_server_tls { HTTP_TLS_AS_SCHEME, HTTP_TLS_ON, HTTP_TLS_OFF };
-
 struct http_server_options {
     struct loop *loop;
     const char *listen; /* An IPv4 or IPv6 address, or a host name. */
     uint16_t port;      /* 0 means any free port. */
     bool exclusive;     /* Fail if the port is in use. Set it for the first of several servers. */
-    enum http_server_tls tls;
     http_handler handler;
     /* Called just before each response starts, unless the client is gone. It can add headers that
      * every response needs. It may be NULL. */
@@ -77,7 +72,6 @@ enum status http_server_start(struct http_server **started,
                               const struct http_server_options *options) MUST_CHECK;
 /* Returns the port on which the server listens, even if port 0 was requested. */
 uint16_t http_server_port(const struct http_server *server);
-bool http_server_uses_tls(const struct http_server *server);
 /* Returns the live counters, which any thread may read. */
 const struct http_server_stats *http_server_stats(const struct http_server *server);
 /* Adds the counters of one server to `sum`. */

@@ -132,15 +132,32 @@ class BrowserEditTest(ClusterTest):
         self.sign_in("dropper", "d", "inbox/")
         self.click("#prefixes a")
         b.shows("may not list")
-        self.pick(self.write("large", "x" * 8_000_000))
+        content = "".join(map(str, range(1_300_000)))
+        self.pick(self.write("large", content))
         self.click("dialog [value=replace]")
         b.shows("1 uploaded")
-        self.assertEqual(len(self.stored("/inbox/large").body), 8_000_000)
+        self.assertTrue(self.stored("/inbox/large").body == content.encode())
         self.console.stop()
         self.console.start()
         self.pick(self.write("late", "x"))
         b.shows("1 failed")
         b.shows("no longer signed in")
+
+    def test_a_canceled_upload_stores_nothing(self):
+        b = self.browser
+        self.sign_in("team", "s&cr+t%é", "team/")
+        self.click("#prefixes a")
+        self.element("#upload")
+        # Cancel is pressed when the script takes the third piece of the file.
+        b.value("""void (File.prototype.slice = function (start, end) {
+            if (start === 2 << 20) document.querySelector('#uploads button').click();
+            return Blob.prototype.slice.call(this, start, end); })""")
+        self.pick(self.write("canceled", "x" * 8_000_000))
+        b.shows("1 canceled")
+        self.expect(self.stored("/team/canceled"), 404)
+        poll("the key is free again", 30 * SLOW,
+             lambda: self.cluster.put("/team/canceled", "x", **ROOT).status == 201)
+        self.expect(self.cluster.delete("/team/canceled", **ROOT), 204)
 
     def test_a_large_folder_is_deleted_in_rounds(self):
         for i in range(1001):

@@ -6,6 +6,8 @@ import urllib.parse
 from harness import fetch
 from http11 import quote
 
+PIECE = 1 << 20
+
 
 def text_of(response):
     return html.unescape(re.sub(r"<[^>]*>", "", response.body.decode()))
@@ -28,9 +30,23 @@ class User:
         body = urllib.parse.urlencode({"token": self.token, **form}).encode()
         return fetch("POST", self.url + path, body, {**self.cookie, **(headers or {})})
 
-    def upload(self, key, body, query="", headers=None):
-        return fetch("PUT", f"{self.url}/upload?key={quote(key)}{query}", body,
+    def send(self, method, query, body, headers=None):
+        return fetch(method, f"{self.url}/upload?{query}", body,
                      {**self.cookie, "Larder-Token": self.token, **(headers or {})})
+
+    def begin_upload(self, key, size, query="", headers=None):
+        return self.send("POST", f"key={quote(key)}&size={size}{query}", b"", headers)
+
+    def send_piece(self, begun, offset, piece):
+        return self.send("PUT", f"id={begun.body.decode()}&offset={offset}", piece)
+
+    def upload(self, key, body, query="", headers=None):
+        """Sends `body` in pieces as the page's script does, and returns the last response."""
+        response = begun = self.begin_upload(key, len(body), query, headers)
+        for offset in range(0, len(body), PIECE):
+            if response.status == 202:
+                response = self.send_piece(begun, offset, body[offset:offset + PIECE])
+        return response
 
     def delete_folder(self, prefix):
         """Continues the deletion as the page's script does, and returns the last response."""

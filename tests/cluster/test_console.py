@@ -14,7 +14,7 @@ MIB = 1 << 20
 
 
 def request(path, host="localhost"):
-    return f"GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n".encode()
+    return f"GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n".encode()
 
 
 class PagesTest(ClusterTest):
@@ -26,6 +26,7 @@ class PagesTest(ClusterTest):
     def test_one_copy_is_not_called_safe(self):
         self.console.shows(self.cluster.volumes[0].address + " up")
         self.assertNotIn("is safe", self.console.text())
+        self.assertRegex(self.console.text(), "larder server with another directory.*--replicas 3")
         self.console.shows("Survives: no failure: there is only one replica.")
         self.expect(fetch("HEAD", self.console.url + "/"), 200)
 
@@ -96,6 +97,7 @@ class PagesTest(ClusterTest):
         done = self.cluster.larder("console", "--port", str(self.console.port))
         self.assertEqual(done.returncode, 1)
         self.assertIn(b"in use; choose another port with --port", done.stderr)
+        self.assertEqual(len(done.stderr.splitlines()), 1)
 
     def test_a_browser_is_opened_on_a_terminal_with_a_display(self):
         opener, opened = (pathlib.Path(self.cluster.path(name)) for name in ("xdg-open", "opened"))
@@ -123,7 +125,8 @@ class StoreTest(ClusterTest):
         console.shows("Store your first object")
         for i in range(5):
             self.expect(c.put(f"/k{i}", "x"), 201)
-        console.shows("Your data is safe")
+        console.shows("a failed disk can lose data")
+        self.assertNotIn("is safe", console.text())
         self.expect(console.post("/scrub"), 303)
         poll("a volume has read all", 30 * SLOW, lambda: c.admin("/admin/scrub", c.volumes[1])["values"] == 5)
         console.shows("Objects last checked")
@@ -145,6 +148,18 @@ class StoreTest(ClusterTest):
         console.shows("The master does not respond")
         c.start_master()
         console.shows("needs attention")
+
+    def test_replicas_on_separate_disks_are_called_safe(self):
+        own_disk = ["unshare", "-rm", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$0" && exec "$@"']
+        c = self.new_cluster(volumes=2, subvolumes=1, start=False)
+        if subprocess.run([*own_disk, c.volumes[0].dir, "true"], capture_output=True).returncode:
+            self.skipTest("this user cannot mount a file system")
+        c.volumes[0].argv[:0] = [*own_disk, c.volumes[0].dir]
+        for volume in c.volumes:
+            volume.start()
+        c.start_master()
+        self.expect(c.put("/k", "x"), 201)
+        self.enterContext(Console(c)).shows("Your data is safe")
 
     def test_a_frozen_master_holds_up_nothing_else(self):
         c = self.new_cluster(volumes=1)
@@ -177,7 +192,7 @@ class StoreTest(ClusterTest):
         if not SANITIZED:
             self.assertLess(console.peak_memory(), 40 * MIB)
         c.master.kill()
-        self.assertRaises(ConnectionResetError, rest, readers[2])
+        self.assertLess(len(rest(readers[2])), len(value))
         console.stop()
 
     def test_credentials_and_tls(self):

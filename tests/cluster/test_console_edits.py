@@ -4,7 +4,7 @@ import unittest
 
 from console import Console
 from console_user import User, text_of
-from harness import SANITIZED, SLOW, ClusterTest, Raw, fetch, poll
+from harness import SANITIZED, SLOW, ClusterTest, fetch, poll
 from masters import MastersTest, have_etcd
 from s3 import door_of, texts, with_door
 from shards import ShardsTest
@@ -22,10 +22,10 @@ class EditTest(ClusterTest):
     def buckets(self):
         return texts(door_of(self.cluster.master).get("/"), "Buckets/Bucket/Name")
 
-    def begin_upload(self, key, length):
-        head = (f"PUT /upload?key={key} HTTP/1.1\r\nHost: localhost\r\nLarder-Token: {self.user.token}\r\n"
-                f"Content-Length: {length}\r\n\r\n")
-        return self.enterContext(Raw(self.console.port, 60)).send(head.encode())
+    def upload_half(self, key):
+        begun = self.expect(self.user.begin_upload(key, 2 * MIB), 202)
+        self.expect(self.user.send_piece(begun, 0, bytes(MIB)), 202)
+        return begun
 
     def test_content_types_and_empty_files(self):
         for key, body, sent, stored in (("/t/a.bin", b"a", {"Content-Type": "image/png"}, "image/png"),
@@ -35,16 +35,15 @@ class EditTest(ClusterTest):
             self.assertEqual((response.body, response.headers["content-type"]), (body, stored))
 
     def test_replacing_needs_consent(self):
-        self.expect(self.user.get("/upload?key=/once"), 204)
         self.expect(self.user.upload("/once", b"old"), 201)
-        self.expect(self.user.get("/upload?key=/once"), 412)
+        self.expect(self.user.begin_upload("/once", 3), 412)
         self.expect(self.user.upload("/once", bytes(3 * MIB)), 412)
         self.assertEqual(self.cluster.get("/once").body, b"old")
         self.expect(self.user.upload("/once", b"new", "&replace"), 201)
         self.assertEqual(self.cluster.get("/once").body, b"new")
 
     def test_a_large_upload_is_streamed(self):
-        body = os.urandom(MIB) * 64
+        body = os.urandom(MIB + 1) * 64
         self.expect(self.user.upload("/large", body), 201)
         self.assertTrue(self.cluster.get("/large").body == body)
         self.assertIn("413", text_of(self.expect(self.user.upload("/larger", body * 2), 502)))
@@ -52,12 +51,31 @@ class EditTest(ClusterTest):
             self.assertLess(self.console.peak_memory(), 40 * MIB)
 
     def test_an_interrupted_upload_stores_nothing(self):
-        self.begin_upload("/cut", 4 * MIB).send(bytes(MIB)).close()
+        begun = self.upload_half("/cut")
+        self.expect(self.user.post("/cancel-upload", id=begun.body), 200)
+        self.expect(self.user.send_piece(begun, MIB, bytes(MIB)), 404)
         poll("the key is free again", 30 * SLOW, lambda: self.user.upload("/cut", b"x").status == 201)
-        self.begin_upload("/stalled", 4 * MIB).send(bytes(MIB))
+        self.upload_half("/stalled")
         self.expect(self.user.get("/keys"), 200)
         self.console.stop()
         self.expect(self.cluster.get("/stalled"), 404)
+
+    def test_only_the_next_piece_is_accepted(self):
+        begun = self.expect(self.user.begin_upload("/pieces", 4), 202)
+        self.expect(self.user.send_piece(begun, 0, b"ab"), 202)
+        for offset, piece in ((0, b"ab"), (3, b"d"), (2, b"cde"), (2, b""), ("x", b"cd")):
+            self.expect(self.user.send_piece(begun, offset, piece), 400)
+        self.expect(self.cluster.get("/pieces"), 404)
+        self.expect(self.user.send_piece(begun, 2, b"cd"), 201)
+        self.assertEqual(self.cluster.get("/pieces").body, b"abcd")
+        for size in ("", -1, 1 << 63):
+            self.expect(self.user.begin_upload("/sized", size), 400)
+
+    def test_the_number_of_uploads_is_limited(self):
+        begun = [self.user.begin_upload(f"/many/{i}", 1) for i in range(13)]
+        self.assertEqual([response.status for response in begun], [202] * 12 + [503])
+        for response in begun[:12]:
+            self.expect(self.user.send_piece(response, 0, b"x"), 201)
 
     def test_changes_need_the_token(self):
         self.expect(self.cluster.put("/guarded", "x"), 201)

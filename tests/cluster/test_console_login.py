@@ -1,4 +1,5 @@
 """`larder console --login`: sign-in, permissions, and the options for other machines."""
+import os
 import pathlib
 import shutil
 import ssl
@@ -132,7 +133,8 @@ class LoginTest(ClusterTest):
         with Console(self.cluster, "--login", "--tls-cert", cert, "--tls-key", key) as console:
             user = User(console, "root", "root-secret")
             self.assertIn("; Secure", user.sign_in.headers["set-cookie"])
-            self.expect(user.upload("/over-tls", bytes(1 << 20)), 201)
+            body = os.urandom(5_000_000)
+            self.expect(user.upload("/over-tls", body), 201)
             for new, old in zip(authority.issue(), (cert, key), strict=True):
                 shutil.copy(new, old)
             renewed = ssl.PEM_cert_to_DER_cert(pathlib.Path(cert).read_text())
@@ -141,7 +143,7 @@ class LoginTest(ClusterTest):
                 with Raw(console.port, tls=True) as connection:
                     return connection.sock.getpeercert(True) == renewed
             poll("the new certificate is served", 30 * SLOW, is_served, every=0.1)
-            self.assertEqual(user.get("/download?key=/over-tls").body, bytes(1 << 20))
+            self.assertTrue(user.get("/download?key=/over-tls").body == body)
 
     def test_unsafe_options_are_refused(self):
         for options, advice in ((["--listen", "0.0.0.0", "--no-tls"], b"add --login"),

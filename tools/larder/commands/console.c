@@ -116,12 +116,12 @@ static int serve(struct console *console, struct console_options *options, const
         .any_host = options->login && (options->tls == OPTION_OFF || !web_is_loopback(listen)),
         .handler = routes_respond,
         .arg = console};
-    errno = 0;
-    struct web *web = web_new(&settings);
+    struct buf why = BUF_INIT;
+    struct web *web = web_new(&settings, &why);
     if (!web) {
-        output_error(
-            "could not listen at %s:%u%s", listen, options->port,
-            errno == EADDRINUSE ? ": the address is in use; choose another port with --port" : "");
+        (void)address_format(url, sizeof url, listen, options->port);
+        output_error("could not listen at %s: %s", url, buf_text(&why));
+        buf_free(&why);
         return EXIT_FAILED;
     }
     console->port = web_port(web);
@@ -172,9 +172,10 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
         output_error("%s", conflict ? conflict : why);
         return EXIT_TROUBLE;
     }
-    if (!login_random_token(console.token) ||
+    if (!login_random_token(console.token) || !(console.uploads = uploads_new(UPLOAD_PAUSE_MS)) ||
         (options->login && !(console.logins = logins_new()))) {
         output_error("could not start the console: %s", strerror(errno));
+        uploads_free(console.uploads);
         return EXIT_FAILED;
     }
     /* The HTTP server may write to a connection that the browser has closed. */
@@ -187,6 +188,7 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
         result = serve(&console, options, listen);
         store_free(console.store);
     }
+    uploads_free(console.uploads);
     logins_free(console.logins);
     return result;
 }

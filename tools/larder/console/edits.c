@@ -64,30 +64,23 @@ static bool check_upload(struct visit *visit, struct permissions *may)
     return false;
 }
 
-void edit_check_upload(struct visit *visit)
-{
-    struct permissions may = {0};
-    if (check_upload(visit, &may))
-        visit->request->status = 204;
-    permissions_free(&may);
-}
-
 static size_t read_upload(void *arg, char *to, size_t max)
 {
-    long len = web_receive(arg, to, max);
+    long len = upload_read(arg, to, max);
     return len < 0 ? HTTP_READ_ABORT : (size_t)len;
 }
 
-/* Streams the request's body to the master. If the browser does not know the file's type, the
+/* Streams the upload to the master in one PUT. If the browser does not know the file's type, the
  * type is derived from the name, as in `larder put`. */
-static void put_object(struct visit *visit, const struct permissions *may)
+static void put_object(struct visit *visit, const struct permissions *may, struct upload *upload,
+                       uint64_t size)
 {
     struct web_request *request = visit->request;
     struct session *session = &visit->session;
     struct buf type_header = BUF_INIT;
     const char *headers[4] = {"Larder-Empty: 1"}, **next = headers + 1;
-    const char *type = http_head_header(request->head, "Content-Type");
-    if (!type || !*type)
+    const char *type = buf_text(&request->content_type);
+    if (!*type)
         type = media_type(visit->key);
     if (type) {
         buf_addf(&type_header, "Content-Type: %s", type);
@@ -98,10 +91,10 @@ static void put_object(struct visit *visit, const struct permissions *may)
     const struct http_call_spec spec = {.method = "PUT",
                                         .headers = headers,
                                         .has_body = true,
-                                        .body_length = request->upload_length,
-                                        .body = request->upload_length ? NULL : "",
-                                        .read = request->upload_length ? read_upload : NULL,
-                                        .arg = request,
+                                        .body_length = (int64_t)size,
+                                        .body = size ? NULL : "",
+                                        .read = size ? read_upload : NULL,
+                                        .arg = upload,
                                         .stall_ms = UPLOAD_STALL_MS};
     client_find_leader(session->client);
     if (buf_ok(&type_header) && store_send(session, &spec, visit->path.data))
@@ -113,23 +106,71 @@ static void put_object(struct visit *visit, const struct permissions *may)
     buf_free(&type_header);
 }
 
-void edit_upload(struct visit *visit)
+static bool read_number(const struct visit *visit, const char *name, uint64_t *number)
 {
-    struct permissions may = {0};
-    char rest[16 * 1024];
-    if (atomic_fetch_add(&visit->console->uploads, 1) < UPLOADS_MAX) {
-        if (check_upload(visit, &may))
-            put_object(visit, &may);
-        /* A browser reads the response only after it has sent the whole file. Without this loop, it
-         * would report a broken connection instead of the reason for a failure. */
-        while (web_receive(visit->request, rest, sizeof rest) > 0)
-            continue;
-    } else {
+    char digits[24];
+    return visit_parameter(visit, name, digits, sizeof digits) && decimal_parse(digits, number) &&
+           *number <= INT64_MAX;
+}
+
+/* Responds with the upload's ID, and then stores the pieces as other requests deliver them. The
+ * result becomes the response to the last of those requests. */
+static void run_upload(struct visit *visit, const struct permissions *may, uint64_t size)
+{
+    struct web_request *request = visit->request;
+    char id[SHA256_HEX + 1];
+    struct upload *upload =
+        login_random_token(id) ? upload_begin(visit->console->uploads, id, size) : NULL;
+    if (!upload) {
         visit_refuse(visit, 503, "Too many uploads",
                      "The console is busy with other uploads. Try again when one has ended.");
+        return;
     }
-    atomic_fetch_sub(&visit->console->uploads, 1);
+    if (size) {
+        request->status = 202;
+        request->type = "text/plain";
+        buf_adds(&request->body, id);
+        web_respond_early(request);
+    }
+    put_object(visit, may, upload, size);
+    upload_end(upload, request->status, &visit->page.out);
+}
+
+void edit_begin_upload(struct visit *visit)
+{
+    struct permissions may = {0};
+    uint64_t size;
+    if (!read_number(visit, "size", &size))
+        visit_refuse(visit, 400, "Nothing was uploaded", "The size of the file is invalid.");
+    else if (check_upload(visit, &may))
+        run_upload(visit, &may, size);
     permissions_free(&may);
+}
+
+void edit_continue_upload(struct visit *visit)
+{
+    struct web_request *request = visit->request;
+    char id[SHA256_HEX + 1];
+    uint64_t offset;
+    enum upload_outcome outcome = UPLOAD_MISPLACED;
+    if (visit_parameter(visit, "id", id, sizeof id) && read_number(visit, "offset", &offset))
+        outcome = uploads_feed(visit->console->uploads, id, offset, &request->content,
+                               &request->status, &visit->page.out);
+    if (outcome == UPLOAD_CONTINUES)
+        request->status = 202;
+    else if (outcome == UPLOAD_UNKNOWN)
+        visit_refuse(visit, 404, "The upload has ended",
+                     "The upload was canceled, or it paused for too long. Try again.");
+    else if (outcome == UPLOAD_MISPLACED)
+        visit_refuse(visit, 400, "Invalid piece",
+                     "This is not the next piece of the file. Upload the file again.");
+}
+
+void edit_cancel_upload(struct visit *visit)
+{
+    char id[SHA256_HEX + 1];
+    if (visit_parameter(visit, "id", id, sizeof id))
+        uploads_cancel(visit->console->uploads, id);
 }
 
 /* --- Deleting --- */
@@ -244,9 +285,7 @@ static bool delete_round(struct visit *visit, struct deletion *deletion)
 /* A large folder takes several requests. Each responds with a page that continues the deletion. */
 static bool delete_folder(struct visit *visit, struct deletion *deletion)
 {
-    char count[24];
-    if (!visit_parameter(visit, "deleted", count, sizeof count) ||
-        !decimal_parse(count, &deletion->objects))
+    if (!read_number(visit, "deleted", &deletion->objects))
         deletion->objects = 0;
     if (!delete_round(visit, deletion))
         return false;

@@ -4,12 +4,15 @@
 
 struct visit;
 
-/* GET /upload?key= responds with 204 if a PUT could create the key, and otherwise as that PUT
- * would. The browser asks first, so that it does not send a large file in vain. */
-void edit_check_upload(struct visit *visit);
-/* PUT /upload?key=[&replace] stores the body, and responds with 201. If the key exists, it responds
- * with 412 unless `replace` is given, or with 409 if the master does not overwrite. */
-void edit_upload(struct visit *visit);
+/* POST /upload?key=&size=[&replace] begins an upload, and responds with 202 and the upload's ID. If
+ * the key exists, it responds with 412 unless `replace` is given, or with 409 if the master does
+ * not overwrite. An empty object is stored at once, with the status 201. */
+void edit_begin_upload(struct visit *visit);
+/* PUT /upload?id=&offset= adds the next piece. It responds with 202 if more must follow, and with
+ * 201 when the object is stored. It can also fail in the same ways as the POST. */
+void edit_continue_upload(struct visit *visit);
+/* POST /cancel-upload aborts the upload `id`. */
+void edit_cancel_upload(struct visit *visit);
 /* GET /delete?key= and GET /delete?prefix= ask for confirmation. */
 void edit_confirm_delete(struct visit *visit);
 /* POST /delete deletes the object `key`, or the folder or bucket `prefix`. */

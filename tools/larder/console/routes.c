@@ -216,8 +216,9 @@ static void route(struct visit *visit)
                   {HTTP_GET, "/keys", show_keys},
                   {HTTP_GET, "/download", download},
                   {HTTP_GET, "/events", watch},
-                  {HTTP_GET, "/upload", edit_check_upload},
-                  {HTTP_PUT, "/upload", edit_upload},
+                  {HTTP_POST, "/upload", edit_begin_upload},
+                  {HTTP_PUT, "/upload", edit_continue_upload},
+                  {HTTP_POST, "/cancel-upload", edit_cancel_upload},
                   {HTTP_GET, "/delete", edit_confirm_delete},
                   {HTTP_POST, "/delete", edit_delete},
                   {HTTP_POST, "/create-bucket", edit_create_bucket}};
@@ -238,11 +239,10 @@ static void route(struct visit *visit)
 static bool has_token(const struct visit *visit)
 {
     char field[SHA256_HEX + 1];
-    const char *token = http_head_header(visit->request->head, "Larder-Token");
-    if (!token && visit_parameter(visit, "token", field, sizeof field))
+    const char *token = buf_text(&visit->request->token);
+    if (!*token && visit_parameter(visit, "token", field, sizeof field))
         token = field;
-    return token && strlen(token) == SHA256_HEX &&
-           crypto_equal(token, visit->page.token, SHA256_HEX);
+    return strlen(token) == SHA256_HEX && crypto_equal(token, visit->page.token, SHA256_HEX);
 }
 
 /* Checks who sends the request, and then routes it. */

@@ -31,8 +31,8 @@ static const char *find_cookie(const struct visit *visit)
 {
     char name[sizeof COOKIE_NAME + 8];
     (void)snprintf(name, sizeof name, COOKIE_NAME, visit->console->port);
-    const char *cookies = http_head_header(visit->request->head, "Cookie");
-    const char *found = cookies ? strstr(cookies, name) : NULL;
+    const char *cookies = buf_text(&visit->request->cookies);
+    const char *found = strstr(cookies, name);
     if (!found || strstr(found + 1, name))
         return NULL;
     found += strlen(name);

@@ -1,6 +1,7 @@
 // Uploads files into the folder that the Keys page shows, one at a time. The elements that this
 // script creates are outside <main>, because console.js replaces the contents of <main>.
 const target = () => document.getElementById("upload");
+const PIECE = 1024 * 1024; // The console accepts no larger request body.
 const queue = [];
 let panel;
 let batch; // The counts and choices of the uploads in progress, or undefined if there are none.
@@ -23,24 +24,46 @@ function showSummary() {
   panel.querySelector("button").textContent = queue.length ? "Cancel" : "Close";
 }
 
-// Sends one request to /upload. XMLHttpRequest is used because fetch() reports no upload progress.
-function send(method, item, replace) {
-  const request = batch.request = new XMLHttpRequest();
-  request.open(method, `/upload?key=${item.key}${replace ? "&replace" : ""}`);
-  request.setRequestHeader("Larder-Token", item.token);
-  if (method === "PUT") {
-    const bar = element("progress", {className: "busy", ariaLabel: "Progress", value: 0});
-    item.row.lastChild.replaceWith(bar);
-    request.upload.onprogress = event => { bar.value = event.total ? event.loaded / event.total : 0; };
+// Sends one request to /upload. The status of the result is 0 if there is no response.
+async function send(method, query, item, body) {
+  try {
+    const response = await fetch(`/upload?${query}`, {method, body, headers: {"Larder-Token": item.token}});
+    return {status: response.status, text: await response.text()};
+  } catch {
+    return {status: 0};
   }
-  request.send(method === "PUT" ? item.file : null);
-  return new Promise(resolve => { request.onloadend = () => resolve(request); });
+}
+
+// Tells the console that no more pieces will follow. This also works while the page is closing.
+function abandon() {
+  if (batch?.open) navigator.sendBeacon("/cancel-upload", new URLSearchParams(batch.open));
+}
+
+// Begins an upload, sends the file piece by piece, and returns the last response. Canceling takes
+// effect between pieces, so that a file that is reported as canceled has not been stored.
+async function transfer(item, replace) {
+  const {file, token} = item;
+  const bar = element("progress", {className: "busy", ariaLabel: "Progress", value: 0});
+  item.row.lastChild.replaceWith(bar);
+  const query = `key=${item.key}&size=${file.size}${replace ? "&replace" : ""}`;
+  let response = await send("POST", query, item, new Blob([], {type: file.type}));
+  if (response.status !== 202) return response;
+  const id = response.text;
+  batch.open = {id, token};
+  for (let offset = 0; response.status === 202 && !batch.canceled; offset += PIECE) {
+    bar.value = offset / file.size;
+    const piece = file.slice(offset, offset + PIECE);
+    response = await send("PUT", `id=${id}&offset=${offset}`, item, piece);
+  }
+  if (response.status !== 201) abandon();
+  batch.open = undefined;
+  return response;
 }
 
 function reason(response) {
   if (!response.status)
     return "The connection to the console was lost, or the file could not be read. Try again.";
-  const page = new DOMParser().parseFromString(response.responseText, "text/html");
+  const page = new DOMParser().parseFromString(response.text, "text/html");
   return page.querySelector("#verdict p, .problem")?.textContent ??
     (response.status === 401 ? "You are no longer signed in." : `HTTP status ${response.status}.`);
 }
@@ -66,11 +89,10 @@ async function mayReplace(item) {
 
 // Uploads one file, and returns the outcome, its tone and its description.
 async function upload(item) {
-  let response = await send("GET", item);
-  if (response.status === 204) response = await send("PUT", item);
+  let response = await transfer(item, false);
   if (response.status === 412) {
     if (!await mayReplace(item)) return ["skipped", "plain", "Skipped"];
-    response = await send("PUT", item, true);
+    response = await transfer(item, true);
   }
   if (response.status === 201) return ["uploaded", "good", "Uploaded"];
   if (batch.canceled) return ["canceled", "plain", "Canceled"];
@@ -96,7 +118,6 @@ async function work() {
 function cancelOrClose() {
   if (!batch) return panel.remove();
   batch.canceled = true;
-  batch.request?.abort();
 }
 
 // Queues [name, file] pairs. A name is relative to the folder, and a file is null if it is unreadable.
@@ -167,6 +188,7 @@ document.addEventListener("drop", async event => {
     else files.push([file.name, file]);
   enqueue(files, dataset);
 });
+addEventListener("pagehide", abandon);
 addEventListener("beforeunload", event => {
   if (batch) event.preventDefault();
 });

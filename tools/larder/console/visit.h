@@ -8,21 +8,23 @@
 #include "tools/larder/console/logins.h"
 #include "tools/larder/console/pages.h"
 #include "tools/larder/console/store.h"
+#include "tools/larder/console/uploads.h"
 #include "tools/larder/console/web.h"
 
 /* The state that all requests share. */
 struct console {
     struct store *store;
+    struct uploads *uploads;
     struct logins *logins;      /* NULL without --login. */
     unsigned port;              /* The port on which the console listens. */
     char token[SHA256_HEX + 1]; /* Without --login, the CSRF token that every change must have. */
     /* The numbers of requests in progress, for the kinds that can occupy a thread for long. */
-    atomic_uint downloads, watches, uploads, sign_ins;
+    atomic_uint downloads, watches, sign_ins;
 };
 
-/* These limits keep some threads free for pages. */
-enum { STREAMS_MAX = 24, UPLOADS_MAX = 12, SIGN_INS_MAX = 4 };
-_Static_assert(2 * STREAMS_MAX + UPLOADS_MAX + SIGN_INS_MAX + 16 <= WEB_THREADS,
+/* These limits keep some threads free for pages. An upload needs two threads. */
+enum { STREAMS_MAX = 24, SIGN_INS_MAX = 4 };
+_Static_assert(2 * STREAMS_MAX + 2 * UPLOADS_MAX + SIGN_INS_MAX + 16 <= WEB_THREADS,
                "threads for pages");
 
 struct visit {

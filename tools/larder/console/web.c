@@ -1,53 +1,40 @@
 /*
- * This file implements the console's HTTP server on top of common/http, because evhttp cannot
- * stream an upload. An exchange is one request and its response.
+ * This file runs the console's handlers for the requests that connections.c receives. An exchange
+ * is one request and its response.
  *
- * The HTTP server is used only on the event loop, while handlers run on a thread pool. To send or
- * receive a piece of a body, a handler posts a message to the loop and sleeps until the loop has
- * moved the piece. Thus only one piece per request is in memory, and the two threads never use a
- * piece at the same time.
+ * Connections are used only on the event loop, while handlers run on a thread pool. A handler posts
+ * each piece of its response to the loop, and sleeps until the piece is written or the connection
+ * closes. Thus only one piece per request is in memory, and the two threads never use a piece at
+ * the same time.
  */
 #include "tools/larder/console/web.h"
 
 #include <arpa/inet.h>
+#include <inttypes.h>
 #include <semaphore.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
 
 #include "common/base/loop.h"
 #include "common/base/pool.h"
 #include "common/format/address.h"
-#include "common/http/http_server.h"
+#include "tools/larder/console/connections.h"
 #include "tools/larder/terminal/interrupt.h"
 
-enum {
-    CONNECTIONS_MAX = 512,
-    FORM_MAX = 8192,
-    FORM_PAUSE_MS = 10 * 1000,
-    STREAM_PAUSE_MS = 120 * 1000,
-    SIGNAL_MS = 100
-};
+enum { EXCHANGES_MAX = CONNECTIONS_MAX / 2, FORM_MAX = 8192, SIGNAL_MS = 100 };
 
 struct exchange {
-    /* This must be first, because web_send() and web_receive() cast it to the exchange. */
+    /* This must be first, because the handler's calls cast it to the exchange. */
     struct web_request request;
     struct web *web;
-    struct http_request *req;
+    struct connection *connection; /* NULL after the response has ended. */
     struct pool_job job;
-    LIST_ENTRY(exchange) entry;
-    bool begun;     /* The response headers have been sent. */
-    int64_t sent;   /* The number of bytes of a streamed response so far. */
-    bool receiving; /* The body of a PUT is being read. */
-    bool received;  /* That body has ended, with `received_status`. */
-    enum status received_status;
-    /* The piece that the handler waits for. Only the event loop uses `waiting`. It sets `result`
-     * and posts `done` to wake the handler. */
-    enum { FOR_NOTHING, FOR_SENDING, FOR_RECEIVING } waiting;
-    const char *from;
-    char *to;
+    bool has_headers; /* The handler's headers have been added to the response. */
+    /* The piece being sent. The loop sets `sent` and posts `done` to wake the handler. */
+    const char *data;
     size_t len;
-    long result;
+    bool sent;
     sem_t done;
 };
 
@@ -56,128 +43,91 @@ struct web {
     struct loop *loop;
     struct loop_timer *timer;
     struct pool *pool;
-    struct http_server *server;
-    bool stopping;
-    unsigned handlers; /* The number of handlers that are queued or running. */
-    LIST_HEAD(, exchange) exchanges;
+    struct connections *connections;
+    unsigned exchanges; /* The number of handlers that are queued or running. */
 };
 
-/* --- Moving pieces between a handler and the event loop --- */
+/* --- Responses --- */
 
-static long wait_for_loop(struct exchange *exchange, void (*move)(void *arg))
+static void refuse(struct connection *connection, int status, const char *text)
 {
-    struct loop_message message = {.fn = move, .arg = exchange};
+    connection_add_header(connection, "Content-Type", "text/plain");
+    connection_end(connection, status, text, strlen(text));
+}
+
+/* `length` is the length of the body, or -1 if it is unknown. */
+static void add_headers(struct exchange *exchange, int64_t length)
+{
+    const struct web_request *request = &exchange->request;
+    struct connection *connection = exchange->connection;
+    char digits[24];
+    if (exchange->has_headers)
+        return;
+    exchange->has_headers = true;
+    (void)snprintf(digits, sizeof digits, "%" PRId64, length);
+    connection_add_header(connection, "Content-Length", length < 0 ? NULL : digits);
+    connection_add_header(connection, "Content-Type", request->type);
+    connection_add_header(connection, "Content-Disposition", request->disposition.data);
+    connection_add_header(connection, "Location", request->location.data);
+    connection_add_header(connection, "Set-Cookie", request->cookie.data);
+}
+
+static void end_response(struct exchange *exchange)
+{
+    const struct web_request *request = &exchange->request;
+    if (buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie)) {
+        add_headers(exchange, (int64_t)request->body.len);
+        connection_end(exchange->connection, request->status, buf_text(&request->body),
+                       request->body.len);
+    } else {
+        refuse(exchange->connection, 503, "The console is out of memory.\n");
+    }
+    exchange->connection = NULL;
+}
+
+static bool wait_for_loop(struct exchange *exchange, void (*step)(void *arg))
+{
+    struct loop_message message = {.fn = step, .arg = exchange};
     loop_post(exchange->web->loop, &message);
     while (sem_wait(&exchange->done))
         continue;
-    return exchange->result;
+    return exchange->sent;
 }
 
-static void wake_handler(struct exchange *exchange, long result)
-{
-    exchange->waiting = FOR_NOTHING;
-    exchange->result = result;
-    (void)sem_post(&exchange->done);
-}
-
-static void add_headers(struct exchange *exchange)
-{
-    const struct web_request *request = &exchange->request;
-    const char *const headers[][2] = {{"Content-Type", request->type},
-                                      {"Content-Disposition", request->disposition.data},
-                                      {"Location", request->location.data},
-                                      {"Set-Cookie", request->cookie.data}};
-    for (size_t i = 0; i < sizeof headers / sizeof *headers; i++)
-        if (headers[i][1])
-            http_reply_header(exchange->req, headers[i][0], headers[i][1]);
-}
-
-static void begin_stream(struct exchange *exchange)
-{
-    const struct web_request *request = &exchange->request;
-    exchange->begun = true;
-    add_headers(exchange);
-    if (request->length < 0)
-        http_reply_start(exchange->req, request->status);
-    else
-        http_reply_start_length(exchange->req, request->status, (uint64_t)request->length);
-}
-
-static void piece_sent(void *arg, bool alive)
+static void wake_handler(void *arg, bool sent)
 {
     struct exchange *exchange = arg;
-    if (exchange->waiting == FOR_SENDING)
-        wake_handler(exchange, alive ? 0 : -1);
+    exchange->sent = sent;
+    (void)sem_post(&exchange->done);
 }
 
 static void send_piece(void *arg)
 {
     struct exchange *exchange = arg;
-    int64_t length = exchange->request.length;
-    if (!exchange->begun)
-        begin_stream(exchange);
-    if (exchange->web->stopping || exchange->request.head->method == HTTP_HEAD ||
-        (length >= 0 && (int64_t)exchange->len > length - exchange->sent)) {
-        wake_handler(exchange, -1);
-        return;
-    }
-    exchange->waiting = FOR_SENDING;
-    exchange->sent += (int64_t)exchange->len;
-    http_reply_piece(exchange->req, exchange->from, exchange->len, piece_sent, exchange);
+    add_headers(exchange, exchange->request.length);
+    if (!connection_send(exchange->connection, exchange->request.status, exchange->data,
+                         exchange->len, wake_handler, exchange))
+        wake_handler(exchange, false);
 }
 
 bool web_send(struct web_request *request, const char *data, size_t len)
 {
     struct exchange *exchange = (struct exchange *)request;
-    exchange->from = data;
+    exchange->data = data;
     exchange->len = len;
-    return !len || wait_for_loop(exchange, send_piece) == 0;
+    return !len || wait_for_loop(exchange, send_piece);
 }
 
-static size_t upload_arrived(void *arg, const char *data, size_t len)
+static void end_early(void *arg)
 {
-    struct exchange *exchange = arg;
-    if (exchange->waiting != FOR_RECEIVING || !len)
-        return 0;
-    len = len < exchange->len ? len : exchange->len;
-    memcpy(exchange->to, data, len);
-    wake_handler(exchange, (long)len);
-    return len;
+    end_response(arg);
+    wake_handler(arg, true);
 }
 
-static void upload_ended(void *arg, enum status st)
+void web_respond_early(struct web_request *request)
 {
-    struct exchange *exchange = arg;
-    exchange->received = true;
-    exchange->received_status = st;
-    if (exchange->waiting == FOR_RECEIVING)
-        wake_handler(exchange, st ? -1 : 0);
-}
-
-static void receive_piece(void *arg)
-{
-    static const struct http_body_sink sink = {upload_arrived, upload_ended};
-    struct exchange *exchange = arg;
-    exchange->waiting = FOR_RECEIVING;
-    if (exchange->web->stopping) {
-        wake_handler(exchange, -1);
-    } else if (exchange->received) {
-        wake_handler(exchange, exchange->received_status ? -1 : 0);
-    } else if (exchange->receiving) {
-        http_request_resume_body(exchange->req);
-    } else {
-        exchange->receiving = true;
-        http_request_allow_pause(exchange->req, STREAM_PAUSE_MS);
-        http_request_read_body(exchange->req, &sink, exchange);
-    }
-}
-
-long web_receive(struct web_request *request, char *to, size_t max)
-{
-    struct exchange *exchange = (struct exchange *)request;
-    exchange->to = to;
-    exchange->len = max;
-    return wait_for_loop(exchange, receive_piece);
+    (void)wait_for_loop((struct exchange *)request, end_early);
+    buf_free(&request->body);
 }
 
 /* --- Running a handler --- */
@@ -185,9 +135,13 @@ long web_receive(struct web_request *request, char *to, size_t max)
 static void exchange_free(struct exchange *exchange)
 {
     struct web_request *request = &exchange->request;
-    LIST_REMOVE(exchange, entry);
+    exchange->web->exchanges--;
     buf_free(&request->path);
     buf_free(&request->form);
+    buf_free(&request->content);
+    buf_free(&request->cookies);
+    buf_free(&request->content_type);
+    buf_free(&request->token);
     buf_free(&request->location);
     buf_free(&request->disposition);
     buf_free(&request->cookie);
@@ -203,68 +157,15 @@ static void handle(void *arg)
     options->handler(options->arg, &exchange->request);
 }
 
-/* Ends the response. If a stream is shorter than its Content-Length, the connection is reset, so
- * that the browser does not keep a truncated download. */
 static void handled(void *arg)
 {
     struct exchange *exchange = arg;
-    const struct web_request *request = &exchange->request;
-    if (exchange->begun) {
-        http_reply_end(exchange->req, request->head->method == HTTP_HEAD || request->length < 0 ||
-                                          exchange->sent == request->length);
-    } else if (buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie)) {
-        add_headers(exchange);
-        http_reply(exchange->req, request->status, buf_text(&request->body), request->body.len);
-    } else {
-        http_reply_status(exchange->req, ST_NO_MEMORY, NULL);
-    }
-    exchange->web->handlers--;
+    if (exchange->connection)
+        end_response(exchange);
     exchange_free(exchange);
 }
 
-/* The queue is bounded by the number of connections. */
-static void start_handler(struct exchange *exchange)
-{
-    struct web *web = exchange->web;
-    if (web->stopping || !buf_ok(&exchange->request.path) || !buf_ok(&exchange->request.form)) {
-        http_reply_status(exchange->req, ST_BUSY, "The console cannot handle requests right now.");
-        exchange_free(exchange);
-        return;
-    }
-    web->handlers++;
-    pool_continue(web->pool, &exchange->job);
-}
-
-static void form_ended(void *arg, enum status st)
-{
-    struct exchange *exchange = arg;
-    if (st) {
-        http_reply_status(exchange->req, st, NULL);
-        exchange_free(exchange);
-    } else {
-        start_handler(exchange);
-    }
-}
-
-static size_t form_arrived(void *arg, const char *data, size_t len)
-{
-    struct exchange *exchange = arg;
-    if (exchange->request.form.len + len > FORM_MAX) {
-        http_reply_status(exchange->req, ST_TOO_LARGE, "The form is larger than 8 KiB.");
-        exchange_free(exchange);
-    } else {
-        buf_add(&exchange->request.form, data, len);
-    }
-    return len;
-}
-
 /* --- Accepting requests --- */
-
-static const char *header(const struct http_request *req, const char *name)
-{
-    const char *value = http_request_header(req, name);
-    return value ? value : "";
-}
 
 bool web_is_loopback(const char *host)
 {
@@ -282,9 +183,10 @@ bool web_is_loopback(const char *host)
 
 /* Returns whether the Origin header, if there is one, names this server. If the server does not use
  * TLS itself, a reverse proxy in front of it may. */
-static bool has_own_origin(const struct web *web, const struct http_request *req)
+static bool has_own_origin(const struct web *web, const struct connection *connection)
 {
-    const char *origin = header(req, "Origin"), *host = header(req, "Host");
+    const char *origin = connection_header(connection, "Origin"),
+               *host = connection_header(connection, "Host");
     if (strncmp(origin, "https://", 8) == 0)
         return (web->options.tls || web->options.any_host) && strcasecmp(origin + 8, host) == 0;
     return !*origin || (!web->options.tls && strncmp(origin, "http://", 7) == 0 &&
@@ -295,124 +197,125 @@ static bool has_own_origin(const struct web *web, const struct http_request *req
  * only link to "/". Another port of the same host counts as another site, because the store serves
  * its users' pages there. A host name other than loopback's could be a DNS rebinding attack. Its
  * port is ignored, because a tunnel may use a different one. */
-static bool is_foreign(const struct web *web, const struct http_request *req)
+static bool is_foreign(const struct web *web, const struct connection *connection)
 {
-    const struct http_head *head = http_request_head(req);
-    const char *site = header(req, "Sec-Fetch-Site");
-    if ((!web->options.any_host && !web_is_loopback(header(req, "Host"))) ||
-        !has_own_origin(web, req))
+    const char *site = connection_header(connection, "Sec-Fetch-Site");
+    if ((!web->options.any_host && !web_is_loopback(connection_header(connection, "Host"))) ||
+        !has_own_origin(web, connection))
         return true;
     if (!*site || strcmp(site, "none") == 0 || strcmp(site, "same-origin") == 0)
         return false;
-    return strcmp(header(req, "Sec-Fetch-Dest"), "document") != 0 || head->path_len != 1 ||
-           head->query_len;
+    return strcmp(connection_header(connection, "Sec-Fetch-Dest"), "document") != 0 ||
+           strcmp(connection_target(connection), "/") != 0;
 }
 
-static void begin_exchange(struct web *web, struct http_request *req, enum http_method method)
+/* Copies the request for the handler's thread. Returns false if memory runs out. */
+static bool copy_request(struct web_request *request, struct connection *connection)
 {
-    static const struct http_body_sink form = {form_arrived, form_ended};
-    const struct http_head *head = http_request_head(req);
-    struct exchange *exchange = malloc(sizeof *exchange);
+    const char *target = connection_target(connection);
+    const char *type = connection_header(connection, "Content-Type");
+    size_t path_len = strcspn(target, "?");
+    enum http_method method = connection_method(connection);
+    request->method = method == HTTP_HEAD ? HTTP_GET : method;
+    buf_add(&request->path, target, path_len);
+    buf_adds(&request->form, target[path_len] ? target + path_len + 1 : "");
+    buf_adds(&request->cookies, connection_header(connection, "Cookie"));
+    buf_add(&request->content_type, type, strcspn(type, "\r\n"));
+    buf_adds(&request->token, connection_header(connection, "Larder-Token"));
+    connection_take_body(connection, &request->content);
+    if (method == HTTP_POST && request->content.len <= FORM_MAX) {
+        buf_addc(&request->form, '&');
+        buf_add(&request->form, buf_text(&request->content), request->content.len);
+    }
+    return buf_ok(&request->path) && buf_ok(&request->form) && buf_ok(&request->cookies) &&
+           buf_ok(&request->content_type) && buf_ok(&request->token) && buf_ok(&request->content);
+}
+
+static void begin_exchange(struct web *web, struct connection *connection)
+{
+    struct exchange *exchange = web->exchanges < EXCHANGES_MAX ? malloc(sizeof *exchange) : NULL;
     if (!exchange) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
+        refuse(connection, 503, "The console has too many requests. Try again in a moment.\n");
         return;
     }
+    const char *origin = connection_header(connection, "Origin");
     *exchange = (struct exchange){
-        .request = {.head = head,
-                    .method = method,
-                    .upload_length = http_request_body_length(req),
-                    .secure = web->options.tls || !strncmp(header(req, "Origin"), "https://", 8),
+        .request = {.secure = web->options.tls || strncmp(origin, "https://", 8) == 0,
                     .status = 200,
                     .length = -1},
         .web = web,
-        .req = req,
+        .connection = connection,
         .job = {.run = handle, .done = handled, .arg = exchange, .loop = web->loop}};
     (void)sem_init(&exchange->done, 0, 0);
-    LIST_INSERT_HEAD(&web->exchanges, exchange, entry);
-    buf_add(&exchange->request.path, head->path, head->path_len);
-    buf_add(&exchange->request.form, head->query, head->query_len);
-    if (method == HTTP_POST) {
-        buf_addc(&exchange->request.form, '&');
-        http_request_read_body(req, &form, exchange);
+    web->exchanges++;
+    if (!copy_request(&exchange->request, connection)) {
+        refuse(connection, 503, "The console is out of memory.\n");
+        exchange_free(exchange);
+    } else if (exchange->request.method != HTTP_PUT && exchange->request.content.len > FORM_MAX) {
+        refuse(connection, 413, "The form is larger than 8 KiB.\n");
+        exchange_free(exchange);
     } else {
-        start_handler(exchange);
+        pool_continue(web->pool, &exchange->job);
     }
 }
 
-static void arrived(struct http_request *req, void *arg)
+static void arrived(void *arg, struct connection *connection)
 {
     struct web *web = arg;
-    enum http_method method = http_request_method(req);
-    method = method == HTTP_HEAD ? HTTP_GET : method;
-    http_reply_header(req, "Cache-Control", "no-store");
-    http_reply_header(req, "X-Content-Type-Options", "nosniff");
-    http_reply_header(req, "Cross-Origin-Resource-Policy", "same-origin");
-    http_reply_header(req, "Content-Security-Policy",
-                      "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
-                      "connect-src 'self'; form-action 'self'; base-uri 'none'; "
-                      "frame-ancestors 'none'");
-    if (is_foreign(web, req)) {
-        http_reply_status(req, ST_DENIED,
-                          "This request came from another site or used another host name. Open the "
-                          "address that 'larder console' printed. A reverse proxy needs --login "
-                          "--no-tls, and must pass on the Host header.");
-    } else if (method != HTTP_GET && method != HTTP_POST && method != HTTP_PUT) {
-        http_reply_header(req, "Allow", "GET, HEAD, POST, PUT");
-        http_reply_status(req, ST_METHOD, NULL);
-    } else {
-        begin_exchange(web, req, method);
-    }
+    connection_add_header(connection, "Cache-Control", "no-store");
+    connection_add_header(connection, "X-Content-Type-Options", "nosniff");
+    connection_add_header(connection, "Cross-Origin-Resource-Policy", "same-origin");
+    connection_add_header(
+        connection, "Content-Security-Policy",
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+        "connect-src 'self'; form-action 'self'; base-uri 'none'; "
+        "frame-ancestors 'none'");
+    if (is_foreign(web, connection))
+        refuse(connection, 403,
+               "This request came from another site or used another host name. Open the address "
+               "that 'larder console' printed. A reverse proxy needs --login --no-tls, and must "
+               "pass on the Host header.\n");
+    else
+        begin_exchange(web, connection);
 }
 
 /* --- The server --- */
 
-/* Polls for a signal. After one, it interrupts all streams, but keeps the loop running until the
+/* Polls for a signal. After one, it closes all connections, but keeps the loop running until the
  * last handler returns, because handlers wait for the loop. */
 static void check_signal(void *arg)
 {
     struct web *web = arg;
-    if (interrupt_seen() && !web->stopping) {
-        web->stopping = true;
-        http_server_drain(web->server);
-        for (struct exchange *at = LIST_FIRST(&web->exchanges); at; at = LIST_NEXT(at, entry))
-            if (at->waiting)
-                wake_handler(at, -1);
-    }
-    if (!web->stopping || web->handlers)
+    bool stopping = interrupt_seen();
+    if (stopping)
+        connections_close(web->connections);
+    if (!stopping || web->exchanges)
         loop_timer_set(web->timer, SIGNAL_MS);
     else
         loop_stop(web->loop);
 }
 
-struct web *web_new(const struct web_options *options)
+struct web *web_new(const struct web_options *options, struct buf *why)
 {
     struct web *web = calloc(1, sizeof *web);
-    if (!web)
-        return NULL;
-    web->options = *options;
-    web->loop = loop_new();
-    const struct http_server_options server = {.loop = web->loop,
-                                               .listen = options->listen,
-                                               .port = (uint16_t)options->port,
-                                               .exclusive = true,
-                                               .tls = options->tls ? HTTP_TLS_ON : HTTP_TLS_OFF,
-                                               .handler = arrived,
-                                               .arg = web,
-                                               .name = "larder-console",
-                                               .max_connections = CONNECTIONS_MAX,
-                                               .body_timeout_ms = FORM_PAUSE_MS,
-                                               .write_timeout_ms = STREAM_PAUSE_MS};
-    if (web->loop && (web->timer = loop_timer_new(web->loop, check_signal, web)) &&
-        (web->pool = pool_new(WEB_THREADS, CONNECTIONS_MAX)) &&
-        !http_server_start(&web->server, &server))
-        return web;
-    web_free(web);
+    if (web && (web->loop = loop_new()) &&
+        (web->timer = loop_timer_new(web->loop, check_signal, web)) &&
+        (web->pool = pool_new(WEB_THREADS, EXCHANGES_MAX)) &&
+        (web->connections = connections_new(web->loop, options->tls, arrived, web))) {
+        web->options = *options;
+        if (connections_listen(web->connections, options->listen, &web->options.port, why))
+            return web;
+    } else {
+        buf_adds(why, "there is not enough memory, or there are too many threads or open files");
+    }
+    if (web)
+        web_free(web);
     return NULL;
 }
 
 unsigned web_port(const struct web *web)
 {
-    return http_server_port(web->server);
+    return web->options.port;
 }
 
 void web_run(struct web *web)
@@ -423,12 +326,7 @@ void web_run(struct web *web)
 
 void web_free(struct web *web)
 {
-    http_server_free(web->server);
-    /* Only the exchanges whose forms were still arriving are left. */
-    for (struct exchange *at = LIST_FIRST(&web->exchanges), *next; at; at = next) {
-        next = LIST_NEXT(at, entry);
-        exchange_free(at);
-    }
+    connections_free(web->connections);
     pool_free(web->pool);
     loop_timer_free(web->timer);
     loop_free(web->loop);

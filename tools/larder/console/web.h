@@ -2,8 +2,8 @@
  * This module is the console's HTTP server. Each request is handled on a thread of a pool, so
  * handlers may block. Requests from other sites are refused before they reach a handler.
  *
- * A handler waits for the browser only in web_send() and web_receive(). A form is read before the
- * handler starts, and `body` is sent after it has returned, so that a slow client holds no thread.
+ * A handler waits for the browser only in web_send(). The request is read before the handler
+ * starts, and `body` is sent after it has returned, so that a slow client holds no thread.
  */
 #ifndef LARDER_TOOLS_WEB_H
 #define LARDER_TOOLS_WEB_H
@@ -15,17 +15,18 @@
 #include "common/base/buf.h"
 #include "common/http/http_head.h"
 
-enum { WEB_THREADS = 80 }; /* The limit on concurrent handlers. Further requests wait. */
+enum { WEB_THREADS = 96 }; /* The limit on concurrent handlers. Further requests wait. */
 
 struct web;
 
 struct web_request {
-    const struct http_head *head;
     enum http_method method; /* HTTP_GET, which includes HEAD, or HTTP_POST or HTTP_PUT. */
     struct buf path;
-    struct buf form;       /* The query, followed by the fields in the body of a POST. */
-    int64_t upload_length; /* The length of a PUT's body, or -1 if it is unknown. */
-    bool secure;           /* The browser uses TLS, either to this server or to a proxy. */
+    struct buf form;    /* The query, followed by the fields in the body of a POST. */
+    struct buf content; /* The body of a PUT. */
+    /* The Cookie, Content-Type and Larder-Token headers. */
+    struct buf cookies, content_type, token;
+    bool secure; /* The browser uses TLS, either to this server or to a proxy. */
     /* The handler sets the members below before its first call to web_send(). */
     int status;       /* The HTTP status, initially 200. */
     int64_t length;   /* The length of a streamed response, initially -1 for unknown. */
@@ -48,8 +49,8 @@ struct web_options {
     void *arg;
 };
 
-/* Creates a server. Returns NULL on failure, and logs the reason if it cannot listen. */
-struct web *web_new(const struct web_options *options) MUST_CHECK;
+/* Creates a server. On failure, appends the reason to `why` and returns NULL. */
+struct web *web_new(const struct web_options *options, struct buf *why) MUST_CHECK;
 unsigned web_port(const struct web *web);
 /* Serves requests until a signal arrives (see interrupt.h) and all handlers have returned. */
 void web_run(struct web *web);
@@ -58,9 +59,8 @@ void web_free(struct web *web);
 /* Sends a piece of the response body, and waits until it is written to the socket. Returns false if
  * no more should be sent, as after a disconnection or for a HEAD request. */
 bool web_send(struct web_request *request, const char *data, size_t len);
-/* Waits for up to `max` bytes of a PUT's body. Returns their number, 0 at the end of the body, or
- * -1 if the body is incomplete. */
-long web_receive(struct web_request *request, char *to, size_t max);
+/* Ends the response now, although the handler continues. Whatever it sets later is not sent. */
+void web_respond_early(struct web_request *request);
 
 /* Returns whether `host`, a name or an address with an optional port, is the loopback interface. */
 bool web_is_loopback(const char *host);

@@ -1,0 +1,76 @@
+"""`larder console` as a network service: its limits, its address and its notification of readiness."""
+import os
+import pathlib
+import select
+import socket
+import subprocess
+import time
+
+from access import file_with
+from certificates import Authority
+from console import Console
+from harness import BIN, SANITIZED, SLOW, ClusterTest, Raw, poll, raw
+
+MIB = 1 << 20
+GET = b"GET /console.css HTTP/1.1\r\nHost: localhost\r\n"
+# This prefix runs a command in a new network namespace that has the address 192.0.2.1.
+ISOLATED = ["unshare", "-rn", "sh", "-ec",
+            'ip link set lo up; ip address add 192.0.2.1/32 dev lo; exec "$@"', "sh"]
+
+
+def is_closed(connection, seconds=0):
+    poller = select.poll()
+    poller.register(connection.sock, select.POLLIN)
+    return bool(poller.poll(seconds * 1000)) and connection.head() is None
+
+
+class NetworkTest(ClusterTest):
+    OPTIONS = {"volumes": 1, "subvolumes": 1}
+
+    def test_the_limits_of_a_request(self):
+        console = self.enterContext(Console(self.cluster))
+        for size, status in ((60_000, 200), (66_000, 400)):
+            self.expect(raw(console.port, GET + b"Cookie: " + b"x" * size + b"\r\n\r\n"), status)
+        self.expect(raw(console.port, b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % (MIB + 1)), 413)
+
+    def test_unfinished_requests_take_limited_memory(self):
+        console = self.enterContext(Console(self.cluster, "--login"))
+        piece = b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % MIB + bytes(MIB - 1)
+        for unfinished in (piece, GET + b"a:\r\n" * 20_000):
+            senders = [self.enterContext(Raw(console.port)).send(unfinished) for _ in range(100)]
+            poll("most are closed", 8 * SLOW, lambda senders=senders: sum(map(is_closed, senders)) >= 68)
+            self.expect(console.get(), 200)
+        if not SANITIZED:
+            self.assertLess(console.peak_memory(), 100 * MIB)
+
+    def test_idle_and_slow_clients_are_disconnected(self):
+        console = self.enterContext(Console(self.cluster, "--login"))
+        idle = [self.enterContext(Raw(console.port)) for _ in range(520)]
+        self.expect(console.get(), 200)
+        self.assertTrue(all(is_closed(connection, 1) for connection in idle[:8]))
+        self.assertFalse(is_closed(idle[-1]))
+        slow, deadline = idle[-1].send(GET + b"Cookie: "), time.monotonic() + 20 * SLOW
+        while not is_closed(slow.send(b"x"), 0.5):
+            self.assertLess(time.monotonic(), deadline)
+
+    def test_another_address_and_readiness(self):
+        if subprocess.run([*ISOLATED, "true"], capture_output=True).returncode:
+            self.skipTest("this user cannot create a network namespace")
+        authority = Authority()
+        both = file_with("".join(pathlib.Path(path).read_text() for path in authority.issue("IP:192.0.2.1")))
+        manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        manager.bind(self.cluster.path("notify"))
+        manager.settimeout(30 * SLOW)
+        argv = [*ISOLATED, BIN + "/larder", "console", "--master=" + self.cluster.url, "--no-open",
+                "--listen=0.0.0.0", "--port=3080", "--login", "--tls-cert=" + both, "--tls-key=" + both]
+        environment = {**os.environ, "NOTIFY_SOCKET": manager.getsockname()}
+        console = self.enterContext(subprocess.Popen(argv, stdout=subprocess.PIPE, env=environment))
+        self.addCleanup(console.kill)
+        self.assertEqual(manager.recv(100), b"READY=1")
+        self.assertEqual(console.stdout.readline().decode(), f"https://{socket.gethostname()}:3080/\n")
+        curl = ["nsenter", "-t", str(console.pid), "-U", "-n", "--preserve-credentials",
+                "curl", "-sS", "-m", "30", "--noproxy", "*", "--cacert", authority.cert]
+        for scheme, words in (("https", b"Sign in"), ("http", b"requires TLS")):
+            self.assertIn(words, subprocess.check_output([*curl, scheme + "://192.0.2.1:3080/"]))
+        console.terminate()
+        self.assertEqual(console.wait(20 * SLOW), 0)

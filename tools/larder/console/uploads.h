@@ -1,0 +1,55 @@
+/*
+ * This module joins the pieces of an upload, which arrive in separate requests, into one stream.
+ *
+ * The thread that begins an upload reads the stream and stores it. The thread of each piece lends
+ * its data to the reader, and waits until that has been read. No piece is copied or queued.
+ */
+#ifndef LARDER_TOOLS_UPLOADS_H
+#define LARDER_TOOLS_UPLOADS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/buf.h"
+
+enum {
+    UPLOADS_MAX = 12,
+    /* This is longer than the slowest piece that connections.c accepts. */
+    UPLOAD_PAUSE_MS = 150 * 1000
+};
+
+struct upload;
+struct uploads;
+
+/* An upload is aborted if no piece arrives for `pause_ms`. Returns NULL if memory runs out. */
+struct uploads *uploads_new(unsigned pause_ms) MUST_CHECK;
+void uploads_free(struct uploads *all); /* Accepts NULL. */
+
+/* --- For the reader --- */
+
+/* Begins an upload of `size` bytes. `id` must stay valid until upload_end(). Returns NULL if
+ * UPLOADS_MAX are in progress. */
+struct upload *upload_begin(struct uploads *all, const char *id, uint64_t size) MUST_CHECK;
+/* Waits for up to `max` bytes. Returns their number, 0 at the end, or -1 if the upload was canceled
+ * or abandoned, or a signal has arrived. */
+long upload_read(struct upload *upload, char *to, size_t max);
+/* Ends the upload, and makes `status` and `page` the response to the current or the next piece. It
+ * waits for that piece, unless the upload is empty or has been aborted. */
+void upload_end(struct upload *upload, int status, const struct buf *page);
+
+/* --- For the requests that follow --- */
+
+enum upload_outcome {
+    UPLOAD_CONTINUES, /* The piece has been read, and more must follow. */
+    UPLOAD_ENDED,     /* *status and `page` have the result. */
+    UPLOAD_UNKNOWN,   /* No upload with this ID is in progress. */
+    UPLOAD_MISPLACED  /* The piece is empty, too long or not the next one, and was ignored. */
+};
+
+/* Passes on the piece that starts at `offset`. For the last piece, it waits for the result. */
+enum upload_outcome uploads_feed(struct uploads *all, const char *id, uint64_t offset,
+                                 const struct buf *piece, int *status, struct buf *page) MUST_CHECK;
+/* Aborts the upload, if it is in progress. */
+void uploads_cancel(struct uploads *all, const char *id);
+
+#endif
