@@ -200,7 +200,7 @@ static int resolve_all(const struct s3_url_plan *plan, char *const *args, int co
 int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg, char *const *args,
                int count)
 {
-    if (plan->raw || !count)
+    if (plan->raw || count <= 0)
         return run(arg, args, count);
     for (int i = 0; i < count; i++)
         if (use_of(plan, i, count) == S3_URL_PATH && s3_url_is_remote(args[i])) {
