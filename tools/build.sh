@@ -8,6 +8,7 @@ tools/deps.sh "${1:-build}"
 make --question --no-print-directory >/dev/null 2>&1 && exit
 echo "Building larder…"
 if ! output=$(make -j"$(nproc)" 2>&1); then
-    printf '%s\n' "$output" "build.sh: the build failed; the lines above give the reason" >&2
+    printf '%s\n' "$output" "build.sh: the build failed; the lines above give the reason" |
+        grep -vE '^  (CC|LINK) ' >&2
     exit 1
 fi
