@@ -51,7 +51,8 @@ Description: replicated object store with an S3 endpoint
  object as an ordinary file. Lost and corrupt replicas are repaired
  automatically.
  .
- This package contains both servers and the larder command.
+ This package contains both servers, the larder command, and a service that
+ runs a whole store.
 END
 mkdir -p "$1"
 dpkg-deb --root-owner-group --build "$root" "$package" >/dev/null

@@ -30,12 +30,13 @@ configuration()
     fi
 }
 
-# unit PART TITLE CONFIG: prints a systemd unit. PART is "master" or "volume". A line of the template
-# that starts with "master: " or "volume: " goes only into that unit.
+# unit PART TITLE CONFIG: prints a systemd unit. PART is "server", "master" or "volume". A line of the
+# template that starts with a list of parts, such as "master volume: ", goes only into those units.
 unit()
 {
-    sed -e "s/^$1: //; /^[a-z]*: /d; s/@PART@/$1/; s/@TITLE@/$2/; s/@CONFIG@/$3/" \
-        -e "s|@PREFIX@|${PREFIX// /\\\\x20}|; s|@SYSCONFDIR@|${SYSCONFDIR// /\\\\x20}|" $here/larder.service.in
+    sed -e "s/^[a-z ]*$1[a-z ]*: //; /^[a-z ]*: /d; s/@PART@/$1/; s/@TITLE@/$2/; s/@CONFIG@/$3/" \
+        -e "s|@TOKEN@|$SYSCONFDIR/larder/token|" \
+        -e "s|@PREFIX@|${PREFIX// /\\\\x20}|g; s|@SYSCONFDIR@|${SYSCONFDIR// /\\\\x20}|" $here/larder.service.in
 }
 
 for program in larder larder-master larder-volume; do
@@ -45,6 +46,8 @@ done
 zsh=site-functions
 [ "$PREFIX" != /usr ] || zsh=vendor-completions
 place "$top/share/zsh/$zsh/_larder" 644 cat $here/completion.zsh
+place "$top/lib/larder/start-server" 755 cat $here/start-server.sh
+place "$top/lib/systemd/system/larder-server.service" 644 unit server "object store" server
 place "$top/lib/systemd/system/larder-master.service" 644 unit master master master
 place "$top/lib/systemd/system/larder-volume.service" 644 unit volume volume volume
 place "$top/lib/systemd/system/larder-volume@.service" 644 unit volume "volume %i" volume-%i
@@ -55,12 +58,13 @@ for page in $PAGES tools/larder/console/console.png; do
     place "$doc/$page" 644 cat "$page"
 done
 place "$doc/copyright" 644 cat LICENSE
-for example in "$here"/{master,volume}.conf tools/monitoring/*; do
+for example in "$here"/{server,master,volume}.conf tools/monitoring/*; do
     [[ -d $example || $example == *.[1-8].md ]] || place "$doc/examples/${example##*/}" 644 cat "$example"
 done
 # This file tells the larder command where the configuration is.
 [ "$SYSCONFDIR" = /etc ] && [ "$action" = install ] ||
     place "$top/share/larder/config-dir" 644 echo "$SYSCONFDIR/larder"
+configuration server.conf
 configuration master.conf
 configuration volume.conf
 
@@ -70,7 +74,7 @@ if [ "$action" = uninstall ]; then
         rm -f "$top/share/man/man${page##*.}/$page"
     done
     find "$doc" -type d -empty -delete 2>/dev/null || true
-    rmdir "$etc" "$top/share/larder" 2>/dev/null || true
+    rmdir "$etc" "$top/share/larder" "$top/lib/larder" 2>/dev/null || true
 elif command -v lowdown >/dev/null; then
     tools/man.sh "$top/share/man" $PAGES
 else
