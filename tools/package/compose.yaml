@@ -1,4 +1,5 @@
-# A store with one master and three volume servers. To start it, run:
+# A store whose master and three volume servers run in separate containers. For a new store,
+# compose-server.yaml is simpler. To start this one, run:
 #   docker compose -f tools/package/compose.yaml up -d --wait
 name: larder
 
