@@ -8,7 +8,7 @@ boot()
 {
     local name=store$1 root pid
     root=$(mktemp -d "$TOP/$name.XXXX")
-    mkdir -p "$root"/{etc/{ssl,cron.d,pam.d},root,run,var/{lib,log,backups}}
+    mkdir -p "$root"/{etc/{ssl,cron.d,pam.d},mnt,root,run,var/{lib,log,backups}}
     cp -a /etc/{alternatives,ld.so.cache,mke2fs.conf,login.defs} "$root/etc"
     cp /etc/ssl/openssl.cnf "$root/etc/ssl"
     printf '%s\n' root:x:0:0::/root:/bin/sh nobody:x:65534:65534::/:/bin/false >"$root/etc/passwd"
@@ -22,7 +22,7 @@ boot()
     ip link show switch &>/dev/null || ip link add switch up type bridge
     ip link add "port$pid" up master switch type veth peer eth0 address "02:00:00:00:00:0$1" netns $pid
     nsenter --target $pid --net --mount --uts sh -ec "
-        for dir in /etc /root /run /var/lib /var/log /var/backups; do mount --bind $root\$dir \$dir; done
+        for dir in /etc /mnt /root /run /var/lib /var/log /var/backups; do mount --bind $root\$dir \$dir; done
         mount --bind $TOP/package/usr/share/doc /usr/share/doc
         hostname $name; ip link set lo up; ip link set eth0 up; ip address add 192.0.2.$1/24 dev eth0"
 }
@@ -37,7 +37,7 @@ scp()
     local argument arguments=()
     for argument; do
         [[ $argument != store?:* ]] || argument=/proc/$(cat "$TOP/${argument%%:*}.pid")/root${argument#*:}
-        arguments+=("$argument")
+        arguments+=("${argument/#-p/--preserve=mode,timestamps}")
     done
     cp "${arguments[@]}"
 }
@@ -60,20 +60,27 @@ apt()
     esac
 }
 
-# Runs a unit's command as the user larder, and waits as systemd does for a unit of Type=notify.
+# Runs a unit's command as the user larder, with the unit's credential, and waits for READY=1.
 start_unit()
 {
-    local command port=3001
-    command=$(sed -n 's|^ExecStart=/usr/bin/||p' "$TOP/package/usr/lib/systemd/system/$1.service")
-    setpriv --reuid larder --regid larder --clear-groups $command &>>"$TOP/clone/$HOSTNAME-$1.log" &
-    echo $! >"/run/$1.pid"
-    [ "$1" = larder-volume ] || port=3000
-    until ss -Hltn "sport = $port" | grep -q .; do
-        kill -0 $!
-        sleep 0.05
-    done
-    [ "$1" = larder-volume ] || curl -fs -o /dev/null --retry 5 --retry-delay 1 \
-        --cacert /etc/larder/ca.pem "https://$HOSTNAME:3000/admin/ready" || true
+    local unit=$TOP/package/usr/lib/systemd/system/$1.service command credentials=/run/credentials/$1 token
+    command=$(sed -n "/^ExecStart=/ {s|[= ]/usr/| $TOP/package/usr/|g; s/^ExecStart//p}" "$unit")
+    token=$(sed -n 's/^LoadCredential=token://p' "$unit")
+    install -d -o larder -g larder -m 750 /var/lib/larder
+    [ ! -e "$token" ] || install -D -o larder -m 400 "$token" "$credentials/token"
+    CREDENTIALS_DIRECTORY=$credentials python3 - "$TOP/clone/$HOSTNAME-$1.log" $command >"/run/$1.pid" <<'END'
+import os, select, socket, subprocess, sys
+manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+manager.bind("")
+os.environ["NOTIFY_SOCKET"] = "@" + manager.getsockname()[1:].decode()
+log = open(sys.argv[1], "a")
+service = subprocess.Popen(sys.argv[2:], user="larder", group="larder", extra_groups=[], umask=0o27, cwd="/",
+                           stdout=log, stderr=log)
+print(service.pid)
+while not select.select([manager], [], [], 0.05)[0]:
+    if service.poll() is not None:
+        sys.exit("the service exited with status %d" % service.returncode)
+END
 }
 
 systemctl()
@@ -82,13 +89,12 @@ systemctl()
     for unit in "${@:2}"; do
         case "$1 $unit" in
         'start larder-'* | 'enable larder-'*) start_unit "$unit" ;;
-        'stop larder-'*)
+        'stop larder-'* | 'disable larder-'*)
             kill "$(cat "/run/$unit.pid")"
             while [ -e "/proc/$(cat "/run/$unit.pid")/exe" ]; do sleep 0.05; done
             ;;
-        'reload larder-'*) larder reload "$(cat "/run/$unit.pid")" ;;
         'restart nginx') nginx ;;
-        'restart prometheus' | 'enable --now') ;;
+        'restart prometheus' | *' --now') ;;
         *) return 1 ;;
         esac
     done

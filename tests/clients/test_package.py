@@ -1,13 +1,16 @@
 """make install, uninstall and deb; what the servers tell a service manager."""
+import json
 import os
 import re
+import shlex
 import signal
 import socket
 import time
 from unittest import mock
 
+import procedures
 from clone import CloneTest
-from harness import ClusterTest, fetch, patience
+from harness import ROOT, ClusterTest, fetch, patience
 
 
 class InstallTest(CloneTest):
@@ -22,6 +25,11 @@ class InstallTest(CloneTest):
                         self.files("a b/usr/local"))
         self.assertIn("\nExecStart=/usr/local/bin/larder-volume --config /etc/larder/volume-%i.conf\n",
                       (self.home / "a b/usr/local/lib/systemd/system/larder-volume@.service").read_text())
+        unit = (self.home / "a b/usr/local/lib/systemd/system/larder-server.service").read_text()
+        self.assertLess({"ExecStart=/usr/local/lib/larder/start-server /usr/local/bin/larder /etc/larder",
+                         "Type=notify", "KillMode=mixed", "TimeoutStartSec=infinity", "ProtectSystem=strict",
+                         "SystemCallFilter=cachestat"}, set(unit.splitlines()))
+        self.assertEqual(unit.count("ExecStart="), 1)
         self.shell("rm -r bin; touch ~/'a b/usr/local/bin/other'; make uninstall DESTDIR='~/a b'")
         self.assertEqual(self.files("a b"), {"usr/local/bin/other"})
 
@@ -50,7 +58,7 @@ class InstallTest(CloneTest):
             self.assertRegex(line, "^([d-]rwxr-xr-x|-rw-r--r--) root/root ")
         self.assertLess({"postinst", "prerm", "postrm"}, self.files("control"))
         self.assertEqual((self.home / "control/conffiles").read_text().split(),
-                         ["/etc/larder/master.conf", "/etc/larder/volume.conf"])
+                         ["/etc/larder/master.conf", "/etc/larder/server.conf", "/etc/larder/volume.conf"])
         self.assertRegex((self.home / "control/control").read_text(), r"\nDepends: libc6 \(>=.*libevent.*ssl")
 
     def test_the_example_configuration_is_a_store_on_loopback(self):
@@ -60,9 +68,46 @@ class InstallTest(CloneTest):
             curl -fs --retry 120 --retry-delay 1 --retry-all-errors localhost:3000/admin/ready
             echo hello | bin/larder put greeting; bin/larder get greeting; bin/larder status
             ss -Hltn | awk '{print $4}' | sort -u >ports""")
-        self.assertRegex(said, "^ready\nhello\nready\nnote: each object has only one replica.*\n.*--replicas")
+        self.assertRegex(said, "(?s)^ready\nhello\nready\n.*note: each object has only one replica.*--replicas")
         self.assertEqual((self.clone / "ports").read_text().split(),
                          ["127.0.0.1:3000", "127.0.0.1:3001", "127.0.0.1:9000"])
+
+    def test_the_service_runs_an_open_store_that_the_command_finds(self):
+        said = self.apart("""
+            mount -t tmpfs none /var/lib; mount -t tmpfs none /run
+            tools/package/start-server.sh bin/larder tools/package &>server.log &
+            curl -fs --retry 120 --retry-delay 1 --retry-all-errors localhost:3000/admin/ready
+            until grep -q 'Try it' server.log; do sleep 0.05; done
+            ss -Hltn | awk '{print $4}' | sort -u >ports
+            export LARDER_CONFIG_DIR=tools/package
+            echo hello | bin/larder put greeting; bin/larder key add app >/dev/null
+            until grep -q Credentials server.log; do sleep 0.05; done
+            bin/larder get greeting; curl -s -o /dev/null -w '%{http_code}' localhost:3000/greeting""")
+        self.assertEqual(said, "ready\nhello\n401")
+        self.assertEqual((self.clone / "ports").read_text().split(),
+                         ["127.0.0.1:%d" % port for port in (3000, 3001, 3080, 9000)])
+
+    def test_the_service_refuses_to_run_next_to_the_separate_services(self):
+        for unit in "larder-master.service", "larder-volume@2.service":
+            said = self.apart("""
+                mount -t tmpfs none /var/lib; mount -t tmpfs none /run
+                mkdir -p /run/systemd/units; ln -s 0123 /run/systemd/units/invocation:%s
+                tools/package/start-server.sh bin/larder tools/package 2>&1 || echo $?
+                ls /var/lib""" % unit)
+            self.assertRegex(said, "^larder-server.service cannot run next to %s, .*\n2\n$" % unit)
+
+    def test_the_container_works_through_published_ports(self):
+        steps = procedures.steps("tools/package/larder-install.7.md", "Containers")
+        image = (self.clone / "tools/package/Containerfile").read_text()
+        command = json.loads(re.search(r"^CMD (.*)", image, re.M)[1])
+        self.assertEqual(shlex.split(steps[0][-1])[-len(command):], command)
+        said = self.apart("\n".join([
+            ". " + shlex.quote(os.path.join(ROOT, "tests/clients/container.sh")),
+            *(line for step in steps for line in step),
+            'curl -fs --cacert ca.pem -u "app:$secret" https://localhost:9000/ | grep -q ListAllMyBuckets',
+            "curl -fsL --cacert ca.pem https://localhost:3080/ | grep -qi '<html'",
+            "docker stop larder"]))
+        self.assertIn((self.clone / "README.md").read_text() + "ready\n", said)
 
     def test_get_where_only_the_master_knows_the_volume_as_with_compose(self):
         self.apart("""
