@@ -40,9 +40,9 @@ struct place {
  */
 enum status placement_rank(const struct key *key, const char *const *volumes, size_t count,
                            unsigned subvolumes, struct place *places) MUST_CHECK;
-/* Like placement_rank(), with each volume's weight (zoning_weight()) in `weights`. A volume ranks
- * first for a share of the keys that is proportional to its weight. If the weights are equal, or
- * `weights` is NULL, the result is that of placement_rank(). */
+/* Like placement_rank(), with each volume's effective weight (shares.h) in `weights`. A volume
+ * ranks first for a share of the keys that is proportional to its weight. If the weights are equal,
+ * or `weights` is NULL, the result is that of placement_rank(). */
 enum status placement_rank_weighted(const struct key *key, const char *const *volumes,
                                     const uint64_t *weights, size_t count, unsigned subvolumes,
                                     struct place *places) MUST_CHECK;

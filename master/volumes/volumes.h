@@ -123,6 +123,9 @@ struct volume_report {
  * `down_after_ms` counts as lost. */
 struct volumes *volumes_new(unsigned subvolumes, uint64_t down_after_ms) MUST_CHECK;
 void volumes_free(struct volumes *volumes);
+/* Sets the number of replicas for which the weights are corrected (shares.h). Until then, they are
+ * used as they are, so it saves time to add the known volumes first. */
+void volumes_set_replicas(struct volumes *volumes, unsigned replicas);
 
 /* --- Facts: the persistent information that the index stores about a volume --- */
 

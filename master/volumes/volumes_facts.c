@@ -15,6 +15,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/format/address.h"
+#include "common/format/shares.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
@@ -92,7 +93,10 @@ static struct volume *add_volume(struct volumes *volumes, const char *name)
     struct volume **more = realloc(volumes->list, (volumes->count + 1) * sizeof *more);
     if (more)
         volumes->list = more;
-    if (!volume || !more) {
+    struct share *shares = realloc(volumes->shares, (volumes->count + 1) * sizeof *shares);
+    if (shares)
+        volumes->shares = shares;
+    if (!volume || !more || !shares) {
         free(volume);
         return NULL;
     }
@@ -100,7 +104,7 @@ static struct volume *add_volume(struct volumes *volumes, const char *name)
     memcpy(volume->name, name, volume->name_len + 1);
     memcpy(volume->facts.address, name, volume->name_len + 1);
     more[volumes->count++] = volume;
-    volumes_number_zones(volumes);
+    volumes_apply_zoning(volumes);
     return volume;
 }
 
@@ -125,6 +129,8 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
         volume->missed_checks = 0;
     }
     volumes_zoning_changed(volumes, volume, &before.zoning);
+    if (before.removed != facts->removed)
+        volumes_apply_zoning(volumes);
     if (before.draining != facts->draining || (facts->removed && !before.removed) ||
         disks_need_sweep(volume, &before))
         volumes->loss_count++;

@@ -78,7 +78,7 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
             .name = volume->name,
             .len = volume->name_len,
             .zone = volume->zone,
-            .weight = volumes->weighted ? zoning_weight(&volume->facts.zoning) : 0};
+            .weight = volumes->weighted ? volume->effective_weight : 0};
         if (volumes_keeps_replicas(volume, NULL) && placement_offer(&best, key, &offered))
             return false; /* A failed MD5 must not fail the read. This result is not cached. */
     }

@@ -31,6 +31,7 @@ struct volume {
     size_t name_len;
     struct volume_facts facts; /* `facts.address` is never "" here. */
     size_t zone;               /* The number of the volume's zone; see volumes_zone(). */
+    uint64_t effective_weight; /* See shares.h. It is not valid if the volume was removed. */
     /* The host name and machine ID of the last report (struct volume_report). They are empty until
      * the volume has responded to this master. */
     char host[ZONE_MAX + 1];
@@ -68,14 +69,16 @@ struct volume {
 struct volumes {
     pthread_rwlock_t lock; /* Protects the members below and all volumes. */
     unsigned subvolumes;   /* The value of --subvolumes. */
+    unsigned replicas;     /* The value of --replicas. */
     uint64_t down_after_ms;
     uint64_t loss_count;       /* See volumes_loss_count(). */
     uint64_t swept_loss_count; /* See volumes_swept(). */
     struct volume **list;      /* The list never shrinks, and a volume never moves in memory. */
     size_t count;
+    struct share *shares; /* Working memory for shares_compute(), with `count` entries. */
     bool zoned;    /* There are several zones, and at least one of them has several volumes. */
-    bool weighted; /* The weights are not all equal. */
-    uint64_t zoning_changes; /* The number of changes of a zone or a weight since startup. */
+    bool weighted; /* The effective weights are not all equal. */
+    uint64_t zoning_changes; /* The number of calls of volumes_apply_zoning(). */
 };
 
 /* Returns the volume with this name, or NULL. */
@@ -111,9 +114,10 @@ bool volumes_keeps_replicas(const struct volume *volume, const char *subvolume);
 /* Implements volumes_add_address(). `volume` is the location's volume, or NULL. */
 void volumes_write_address(const struct volume *volume, const char *place, struct buf *out);
 
-/* The remaining functions require the write lock. Call volumes_number_zones() after adding a
- * volume, and volumes_zoning_changed() after its zoning may have changed from `before`. */
-void volumes_number_zones(struct volumes *volumes);
+/* The remaining functions require the write lock. Call volumes_apply_zoning() after adding or
+ * removing a volume, and volumes_zoning_changed() after its zoning may have changed from `before`.
+ */
+void volumes_apply_zoning(struct volumes *volumes);
 void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume,
                             const struct zoning *before);
 /* Returns true if, since the last call, a zone has begun to accept replicas or a volume has changed

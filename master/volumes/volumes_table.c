@@ -73,6 +73,7 @@ void volumes_free(struct volumes *volumes)
         free(volumes->list[i]);
     }
     free(volumes->list);
+    free(volumes->shares);
     (void)pthread_rwlock_destroy(&volumes->lock);
     free(volumes);
 }
@@ -270,7 +271,7 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
     for (size_t i = 0; !st && i < volumes->count; i++)
         if (!volumes->list[i]->facts.removed) {
             members[*count] = volumes->list[i];
-            weights[*count] = zoning_weight(&volumes->list[i]->facts.zoning);
+            weights[*count] = volumes->list[i]->effective_weight;
             names[(*count)++] = volumes->list[i]->name;
         }
     if (!st)

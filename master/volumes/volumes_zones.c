@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "common/format/record.h"
+#include "common/format/shares.h"
 #include "master/volumes/volumes_state.h"
 
-void volumes_number_zones(struct volumes *volumes)
+static void number_zones(struct volumes *volumes)
 {
     size_t zones = 0;
-    volumes->weighted = false;
     for (size_t i = 0; i < volumes->count; i++) {
         struct volume *volume = volumes->list[i];
         const struct zoning *zoning = &volume->facts.zoning;
@@ -19,10 +19,42 @@ void volumes_number_zones(struct volumes *volumes)
             if (strcmp(volumes->list[j]->facts.zoning.zone, zoning->zone) == 0)
                 volume->zone = j;
         zones += volume->zone == i;
-        volumes->weighted |=
-            zoning_weight(zoning) != zoning_weight(&volumes->list[0]->facts.zoning);
     }
     volumes->zoned = zones > 1 && zones < volumes->count;
+}
+
+/* Volumes count in every state, so that a failure does not move the replicas of other volumes. */
+static void set_effective_weights(struct volumes *volumes)
+{
+    struct share *shares = volumes->shares;
+    size_t count = 0;
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (!volume->facts.removed)
+            shares[count++] =
+                (struct share){.volume = i, .name = volume->name, .zoning = &volume->facts.zoning};
+    }
+    shares_compute(shares, count, volumes->replicas);
+    volumes->weighted = false;
+    for (size_t i = 0; i < count; i++) {
+        volumes->list[shares[i].volume]->effective_weight = shares[i].effective_weight;
+        volumes->weighted |= shares[i].effective_weight != shares[0].effective_weight;
+    }
+}
+
+void volumes_apply_zoning(struct volumes *volumes)
+{
+    volumes->zoning_changes++;
+    number_zones(volumes);
+    set_effective_weights(volumes);
+}
+
+void volumes_set_replicas(struct volumes *volumes, unsigned replicas)
+{
+    (void)pthread_rwlock_wrlock(&volumes->lock);
+    volumes->replicas = replicas;
+    volumes_apply_zoning(volumes);
+    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume,
@@ -30,8 +62,7 @@ void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume
 {
     if (zoning_equal(before, &volume->facts.zoning))
         return;
-    volumes->zoning_changes++;
-    volumes_number_zones(volumes);
+    volumes_apply_zoning(volumes);
     if (strcmp(before->zone, volume->facts.zoning.zone) != 0)
         for (size_t i = 0; i < volumes->count; i++)
             volumes->list[i]->zone_was_open = false;

@@ -1,6 +1,7 @@
 /* Placement with zones and weights, as the volume table computes it. */
 #include "master/volumes/volumes.h"
 
+#include "common/format/shares.h"
 #include "master/volumes/spread.h"
 #include "tests/unit/volumes_fixture.h"
 
@@ -17,12 +18,21 @@ static void set_volume(size_t number, const char *zone, unsigned weight)
     ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
 }
 
+static struct volume_facts facts_of(size_t number)
+{
+    const char name[] = {'v', (char)('A' + number), ':', '1', 0};
+    struct volume_facts facts;
+    ck_assert(volumes_facts(volumes, name, &facts));
+    return facts;
+}
+
 static void empty_table(void)
 {
     be_quiet();
     fake_now = 1000;
     volumes = volumes_new(1, 600000);
     ck_assert_ptr_nonnull(volumes);
+    volumes_set_replicas(volumes, REPLICAS);
 }
 
 /* Volumes 0 to 2 are in zone "a", 3 to 5 in "b" and 6 to 8 in "c", with the weights 1, 2 and 4. */
@@ -70,33 +80,127 @@ START_TEST(each_volume_holds_its_share)
 }
 END_TEST
 
-/* The new volume's share is its part of the total weight. Only the replicas that it gets are moved.
- * A new zone that is much lighter than the others gets more; see 'Limits' in larder-placement(7).
- */
+/* Sets the volumes from a text such as "a1 b2 -4", which has each one's zone ("-" for none) and
+ * weight. Returns their number. */
+static size_t set_layout(const char *text)
+{
+    size_t count = 0;
+    for (char *end; *text; text = end + (*end == ' ')) {
+        const char zone[] = {(char)(*text == '-' ? 0 : *text), 0};
+        set_volume(count++, zone, (unsigned)strtoul(text + 1, &end, 10));
+    }
+    return count;
+}
+
+#define THREE_ZONES "a1 a2 a4 b1 b2 b4 c1 c2 c4"
+
+/* Several replicas are chosen from one group here, so the weights need a correction. */
+START_TEST(light_volumes_get_no_more_than_their_share)
+{
+    enum { KEYS = 30000 };
+    static const struct {
+        unsigned replicas;
+        const char *layout;
+        double keys_per_weight[VOLUMES_MAX]; /* A 0 repeats the previous value. */
+    } cases[] = {{3, "a1 a2 a4 a1 a2 a4 a1 a2 a4", {3.0 / 21}},
+                 {2, "-1 -1 -4 -4 -4", {2.0 / 14}},
+                 {3, "a1 a2 a4 b1 b2 b4", {3.0 / 14}},
+                 {3, "a1 a1 a1 b1 b1 c1 c1 d1 d1 e1", {3.0 / 10}},
+                 /* A volume holds at most everything, and a zone of two holds at least that. */
+                 {3, "a1 a1 a2 a20", {2.0 / 4, 0, 0, 1.0 / 20}},
+                 {3, "a8 a8 a4 b1 b2", {2.0 / 20, 0, 0, 1.0 / 3}}};
+    unsigned held[VOLUMES_MAX] = {0};
+    size_t count = set_layout(cases[_i].layout);
+    volumes_set_replicas(volumes, cases[_i].replicas);
+    for (unsigned k = 0; k < KEYS; k++)
+        for (unsigned bits = chosen_for(k, cases[_i].replicas); bits; bits &= bits - 1)
+            held[__builtin_ctz(bits)]++;
+    double rate = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct volume_facts facts = facts_of(i);
+        rate = cases[_i].keys_per_weight[i] > 0 ? cases[_i].keys_per_weight[i] : rate;
+        double share = KEYS * rate * (double)facts.zoning.weight / WEIGHT_ONE;
+        ck_assert_double_eq_tol(held[i] / share, 1, 0.05);
+    }
+}
+END_TEST
+
+/* The new volume's share is its part of the total weight. Moves between old volumes count too. */
 START_TEST(a_new_volume_moves_little_more_than_its_share)
 {
     enum { KEYS = 20000 };
     static const struct {
-        const char *zone;
+        const char *layout, *zone;
         unsigned weight;
-        double limit;
-    } added[] = {{"a", 1, 1.2},  {"b", 2, 1.2}, {"c", 4, 1.2},
-                 {"a", 16, 1.2}, {"d", 7, 1.2}, {"d", 1, 1.7}};
+        bool exact; /* Nothing moves between the old volumes. */
+    } added[] = {{THREE_ZONES, "a", 1, true},
+                 {THREE_ZONES, "b", 2, true},
+                 {THREE_ZONES, "c", 4, true},
+                 {THREE_ZONES, "a", 16, true},
+                 {THREE_ZONES, "d", 7, false},
+                 {THREE_ZONES, "d", 1, false},
+                 {"a1 a2 a4 a1 a2 a4 a2 a4", "a", 1, false},
+                 {"a2 a2 a2 a2", "a", 2, true}};
     static unsigned before[KEYS];
     unsigned moved = 0;
-    add_three_zones();
+    size_t count = set_layout(added[_i].layout);
     for (unsigned k = 0; k < KEYS; k++)
         before[k] = chosen_for(k, REPLICAS);
-    set_volume(9, added[_i].zone, added[_i].weight);
+    set_volume(count, added[_i].zone, added[_i].weight);
     for (unsigned k = 0; k < KEYS; k++) {
         unsigned gained = chosen_for(k, REPLICAS) & ~before[k];
-        if (gained & 0777)
+        if (added[_i].exact && gained & ~(1U << count))
             ck_abort_msg("key %u moved between old volumes", k);
-        moved += gained != 0;
+        moved += (unsigned)__builtin_popcount(gained);
     }
-    double share = (double)KEYS * REPLICAS * added[_i].weight / (21 + added[_i].weight);
-    ck_assert_double_le(moved / share, added[_i].limit);
+    double total = 0;
+    for (size_t i = 0; i <= count; i++)
+        total += (double)facts_of(i).zoning.weight / WEIGHT_ONE;
+    double share = (double)KEYS * REPLICAS * added[_i].weight / total;
+    ck_assert_double_le(moved / share, 1.2);
     ck_assert_double_ge(moved / share, 0.5);
+}
+END_TEST
+
+START_TEST(only_a_removed_volume_changes_the_other_weights)
+{
+    enum { KEYS = 2000 };
+    static unsigned without[KEYS], with[KEYS];
+    size_t last = set_layout("a1 a2 a4 a4 a2");
+    for (unsigned k = 0; k < KEYS; k++)
+        without[k] = chosen_for(k, REPLICAS);
+    set_volume(last, "a", 4);
+    for (unsigned k = 0; k < KEYS; k++)
+        with[k] = chosen_for(k, REPLICAS);
+    for (unsigned i = 0; i < 5; i++, fake_now += 700000)
+        (void)checked(last, NULL);
+    (void)volumes_loss_count(volumes);
+    ck_assert(!volumes_keeps(volumes, "vF:1"));
+    for (unsigned k = 0; k < KEYS; k++)
+        ck_assert_uint_eq(with[k] & ~chosen_for(k, REPLICAS), with[k] & 1U << last);
+    struct volume_facts facts = facts_of(last);
+    facts.removed = true;
+    ck_assert_int_eq(volumes_set(volumes, "vF:1", &facts), ST_OK);
+    for (unsigned k = 0; k < KEYS; k++)
+        ck_assert_uint_eq(chosen_for(k, REPLICAS), without[k]);
+}
+END_TEST
+
+/* Masters and `larder rebuild` list the volumes in different orders, and may be different builds.
+ */
+START_TEST(effective_weights_are_always_the_same)
+{
+    static const char *const names[] = {"vA:1", "vB:1", "vC:1", "vD:1", "vE:1"};
+    static const struct zoning zonings[] = {{"a", 1}, {"b", 2}, {"a", 4}, {"b", 2}, {"a", 3}};
+    static const uint64_t expected[] = {284319325, 193445127, 3059670664, 193445127, 903469695};
+    struct share list[5];
+    for (size_t i = 0; i < 5; i++) {
+        size_t v = (i * 2 + (size_t)_i) % 5;
+        list[i] = (struct share){.volume = v, .name = names[v], .zoning = &zonings[v]};
+    }
+    shares_compute(list, 5, REPLICAS);
+    for (size_t i = 0; i < 5; i++)
+        ck_assert_uint_eq(list[i].effective_weight, expected[list[i].volume]);
 }
 END_TEST
 
@@ -226,7 +330,10 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {{each_volume_holds_its_share, 1},
-                                   {a_new_volume_moves_little_more_than_its_share, 6},
+                                   {light_volumes_get_no_more_than_their_share, 6},
+                                   {a_new_volume_moves_little_more_than_its_share, 8},
+                                   {only_a_removed_volume_changes_the_other_weights, 1},
+                                   {effective_weights_are_always_the_same, 5},
                                    {equal_weights_keep_the_order_of_the_scores, 3},
                                    {two_zones_share_the_replicas_evenly, 1},
                                    {reads_agree_with_writes_in_random_layouts, 1},

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "common/format/placement.h"
+#include "common/format/shares.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/scan.h"
@@ -42,6 +43,24 @@ struct version {
     size_t count;
 };
 
+/* Computes the same effective weights as the master. Returns false if memory runs out. */
+static bool set_weights(struct resolver *resolver)
+{
+    struct share *shares = calloc(resolver->volume_count + 1, sizeof *shares);
+    if (!shares)
+        return false;
+    for (size_t i = 0; i < resolver->volume_count; i++) {
+        shares[i].volume = i;
+        shares[i].name = resolver->volumes[i];
+        shares[i].zoning = &inventory_volume(resolver->options.inventory, i)->zoning;
+    }
+    shares_compute(shares, resolver->volume_count, resolver->options.replicas);
+    for (size_t i = 0; i < resolver->volume_count; i++)
+        resolver->weights[shares[i].volume] = shares[i].effective_weight;
+    free(shares);
+    return true;
+}
+
 struct resolver *resolver_new(const struct resolve_options *options)
 {
     struct resolver *resolver = calloc(1, sizeof *resolver);
@@ -52,9 +71,7 @@ struct resolver *resolver_new(const struct resolve_options *options)
     resolver->ranked = calloc(resolver->volume_count + 1, sizeof *resolver->ranked);
     resolver->ranks = calloc(resolver->volume_count + 1, sizeof *resolver->ranks);
     resolver->weights = calloc(resolver->volume_count + 1, sizeof *resolver->weights);
-    for (size_t i = 0; resolver->weights && i < resolver->volume_count; i++)
-        resolver->weights[i] = zoning_weight(&inventory_volume(options->inventory, i)->zoning);
-    if (resolver->ranked && resolver->ranks && resolver->weights)
+    if (resolver->ranked && resolver->ranks && resolver->weights && set_weights(resolver))
         return resolver;
     resolver_free(resolver);
     return NULL;
@@ -70,7 +87,7 @@ void resolver_free(struct resolver *resolver)
     free(resolver);
 }
 
-/* Computes the key's placement order. Zones affect which volumes are chosen, but not the order. */
+/* Computes the key's placement order. */
 static enum status rank_volumes(struct resolver *resolver, const struct key *key)
 {
     enum status st =
