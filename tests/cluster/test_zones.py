@@ -4,6 +4,8 @@ import subprocess
 import unittest
 
 from harness import BIN, SLOW, ClusterTest, fetch, poll, start_together
+from masters import MastersTest
+from s3 import PART, S3Test, with_door
 from shards import Shards
 
 
@@ -168,3 +170,36 @@ class Zones(ClusterTest):
         for master in c.running_masters():
             poll("the shard has both changes", 20 * SLOW, lambda master=master: self.zoning(c, master) == {
                 changed.address: ("a", 3), restarted.address: ("b", 1)})
+
+
+class MultipartZones(S3Test):
+    def test_a_completed_upload_spans_the_zones(self):
+        c = self.new_cluster(**with_door(volumes=0, replicas=2, subvolumes=1, start=False))
+        start_together([c.new_volume(start=False, options=["--sync", "none", *text.split()])
+                        for text in ("--zone a --weight 100", "--zone a --weight 100", "--zone b")])
+        c.master = c.new_master()
+        c.start_master()
+        self.enter(c.master)
+        key = self.b + "/joined"
+        self.put_in_parts(key, [PART, b"the end"])
+        self.has(key, PART + b"the end")
+        record = c.record(key)
+        self.assertEqual(record["volumes"], record["wanted"])
+        self.assertIn(c.volumes[2].address, record["volumes"])
+        self.assertEqual(sorted(c.places_with(key)), sorted(record["volumes"]))
+
+
+class FollowerZones(MastersTest):
+    def test_zones_and_weights_reach_a_follower(self):
+        c = self.new_masters(masters=2, volumes=4, replicas=2, volume_options=["--zone", "a"])
+        follower, names = c.followers()[0], c.names()
+        done = c.larder("add-volume", "-m", follower.url, "--weight", "3", names[0])
+        self.assertEqual(done.returncode, 0, done)
+        expected = {name: ("a", 3 if name == names[0] else 1) for name in names}
+        poll("the follower has the zones and weights", 20 * SLOW, lambda: expected == {
+            v["name"]: (v["zone"], v["weight"]) for v in c.admin("/admin/volumes", follower)["volumes"]})
+        for number in range(20):
+            key = "/followed/%d" % number
+            self.expect(c.put_at(c.writer(), key, "value"), 201)
+            answer = self.expect(c.get_at(follower, key, follow=False), 302)
+            self.assertEqual(answer.headers["key-balance"], "balanced")
