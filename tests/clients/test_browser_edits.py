@@ -145,7 +145,7 @@ class BrowserEditTest(ClusterTest):
 
     def test_a_canceled_upload_stores_nothing(self):
         b = self.browser
-        self.sign_in("team", "s&cr+t%é", "team/")
+        self.sign_in("dropper", "d", "inbox/")
         self.click("#prefixes a")
         self.element("#upload")
         # Cancel is pressed when the script takes the third piece of the file.
@@ -154,10 +154,9 @@ class BrowserEditTest(ClusterTest):
             return Blob.prototype.slice.call(this, start, end); })""")
         self.pick(self.write("canceled", "x" * 8_000_000))
         b.shows("1 canceled")
-        self.expect(self.stored("/team/canceled"), 404)
+        self.expect(self.stored("/inbox/canceled"), 404)
         poll("the key is free again", 30 * SLOW,
-             lambda: self.cluster.put("/team/canceled", "x", **ROOT).status == 201)
-        self.expect(self.cluster.delete("/team/canceled", **ROOT), 204)
+             lambda: self.cluster.put("/inbox/canceled", "x", **ROOT).status == 201)
 
     def test_a_large_folder_is_deleted_in_rounds(self):
         for i in range(1001):
