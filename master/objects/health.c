@@ -25,7 +25,9 @@
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
 
-#define ADD_VOLUME_ADVICE "Add a volume with 'larder add-volume HOST:PORT'"
+#define ADD_VOLUME_ADVICE                                                                          \
+    "Add a volume with 'larder add-volume HOST:PORT' or with one more directory for 'larder "      \
+    "server'"
 
 void health_add(struct health *health, enum health_effect effect, const char *advice,
                 const char *format, ...)
@@ -304,7 +306,8 @@ static const struct {
     {VOLUME_DOWN, "down",
      "Start the volume server on each machine that is down. If one is permanently lost, run "
      "'larder remove-volume --lost "
-     "HOST:PORT' to re-replicate its objects",
+     "HOST:PORT' to re-replicate its objects. With 'larder server', use its --replace or --forget "
+     "for a lost disk",
      "Mount the disk again, or follow 'Replace a failed disk' in larder-runbooks(7). To give up "
      "only that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
      "HOST:PORT/svXX'"},
@@ -313,7 +316,9 @@ static const struct {
      "syncs complete",
      NULL},
     {VOLUME_FOREIGN, "foreign to this store",
-     "Check which server is running there; see 'Replaced' in larder-volume(8)", NULL},
+     "Check which server is running there; see 'Replaced' in larder-volume(8), or 'Replace a disk' "
+     "in larder-server(8)",
+     NULL},
     {VOLUME_READ_ONLY, "read-only",
      "Check the volume server's log. Remount or replace the disk, then restart the server", NULL},
     {VOLUME_FULL, "full", ADD_VOLUME_ADVICE ", or free up space", NULL},
