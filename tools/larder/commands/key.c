@@ -273,9 +273,9 @@ static bool print_account(struct key_command *key, const char *secret)
     if (secret && !key->json)
         buf_addf(&out,
                  "  Access key:   %s\n  Secret key:   %s\n  Region:       " REGION "\n"
-                 "  S3 endpoint:  the master's S3 port (9000 with 'larder server')\n"
+                 "  S3 endpoint:  %s\n"
                  "Save the secret key now, because larder does not show it again.\n",
-                 key->name, secret);
+                 key->name, secret, local_config_s3() ? local_config_s3() : "the master's S3 port");
     say("%s", buf_text(&out));
     bool ok = (buf_ok(&permissions) && buf_ok(&out)) || out_of_memory(key);
     buf_free(&permissions);

@@ -22,7 +22,7 @@ enum { DEFAULT_PORT = 3000 };
 /* The options that matter to a client, from any of the configuration files. */
 struct settings {
     struct option_list dirs, masters;
-    char *listen, *advertise, *cert, *ca, *secret, *credentials, *accounts;
+    char *listen, *advertise, *cert, *ca, *secret, *credentials, *accounts, *s3;
     unsigned port;
 };
 
@@ -38,12 +38,13 @@ static const struct option_spec options[] = {
     {.name = "secret", .kind = OPTION_TEXT, .target = &parsed.secret},
     {.name = "credentials", .kind = OPTION_TEXT, .target = &parsed.credentials},
     {.name = "accounts", .kind = OPTION_TEXT, .target = &parsed.accounts},
+    {.name = "s3", .kind = OPTION_TEXT, .target = &parsed.s3},
 };
 static const struct option_program program = {
     .name = "larder", .options = options, .count = sizeof options / sizeof *options};
 
 /* The results. An empty buffer means that there is none. */
-static struct buf master, ca, secret, accounts, skipped;
+static struct buf master, ca, secret, accounts, s3, skipped;
 
 static bool is_set(const char *text)
 {
@@ -99,6 +100,8 @@ static bool keep_masters(void)
         add_master(parsed.masters.items[i]);
     if (parsed.masters.count)
         keep_files(parsed.accounts);
+    if (parsed.masters.count && is_set(parsed.s3))
+        buf_adds(&s3, parsed.s3);
     return parsed.masters.count > 0;
 }
 
@@ -229,6 +232,11 @@ const char *local_config_secret(void)
 const char *local_config_accounts(void)
 {
     return text_or_null(&accounts);
+}
+
+const char *local_config_s3(void)
+{
+    return text_or_null(&s3);
 }
 
 /* Only the first file is reported, because the others usually have the same cause. */

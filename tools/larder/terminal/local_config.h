@@ -27,6 +27,8 @@ const char *local_config_master(void);
 const char *local_config_ca(void);
 const char *local_config_secret(void);
 const char *local_config_accounts(void);
+/* Returns the URL of the S3 endpoint, which only client.conf has. */
+const char *local_config_s3(void);
 
 /* Records that the command continues without the local file `path`, which it could not use. */
 void local_config_skip(const char *path);
