@@ -38,7 +38,9 @@ static int run(void *arg UNUSED, char *const *args, int count UNUSED)
         return EXIT_TROUBLE;
     }
     if (!is_server(pid)) {
-        output_error("reload: no larder-master or larder-volume has the process ID %ld", pid);
+        output_error(
+            "reload: no larder-master, larder-volume or 'larder server' has the process ID %ld",
+            pid);
         return EXIT_FAILED;
     }
     struct buf why = BUF_INIT;
@@ -54,8 +56,8 @@ int reload_run(int argc, char **argv)
     static const struct option_spec none[1];
     const struct option_program program = {
         "larder reload", "PID",
-        "Makes the master or volume server with this process ID reload its credentials and\n"
-        "certificates, as SIGHUP does, and waits for the result.\n"
+        "Makes the master, volume server or 'larder server' with this process ID reload its\n"
+        "credentials and certificates, as SIGHUP does, and waits for the result.\n"
         "Exit status: 0 the files were reloaded, 1 the reload failed, 2 usage error.",
         none, 0};
     return arguments_run(&program, argc, argv, 1, 1, run, NULL);

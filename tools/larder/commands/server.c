@@ -91,9 +91,10 @@ static bool check_rebuild(const struct machine *machine)
 
 static int run_machine(struct machine *machine)
 {
-    if (!directories_load(machine) || !check_rebuild(machine) || !join_load_token(machine))
+    if (!directories_load(machine) || !check_rebuild(machine))
         return EXIT_FAILED;
-    if (!apply_settings(machine))
+    if (!join_load_token(machine) || !apply_settings(machine) ||
+        !security_check_files(machine->members))
         return EXIT_TROUBLE;
     if (!addresses_choose(machine))
         return EXIT_FAILED;

@@ -117,7 +117,7 @@ static bool choose_host(const struct machine *machine, const char *master_host,
 static bool fit_certificate(const struct machine *machine, char host[NETWORK_HOST_SIZE])
 {
     const char *path = machine->members->settings[SETTING_TLS_CERT];
-    struct buf pem = BUF_INIT, certificates = BUF_INIT;
+    struct buf pem = BUF_INIT;
     char name[NETWORK_HOST_SIZE];
     const char *why = NULL;
     network_host_name(name);
@@ -125,8 +125,6 @@ static bool fit_certificate(const struct machine *machine, char host[NETWORK_HOS
         set_host(name, "localhost");
     if (durable_read(AT_FDCWD, path, &pem))
         why = file_advice_unreadable(path, errno);
-    else if (!certificates_extract(&pem, &certificates))
-        why = "it contains no certificate in PEM format";
     bool fits = !why && certificates_cover(&pem, host);
     if (!why && !fits && !is_advertise_in_force(machine) &&
         (certificates_cover(&pem, name) || certificates_first_name(&pem, name, sizeof name))) {
@@ -140,7 +138,6 @@ static bool fit_certificate(const struct machine *machine, char host[NETWORK_HOS
                      "of this machine that the certificate has",
                      path, host);
     buf_free(&pem);
-    buf_free(&certificates);
     return fits;
 }
 
@@ -182,12 +179,31 @@ static bool check_port(const struct machine *machine, const struct port_use *use
     return !error;
 }
 
+/* A volume keeps its first address as its name. After a small change of --volume-port, a new disk
+ * could therefore get the name of an old one, or an old disk the name of a lost one. */
+static bool check_name(const struct machine *machine, const struct disk *disk)
+{
+    const struct membership *members = machine->members;
+    char address[VOLUME_NAME_MAX + 1];
+    addresses_of_disk(machine, disk, address);
+    const struct member_volume *volume = member_volumes_find(&members->volumes, address);
+    if (!volume || !(disk->name[0] ? volume->lost : addresses_is_local(members, volume)))
+        return true;
+    output_error("%s would get the address %s, by which the store knows another disk. Give the "
+                 "previous --volume-port, or one whose ports the store has never used",
+                 disk->path, address);
+    return false;
+}
+
 bool addresses_check_ports(const struct machine *machine)
 {
     const struct server_options *options = machine->options;
     const struct membership *members = machine->members;
     struct port_use uses[DISKS_MAX + 3];
     size_t count = 0;
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (!check_name(machine, &members->disks[i]))
+            return false;
     if (!members->joined)
         uses[count++] = (struct port_use){machine->port, "the native API", "--port"};
     if (!members->joined && options->s3_port)

@@ -75,7 +75,7 @@ static void execute(char **argv, int output, bool hides_output, pid_t parent)
     sigset_t none;
     (void)sigemptyset(&none);
     (void)unsetenv("NOTIFY_SOCKET"); /* Only the parent reports to the service manager. */
-    (void)umask(umask(0) | S_IRWXO); /* Other users must not read the objects' files. */
+    (void)umask(umask(0) | S_IRWXO); /* Other users must not read the index. */
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     if (setsid() >= 0 && !prctl(PR_SET_PDEATHSIG, SIGKILL) && getppid() == parent && null >= 0 &&
         dup2(null, STDIN_FILENO) >= 0 && dup2(hides_output ? null : output, STDOUT_FILENO) >= 0 &&

@@ -4,14 +4,18 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "common/format/address.h"
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/terminal/output.h"
+
+enum { WAIT_S = 30, RETRY_NS = 250 * 1000 * 1000, REJECTIONS_MAX = 4 };
 
 /* --- Loading the token --- */
 
@@ -153,12 +157,45 @@ static void choose_zone(struct membership *members, const struct json *volumes)
     }
 }
 
+/* A master that has just started does not know the zones yet, which choose_zone() needs. */
+static bool has_zones(const struct json *response)
+{
+    const struct json *volumes = json_member(response, "volumes");
+    for (size_t i = 0; i < json_count(volumes); i++)
+        if (*string_member(json_item(volumes, i), "zone"))
+            return true;
+    return false;
+}
+
+/* Returns the master's list of volumes, or NULL. People start their machines at about the same
+ * time, and the master restarts when one of them joins, so this waits for it. If requests keep
+ * failing although the port is open, the token is wrong, and waiting would not help. */
+static struct json *await_master(struct machine *machine)
+{
+    char host[NETWORK_HOST_SIZE];
+    unsigned port = addresses_split(machine->master, host), rejections = 0;
+    uint64_t until_ms = loop_now_ms() + WAIT_S * 1000ULL;
+    for (bool has_said = false;;) {
+        struct json *response = master_client_get(machine, "/admin/volumes");
+        bool is_down = !response && !network_accepts(host, port);
+        rejections = response || is_down ? 0 : rejections + 1;
+        if (has_zones(response) || rejections == REJECTIONS_MAX || loop_now_ms() >= until_ms)
+            return response;
+        json_free(response);
+        if (is_down && !has_said)
+            output_error("the master at %s does not respond yet; trying for %d seconds",
+                         machine->master, WAIT_S);
+        has_said = has_said || is_down;
+        (void)nanosleep(&(struct timespec){.tv_nsec = RETRY_NS}, NULL);
+    }
+}
+
 bool join_contact_master(struct machine *machine)
 {
     struct membership *members = machine->members;
     if (!master_client_open(machine))
         return false;
-    struct json *response = master_client_get(machine, "/admin/volumes");
+    struct json *response = await_master(machine);
     const struct json *volumes = json_member(response, "volumes");
     bool ok = volumes != NULL;
     if (!ok)

@@ -15,7 +15,8 @@
  * to the membership record. It writes nothing. */
 bool join_load_token(struct machine *machine) MUST_CHECK;
 /* Checks with the master that this machine can join with its addresses, and chooses its zone. Call
- * it only for a machine that is joining for the first time. */
+ * it only for a machine that is joining for the first time. It waits up to 30 seconds for
+ * the master. */
 bool join_contact_master(struct machine *machine) MUST_CHECK;
 
 #endif

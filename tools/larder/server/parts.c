@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
@@ -41,6 +42,8 @@ struct parts *parts_new(void)
     (void)signal(SIGCHLD, SIG_DFL); /* If it were ignored, waitpid() would find no children. */
     (void)signal(SIGPIPE, SIG_IGN);
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
+    /* `larder reload` sends SIGHUP only to a process whose name marks it as a server. */
+    (void)prctl(PR_SET_NAME, "larder-server");
     http_fetch_set_stop(is_stop_pending);
     struct parts *parts = calloc(1, sizeof *parts);
     if (parts && (parts->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK)) >= 0)

@@ -9,8 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/access/credentials.h"
+#include "common/access/secret.h"
 #include "common/base/file_advice.h"
 #include "common/base/text.h"
+#include "common/format/address.h"
 #include "tools/larder/server/certificates.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
@@ -269,13 +272,17 @@ static void add_setting(struct buf *text, const char *name, const char *value)
 static void write_client_files(const struct machine *machine)
 {
     const struct membership *members = machine->members;
-    char accounts[FILE_PATH_SIZE];
+    const char *scheme = members->tls ? "https" : "http";
+    char accounts[FILE_PATH_SIZE], s3[VOLUME_NAME_MAX + 1];
     struct buf text = BUF_INIT;
     set_path(machine, accounts, members->settings[SETTING_CREDENTIALS], CREDENTIALS);
     buf_addf(&text,
              "# 'larder server' writes this file, and 'larder --store DIR' reads it.\n"
              "master = %s://%s\n",
-             members->tls ? "https" : "http", machine->master);
+             scheme, machine->master);
+    (void)address_format(s3, sizeof s3, members->host, machine->options->s3_port);
+    if (!members->joined && machine->options->s3_port)
+        buf_addf(&text, "s3 = %s://%s\n", scheme, s3);
     add_setting(&text, "tls-ca", machine->paths.ca);
     add_setting(&text, "secret", machine->paths.secret);
     add_setting(&text, "accounts", members->joined ? "" : accounts);
@@ -286,6 +293,31 @@ static void write_client_files(const struct machine *machine)
 }
 
 /* --- The interface --- */
+
+bool security_check_files(const struct membership *members)
+{
+    const char *credentials = members->settings[SETTING_CREDENTIALS];
+    const char *secret = members->settings[SETTING_SECRET];
+    struct credentials *accounts = NULL;
+    struct buf text = BUF_INIT, certificates = BUF_INIT;
+    char why[SECRET_WHY];
+    bool ok = !*credentials || !credentials_open(&accounts, credentials, &text);
+    if (!ok)
+        output_error("--credentials: %s", buf_text(&text));
+    else if (!(ok = secret_setup(*secret ? secret : NULL, why)))
+        output_error("%s", why);
+    for (enum setting setting = SETTING_TLS_CERT; setting <= SETTING_TLS_CA && ok; setting++) {
+        const char *path = members->settings[setting];
+        ok = !*path || read_path(path, &text);
+        if (ok && *path && setting != SETTING_TLS_KEY &&
+            !(ok = certificates_extract(&text, &certificates)))
+            output_file_error("cannot use", path, "it contains no certificate in PEM format");
+    }
+    credentials_free(accounts);
+    buf_free(&text);
+    buf_free(&certificates);
+    return ok;
+}
 
 bool security_decide(struct machine *machine)
 {

@@ -11,6 +11,9 @@
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
+/* Checks the operator's own files. A mistyped name must not reach the record, because a store stays
+ * secured once it has been given such a file. */
+bool security_check_files(const struct membership *members) MUST_CHECK;
 /* Decides whether the store uses credentials and TLS, and notes that in the record. It writes
  * nothing. */
 bool security_decide(struct machine *machine) MUST_CHECK;

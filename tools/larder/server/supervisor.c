@@ -10,6 +10,7 @@
 #include "tools/larder/server/supervisor.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/json.h"
@@ -74,6 +75,10 @@ static bool start_volumes(struct supervisor *supervisor)
         struct part *part = part_at(supervisor, PART_VOLUMES + i);
         if (!directories_uses(&members->disks[i]))
             continue;
+        /* A volume server makes its files readable for all users, so their directory must keep
+         * them out. If it cannot be created, the server reports that. */
+        if (mkdirat(members->disks[i].fd, "volume", 0750) == 0)
+            (void)fsync(members->disks[i].fd);
         programs_volume(machine, &members->disks[i], &part->child);
         if (!parts_start(part))
             return false;
@@ -285,6 +290,7 @@ enum supervisor_end supervisor_run(struct machine *machine)
     bool started = start_servers(&supervisor) && await_store(&supervisor);
     bool again = started && keep_running(&supervisor);
     parts_stop(supervisor.parts);
+    security_refresh(machine); /* An access key may have changed since the last check. */
     enum supervisor_end end = supervisor.parts->stops ? SUPERVISOR_STOPPED
                               : again                 ? SUPERVISOR_AGAIN
                                                       : explain_failure(supervisor.parts);
