@@ -1,0 +1,248 @@
+"""Runs `larder server` for the tests, and examines the store as its users would."""
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+
+import http11
+from access import basic
+from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, fetch, file_path, free_port, patience,
+                     poll)
+from s3 import S3
+
+LARDER = BIN + "/larder"
+
+
+def objects(count, prefix="/photos/"):
+    return {f"{prefix}{number}": f"content {prefix}{number}".encode() for number in range(count)}
+
+
+def snapshot(top):
+    """Returns the content of every file below a directory, and None for every directory."""
+    return {path: path.read_bytes() if path.is_file() else None for path in top.rglob("*")}
+
+
+def is_alive(pid):
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
+    except OSError:
+        return False
+
+
+def wipe(directory):
+    """Leaves an empty directory, as an unmounted or a new disk does."""
+    shutil.rmtree(directory)
+    directory.mkdir()
+
+
+class Endpoint(S3):
+    """An S3 client for the endpoint at a URL."""
+
+    def __init__(self, url, account):
+        self.tls, address = url.startswith("https:"), url.partition("//")[2]
+        super().__init__(int(address.rpartition(":")[2]), account, address)
+
+    def begin(self, *request, **query):
+        connection = Raw(self.port, 60, self.host.rpartition(":")[0], tls=self.tls)
+        return connection.send(self.request_head(*request, **query))
+
+
+class Machine:
+    """One `larder server` at a time. Its working directory is `top`, so disks have short names.
+
+    `options` are given at every start, and `prefix` is a command that runs it in a namespace.
+    """
+
+    def __init__(self, options=(), prefix=()):
+        self.root = pathlib.Path(tempfile.mkdtemp(prefix="larder-server.", dir=http11.temp_root())).resolve()
+        self.top = self.root / "disks"
+        self.top.mkdir()
+        self.options, self.prefix = list(options), list(prefix)
+        self.server, self.runs, self.home, self.mounts = None, 0, None, ""
+
+    def __truediv__(self, name):
+        return self.top / name
+
+    def seen(self, path):
+        """Returns the path under which the test finds a file, which may be on the machine's own mounts."""
+        return pathlib.Path(f"{self.mounts}{path}")
+
+    # --- The supervisor ---
+
+    def launch(self, *args, env=()):
+        self.runs += 1
+        argv = [*self.prefix, "env", "-C", self.top, *env, LARDER, "server", *self.options, *args]
+        self.server = Server("larder server", list(map(str, argv)), 0, None, self.root / f"{self.runs}.log")
+        self.server.start(wait=False)
+
+    def await_output(self, text, count=1):
+        def has_appeared():
+            running, found = self.server.running(), self.output().count(text) >= count
+            assert found or running, "larder server has exited:\n" + self.output()
+            return found
+        poll(f"larder server prints '{text}'", 40 * SLOW, has_appeared)
+
+    def await_banner(self, count=1):
+        self.await_output(" status\n", count)
+        self.home = pathlib.Path(re.findall(r"--store (\S+) status\n", self.output())[-1])
+        text = self.seen(self.home / "client.conf").read_text()
+        self.settings = dict(re.findall(r'(?m)^([\w-]+) = "?(.*?)"?$', text))
+        self.url = self.settings["master"]
+        if "tls-ca" in self.settings:
+            http11.TLS.load_verify_locations(self.seen(self.settings["tls-ca"]))
+        return self.output()
+
+    def start(self, *args, **how):
+        """Returns the output up to the end of the banner."""
+        self.launch(*args, **how)
+        return self.await_banner()
+
+    def restart(self, *args):
+        self.stop()
+        return self.start(*args)
+
+    def await_exit(self, status, seconds=40):
+        code = self.server.process.wait(seconds * SLOW * patience())
+        assert code == status, f"the exit status is {code}, not {status}:\n{self.output()}"
+        return self.output()
+
+    def run(self, *args, status=0):
+        """Runs a command that exits without a signal, and returns its output."""
+        self.launch(*args)
+        return self.await_exit(status)
+
+    def stop(self, number=signal.SIGTERM):
+        """Sends a signal to the supervisor, and checks that none of its programs is left."""
+        parts = self.parts().values()
+        self.server.process.send_signal(number)
+        self.await_exit(-number if number == signal.SIGKILL else 0)
+        if number == signal.SIGKILL:
+            poll("the programs have died", 10, lambda: not any(map(is_alive, parts)))
+        assert not any(map(is_alive, parts)), "a program is still running"
+
+    def output(self):
+        return self.server.log_text()
+
+    def parts(self):
+        """Returns the process IDs by name: "master", "console", a job's name or a disk's name."""
+        found, pid = {}, self.server.pid
+        for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+            try:
+                argv = pathlib.Path(f"/proc/{child}/cmdline").read_text().split("\0")
+            except OSError:
+                continue
+            if len(argv) > 1:
+                name = argv[1].split("/")[-2] if argv[1].startswith("--dir=") else argv[1]
+                found["master" if name.startswith("--db=") else name] = int(child)
+        return found
+
+    def logs(self):
+        return "".join(f"--- {self.root.name}, run {run}\n" + (self.root / f"{run}.log").read_text()
+                       for run in range(1, self.runs + 1))
+
+    def close(self):
+        """The supervisor relays its programs' output, so this also sees their sanitizers' reports."""
+        try:
+            if self.server and self.server.running():
+                self.stop()
+            assert not COMPLAINTS.search(self.logs()), self.logs()
+        finally:
+            if self.server:
+                self.server.kill()
+            shutil.rmtree(self.root, ignore_errors=True)
+
+    # --- The store ---
+
+    def larder(self, *args, status=0, data=b""):
+        """Runs a command with --store, and returns its output. A `status` of None accepts any."""
+        done = subprocess.run([*self.prefix, LARDER, "--store", self.home, *args], input=data,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              timeout=60 * SLOW * patience())
+        text = done.stdout.decode()
+        assert status in (None, done.returncode) and not COMPLAINTS.search(text), done
+        return text
+
+    def account(self):
+        """Returns the first access key and its secret key, or None if the store is open."""
+        path = self.seen(self.settings["accounts"])
+        lines = path.read_text().splitlines() if path.exists() else []
+        return next((tuple(line.split()[:2]) for line in lines if line and line[0] != "#"), None)
+
+    def request(self, method, key, body=None):
+        account = self.account()
+        return fetch(method, self.url + key, body, basic(":".join(account)) if account else None)
+
+    def s3(self):
+        return Endpoint(self.settings["s3"], self.account())
+
+    def admin(self, page):
+        response = self.request("GET", "/admin/" + page)
+        assert response.status == 200, response
+        return json.loads(response.body)
+
+    def volumes(self):
+        return self.admin("volumes")["volumes"]
+
+    def record(self):
+        return json.loads((self.home / "members.json").read_text())
+
+    def holds(self, disk, keys):
+        """Returns those of the keys of which the disk has a replica."""
+        return {key for key in keys if os.path.exists(f"{self / disk}/volume{file_path(key)}")}
+
+    def until(self, what, condition):
+        """Polls a condition, during which the master may restart."""
+        def holds():
+            try:
+                return condition()
+            except OSError:
+                return False
+        return poll(what, 40 * SLOW, holds, every=0.1)
+
+
+class ServerTest(ClusterTest):
+    def machine(self, *args, **how):
+        machine = Machine(*args, **how)
+        self.addCleanup(self._close, machine)
+        return machine
+
+    def local_machine(self):
+        """Returns a machine whose loopback address no other test has, so that a row of ports is free."""
+        port = free_port()
+        host = "127.1.%d.%d" % divmod(port, 256)
+        machine = self.machine(["--listen", host, "--port", port, "--s3", port + 10, "--console", port + 11])
+        machine.host, machine.port = host, port
+        return machine
+
+    def _show_logs(self):
+        """Each machine prints its own logs."""
+
+    def _close(self, machine):
+        if self._has_failed():
+            print(machine.logs(), file=sys.stderr)
+        machine.close()
+
+    def fill(self, machine, stored):
+        for key, body in stored.items():
+            self.soon(lambda key=key, body=body: machine.request("PUT", key, body), 201)
+        return stored
+
+    def assert_readable(self, machine, stored):
+        for key, body in stored.items():
+            self.assertEqual(self.expect(machine.request("GET", key), 200).body, body)
+
+    def await_replicas(self, machine, disks, keys):
+        """Waits until each of the disks has every key."""
+        machine.until(f"{disks} have all objects",
+                      lambda: all(machine.holds(disk, keys) == set(keys) for disk in disks))
+
+    def assert_refused(self, machine, args, message, status=1):
+        """Checks that a start fails with the message, and changes nothing in any directory."""
+        before = snapshot(machine.top)
+        self.assertIn(message, machine.run(*args, status=status))
+        self.assertEqual(snapshot(machine.top), before)

@@ -1,0 +1,45 @@
+"""`larder server` on several machines with IPv6, a changed address or the operator's certificates."""
+from certificates import Authority
+from namespaces import NetworkTest, ip
+from supervised import objects
+
+
+class AddressesTest(NetworkTest):
+    def test_ipv6(self):
+        first, second = self.host(ipv6=True), self.host(ipv6=True)
+        first.start("a", "--listen", "::")
+        self.assertEqual(first.url, "https://[fd00::1]:3000")
+        first.larder("put", "greeting", data=b"hello")
+        self.copy_token(first, second)
+        self.assertIn("has joined the store, with 2 disks", second.start("--token", "token", "a"))
+        self.await_replicas(second, "a", ["/greeting"])
+        self.assertEqual(second.larder("get", "greeting"), "hello")
+
+    def test_both_machines_get_new_addresses(self):
+        first, second = self.host("one"), self.host("two")
+        first.start("a", "--listen", "0.0.0.0")
+        self.copy_token(first, second)
+        second.start("--token", "token", "a")
+        stored = self.fill(first, objects(5))
+        for machine in (first, second):
+            machine.stop()
+            ip([f"addr del {machine.host}/24 dev eth0", f"addr add {machine.host}0/24 dev eth0"],
+               machine.prefix)
+        first.run("a", "--setup-only")
+        self.copy_token(first, second)
+        second.launch("--token", "token", "a")
+        first.start("a")
+        self.assertIn("has joined the store", second.await_banner())
+        self.assertEqual(sorted(volume["address"] for volume in first.volumes()),
+                         ["10.9.0.10:3001", "10.9.0.20:3001"])
+        self.assert_readable(first, stored)
+
+    def test_own_certificates(self):
+        first, second, authority = self.host(), self.host(), Authority()
+        first.start("a", "--listen", "0.0.0.0", *authority.options(names="IP:" + first.host))
+        stored = self.fill(first, objects(2))
+        self.copy_token(first, second)
+        self.assert_refused(second, ["--token", "token", "a"], "did not issue", status=2)
+        cert, key = authority.issue("IP:" + second.host)
+        second.start("--token", "token", "a", "--tls-cert", cert, "--tls-key", key)
+        self.await_replicas(second, "a", stored)

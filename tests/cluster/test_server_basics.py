@@ -1,0 +1,129 @@
+"""`larder server` on one machine: its services, its signals and the programs that it restarts."""
+import os
+import signal
+import socket
+import time
+
+from harness import SLOW, fetch
+from supervised import ServerTest, objects
+
+
+class BasicsTest(ServerTest):
+    def test_services_and_persistence(self):
+        store = self.local_machine()
+        banner = store.start("new/data")
+        self.assertIn("has created a new store, with 1 disk and 1 replica", banner)
+        self.assertIn(f"curl -L -X PUT -d hello {store.url}/greeting", banner)
+        self.expect(store.request("PUT", "/greeting", b"hello"), 201)
+        self.expect(store.request("PUT", "/greeting", b"again"), 201, 204)
+        self.expect(store.s3().put("/bucket"), 200)
+        self.expect(store.s3().put("/bucket/key", b"through S3"), 200)
+        console = f"http://{store.host}:{store.port + 11}"
+        self.assertIn(console, banner)
+        self.assertIn(b"greeting", self.expect(fetch("GET", console + "/keys"), 200).body)
+        self.assertIn("give 'larder server' directories on further disks", store.larder("status"))
+        self.assertEqual([volume["zone"] for volume in store.volumes()], [socket.gethostname().lower()])
+
+        for number in (signal.SIGINT, signal.SIGKILL):
+            store.stop(number)
+            self.assertIn("larder is running, with 1 disk", store.start("new/data"))
+            self.assert_readable(store, {"/greeting": b"again", "/bucket/key": b"through S3"})
+
+    def test_options_reach_the_programs(self):
+        store = self.local_machine()
+        (store / "server.conf").write_text("dir = a,b\r\nzone = Rack-1\r\nreplicas = 1\r\n")
+        (store / "master.conf").write_text("cors = https://app.example\nreplicas = 3\n")
+        store.start("--config", "server.conf", "--master-config", "master.conf", "--no-overwrite", "--relay",
+                    "--s3", "off", "--console", "off")
+        self.assertEqual(set(store.parts()) - {"rebalance"}, {"master", "a", "b"})
+        self.assertNotIn("s3", store.settings)
+        self.expect(store.request("PUT", "/key", b"one"), 201)
+        self.expect(store.request("PUT", "/key", b"two"), 403)
+        response = fetch("GET", store.url + "/key", None, {"Origin": "https://app.example"}, follow=False)
+        self.assertEqual(response.body, b"one")
+        self.assertIn("access-control-allow-origin", response.headers)
+
+        self.assertIn("2 disks and 1 replica", store.restart("a", "b"))
+        self.assertEqual({volume["zone"] for volume in store.volumes()}, {"rack-1"})
+        self.assertIn("2 disks and 2 replicas", store.restart("a", "b", "--replicas", "auto"))
+        self.await_replicas(store, "ab", ["/key"])
+
+    def test_programs_are_restarted(self):
+        store = self.local_machine()
+        store.start("a", "b")
+        stored = self.fill(store, objects(5))
+        before = {name: store.parts()[name] for name in ("master", "console", "a", "b")}
+        for pid in before.values():
+            os.kill(pid, signal.SIGKILL)
+        store.await_output("starting it again in 0.1 s", 4)
+        store.until("the store accepts writes", lambda: store.request("PUT", "/new", b"x").status == 201)
+        store.until("the console responds",
+                    lambda: fetch("GET", f"http://{store.host}:{store.port + 11}/").status == 200)
+        self.assert_readable(store, stored)
+        self.assertFalse({store.parts()[name] for name in before} & set(before.values()))
+
+        # A volume server must not create a new volume where a disk has gone away.
+        (store / "b").rename(store / "away")
+        os.kill(store.parts()["b"], signal.SIGKILL)
+        store.await_output("is not restarted until")
+        self.assertFalse((store / "b").exists())
+        (store / "away").rename(store / "b")
+        store.until("the volume server is back", lambda: "b" in store.parts())
+
+    def test_a_second_interrupt_does_not_wait(self):
+        store = self.local_machine()
+        store.start("data")
+        os.kill(store.parts()["master"], signal.SIGSTOP)
+        store.server.process.send_signal(signal.SIGINT)
+        store.until("the stop has begun", lambda: "console" not in store.parts())
+        began = time.monotonic()
+        store.stop(signal.SIGINT)
+        self.assertLess(time.monotonic() - began, 10)
+
+    def test_readiness_and_reload(self):
+        store = self.local_machine()
+        manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        manager.bind(str(store.root / "notify"))
+        manager.settimeout(60 * SLOW)
+        (store / "accounts").write_text("owner first-secret admin\n")
+        store.launch("data", "--credentials", "accounts", env=[f"NOTIFY_SOCKET={store.root}/notify"])
+        self.assertEqual(manager.recv(100), b"READY=1")
+        self.assertIn("Try it", store.output())
+        store.await_banner()
+        self.expect(store.request("PUT", "/key", b"x"), 201)
+
+        (store / "accounts").write_text("owner second-secret admin\n")
+        store.larder("reload", str(store.server.pid))
+        self.assert_readable(store, {"/key": b"x"})
+        (store / "accounts").write_text("owner second-secret nonsense\n")
+        self.assertIn("[master]", store.larder("reload", str(store.server.pid), status=1))
+        store.stop()
+        self.assertEqual(manager.recv(100), b"STOPPING=1")
+
+    def test_a_second_supervisor(self):
+        store, second = self.local_machine(), self.local_machine()
+        store.start("data")
+        self.assertIn("another 'larder server' is using", second.run(store / "data", status=1))
+        self.assert_refused(second, ["data", *store.options], f"cannot listen on port {store.port}")
+        self.expect(store.request("PUT", "/key", b"x"), 201)
+
+    def test_invalid_options(self):
+        store = self.local_machine()
+        (store / "short").write_text("x\n")
+        for args, message in (([], "at least one directory"), (["a", "--s3", "x"], "--s3"),
+                              (["a", "--replicas", "0"], "--replicas"), (["a", "--zone", "a b"], "--zone"),
+                              (["a", "--advertise", "http://a:1"], "without a scheme"),
+                              (["a", "--tls-key", "short"], "need --tls-cert"),
+                              (["a", "--tls-cert", "missing"], "missing"),
+                              (["a", "--tls-cert", "short"], "no certificate"),
+                              (["a", "--secret", "short"], "fewer than 16"),
+                              (["a", "--credentials", "short"], "line 1"),
+                              (["a", "--token", "missing"], "missing"),
+                              (["a", "--secret", "missing"], "missing"),
+                              (["a", "--credentials", "missing"], "missing")):
+            with self.subTest(args):
+                self.assert_refused(store, args, message, status=2)
+        self.assert_refused(store, ["a", "--s3", store.port], f"would use port {store.port}")
+        (store / "master.conf").write_text("nonsense = 1\n")
+        self.assertIn("nonsense", store.run("a", "--master-config", "master.conf", status=2))
+        self.assertIn("1 disk and 1 replica", store.start("a"))

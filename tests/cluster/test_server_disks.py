@@ -1,0 +1,119 @@
+"""`larder server`: adding, moving and removing disks, and the directories that it refuses."""
+import shutil
+
+from namespaces import NetworkTest
+from supervised import ServerTest, objects, wipe
+
+
+class DisksTest(ServerTest):
+    def test_growing_and_shrinking(self):
+        store = self.local_machine()
+        store.start("a")
+        stored = self.fill(store, objects(40))
+        for disks in ("ab", "abc"):
+            self.assertIn(f"{len(disks)} disks and {len(disks)} replicas", store.restart(*disks))
+            self.await_replicas(store, disks, stored)
+        self.assertIn("4 disks and 3 replicas", store.restart(*"dcba"))
+        store.until("the rebalance has finished", lambda: "needs_rebalance" not in store.record())
+        self.assertGreater(len(store.holds("d", stored)), 15)
+        self.assert_readable(store, stored)
+
+        name = store.record()["disks"][1]["name"]
+        store.larder("drain", "--wait", name)
+        self.assertIn("3 disks and 3 replicas", store.restart(*"acd", "--forget", "b"))
+        self.await_replicas(store, "acd", stored)
+        self.assertIn("2 disks and 3 replicas", store.restart(*"ac", "--forget", "d"))
+        self.assertIn("one more directory for 'larder server'", store.larder("status", status=None))
+        self.assert_readable(store, stored)
+        self.assertIn("2 disks and 2 replicas", store.restart(*"ac", "--replicas", "2"))
+        self.fill(store, objects(2, "/later/"))
+
+    def test_other_paths_and_running_without_a_disk(self):
+        store = self.local_machine()
+        store.start(*"abc")
+        stored = self.fill(store, objects(10))
+        store.stop()
+        (store / "a").rename(store / "moved")
+        (store / "b").rename(store / "a")
+        self.assertIn("3 disks and 3 replicas", store.start("c/", "./a", "moved"))
+        self.assertEqual(store.home, store / "moved")
+        self.assert_readable(store, stored)
+
+        self.assertIn("NOT IN USE", store.restart("a", "c", "moved", "--without", "c"))
+        self.assertEqual(store.admin("status")["replicas"], 3)
+        stored |= self.fill(store, objects(5, "/later/"))
+        self.assert_readable(store, stored)
+        store.restart("a", "c", "moved")
+        self.await_replicas(store, "c", stored)
+
+    def test_refused_directories(self):
+        store = self.local_machine()
+        self.assertIn("directories are ready", store.run("foreign", "--setup-only"))
+        store.start(*"abc")
+        store.stop()
+        shutil.copytree(store / "b", store / "copy")
+        (store / "used").mkdir()
+        (store / "used/letter").write_text("not an object")
+        for args, message in (("a b", "is not among the directories"),
+                              ("b c", "is not among the directories"),
+                              ("a b new", "is not among the directories"),
+                              ("a b c foreign", "different stores"), ("a b c used", "is not empty"),
+                              ("a b c copy", "copies of one disk"), ("a b c a/inner", "inside the other"),
+                              ("a b c --without a", "holds the index"),
+                              ("a b c --forget c", "still listed"),
+                              ("a b c --replace new", "no disk of this machine is missing"),
+                              ("--replace new", "nothing to refill them from"),
+                              ("a b c/volume", "separately started")):
+            with self.subTest(args):
+                self.assert_refused(store, args.split(), message)
+
+        (store / "a/index").rename(store / "index")
+        self.assert_refused(store, "abc", "a/index is missing")
+        (store / "index").rename(store / "a/index")
+        record = (store / "b/members.json").read_text()
+        for text, message in ((record[:50], "corrupt"),
+                              (record.replace('"format":1', '"format":2'), "newer")):
+            (store / "b/members.json").write_text(text)
+            self.assert_refused(store, "abc", message)
+        wipe(store / "b")
+        self.assert_refused(store, "abc", "but it is empty")
+        (store / "b").rmdir()
+        self.assert_refused(store, "abc", "but it does not exist")
+        store.run(*"ac", "--replace", "b", "--setup-only")
+        self.assert_refused(store, [*"abc", "copy"], "has been replaced or forgotten")
+
+
+class FileSystemsTest(NetworkTest):
+    def machine_with(self, **sizes):
+        store = self.host()
+        for name, size in sizes.items():
+            (store / name).mkdir()
+            self.inside(store, "mount", "-t", "tmpfs", "-o", "size=" + size, "none", store / name)
+        return store
+
+    def test_weights_follow_the_sizes(self):
+        store = self.machine_with(a="1g", b="2g", c="4g")
+        self.assertIn("same file system", store.start("a", "b", "c/one", "c/two", "--listen", "0.0.0.0"))
+        weights = {volume["address"]: volume["weight"] for volume in store.volumes()}
+        self.assertEqual([round(weights[f"10.9.0.1:{port}"] * 1024) for port in range(3001, 3005)],
+                         [1, 2, 2, 2])
+
+    def test_a_full_and_a_read_only_disk(self):
+        store = self.machine_with(a="256m", b="256m", c="256m")
+        args = [*"abc", "--listen", "0.0.0.0"]
+        store.start(*args)
+        stored = self.fill(store, objects(5))
+        store.stop()
+        for disk in "ab":
+            self.inside(store, "sh", "-c", '! cat /dev/zero > "$0"', store / disk / "filler")
+        self.assertIn("index has no space left", store.run(*args, status=1))
+        self.inside(store, "rm", store / "a/filler")
+        self.assertIn("cannot write", store.start(*args, "--zone", "changed"))
+        self.assert_readable(store, stored)
+        store.stop()
+
+        self.inside(store, "rm", store / "b/filler")
+        self.inside(store, "mount", "-o", "remount,ro", store / "c")
+        self.assertIn("name it in --without", store.run(*args, status=1))
+        store.start(*args, "--without", "c")
+        self.assert_readable(store, stored | self.fill(store, objects(2, "/later/")))

@@ -1,0 +1,44 @@
+"""`larder server --token`: the token file, and networks that are unusual or broken."""
+import base64
+import json
+import time
+
+from namespaces import NetworkTest
+from supervised import snapshot
+
+
+class JoiningTest(NetworkTest):
+    def test_tokens_and_unreachable_machines(self):
+        """The cases share one test, so that their long waits overlap."""
+        first, second, early, hidden, other = (self.host() for _ in range(5))
+        other.run("a", "--listen", "0.0.0.0", "--setup-only")
+        foreign = (other / "a/security/token").read_text()
+        began = time.monotonic()
+        early.launch("--token", other / "a/security/token", "a")
+
+        first.start("a", "--listen", "0.0.0.0")
+        self.copy_token(first, hidden)
+        hidden.launch("--token", "token", "a", "--advertise", other.host)
+
+        text = (first / "a/security/token").read_text()
+        token = json.loads(text)
+        wrong_secret = base64.b64encode(b"x" * 64).decode()
+        for content, message, status in (
+                (text[:len(text) // 2], "not a complete token", 2), ("", "not a complete token", 2),
+                (json.dumps({**token, "larder_token": 2}), "newer release", 2),
+                (json.dumps({**token, "secret": wrong_secret}), "cannot join the store", 1),
+                (foreign.replace(other.host, first.host), "certificate", 1)):
+            (second / "token").write_text(content)
+            self.assert_refused(second, ["--token", "token", "a"], message, status)
+            self.assertNotIn("does not respond yet", second.output())
+        (second / "token").write_bytes(text.replace("\n", "\r\n").encode("utf-16"))
+        self.assertIn("has joined the store", second.start("--token", "token", "a"))
+        second.stop()
+        self.assert_refused(second, ["a", "--replicas", "2"], "only on the first machine", status=2)
+        self.assert_refused(other, ["a", "--token", second / "token"], "different store", status=2)
+
+        self.assertIn("It must be able to reach their ports at " + other.host, hidden.await_banner())
+        self.assertIn("has joined the store", hidden.restart("a", "--advertise", ""))
+        self.assertIn("cannot join the store at 10.9.0.5:3000", early.await_exit(1))
+        self.assertGreater(time.monotonic() - began, 29)
+        self.assertEqual(snapshot(early.top), {})

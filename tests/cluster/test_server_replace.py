@@ -1,0 +1,102 @@
+"""`larder server --replace` and `--forget` after the loss of a disk, with or without the index."""
+import shutil
+import signal
+
+from harness import poll
+from s3 import texts
+from supervised import ServerTest, objects, wipe
+
+
+class ReplaceTest(ServerTest):
+    def stopped_store(self, disks):
+        """Returns a store with objects, a deleted key, a replaced object and an empty bucket."""
+        store = self.local_machine()
+        store.start(*disks)
+        self.stored = self.fill(store, objects(12))
+        self.fill(store, {"/deleted": b"x", "/replaced": b"old"})
+        self.expect(store.request("DELETE", "/deleted"), 204)
+        self.expect(store.request("PUT", "/replaced", b"new"), 201, 204)
+        self.expect(store.s3().put("/empty-bucket"), 200)
+        store.stop()
+        return store
+
+    def assert_recovered(self, store, disks):
+        self.assert_readable(store, {**self.stored, "/replaced": b"new"})
+        self.expect(store.request("GET", "/deleted"), 404)
+        self.assertIn("empty-bucket", texts(store.s3().get("/"), "Buckets/Bucket/Name"))
+        self.await_replicas(store, disks, self.stored)
+        self.assertEqual([volume["state"] for volume in store.volumes()], ["up"] * len(disks))
+        self.fill(store, {self.key(): b"x"})
+
+    def test_each_of_two_disks(self):
+        store = self.stopped_store("ab")
+        for disk in "ba":
+            wipe(store / disk)
+            self.assertEqual("Rebuilding the index" in store.start(*"ab", "--replace", disk), disk == "a")
+            self.assert_recovered(store, "ab")
+            store.larder("repair", "--wait")
+            store.stop()
+        self.assertIn("has no effect", store.start(*"ab", "--replace", "a"))
+        self.assert_recovered(store, "ab")
+
+    def test_two_of_three_disks_at_new_paths(self):
+        store = self.stopped_store("abc")
+        shutil.rmtree(store / "a")
+        shutil.rmtree(store / "c")
+        store.run("b", "--replace", "x", "--replace", "y", "--setup-only")
+        self.assertIn("3 disks and 3 replicas", store.start(*"bxy"))
+        self.assert_recovered(store, "bxy")
+
+    def test_at_a_new_address(self):
+        store = self.stopped_store("abc")
+        for disk in "ba":
+            wipe(store / disk)
+            store.options = self.local_machine().options
+            self.assertIn("3 disks and 3 replicas", store.start(*"abc", "--replace", disk))
+            self.assert_recovered(store, "abc")
+            store.larder("repair", "--wait")
+            store.stop()
+
+    def test_with_shifted_ports(self):
+        """Disks may take each other's addresses, but not while one of them is being replaced."""
+        store = self.stopped_store("abc")
+        store.start(*"abc", "--volume-port", store.port + 2)
+        self.assert_recovered(store, "abc")
+        store.stop()
+        wipe(store / "a")
+        self.assert_refused(store, [*"abc", "--replace", "a", "--volume-port", store.port + 2],
+                            "by which the store knows another disk")
+        store.start(*"abc", "--replace", "a", "--volume-port", store.port + 6)
+        self.assert_recovered(store, "abc")
+
+    def test_forgetting_the_index_disk(self):
+        store = self.stopped_store("abc")
+        shutil.rmtree(store / "a")
+        self.assert_refused(store, [*"bc", "--forget", "a", "--without", "c"], "needs all other disks")
+        self.assertIn("2 disks and 3 replicas", store.start(*"bc", "--forget", "a"))
+        self.assert_recovered(store, "bc")
+        store.stop()
+        shutil.rmtree(store / "b")
+        self.assertIn("1 disk and 1 replica", store.start("c", "--forget", "b", "--replicas", "1"))
+        self.assert_recovered(store, "c")
+
+    def test_a_corrupt_index(self):
+        store = self.stopped_store("a")
+        (store / "a/index").rename(store / "old-index")
+        store.start("--replace", "a")
+        self.assert_recovered(store, "a")
+
+    def test_interrupted_and_run_again(self):
+        store = self.stopped_store("abc")
+        steps = ("members.json", "volume/.larder/id", "index*", "index/CURRENT")
+        for disk, files in (("a", steps), ("b", steps[:2])):
+            wipe(store / disk)
+            for name in files:
+                store.launch(*"abc", "--replace", disk)
+                poll(f"{name} exists", 60, lambda path=f"{disk}/{name}": any(store.top.glob(path)),
+                     every=0.001)
+                store.stop(signal.SIGKILL)
+            store.start(*"abc", "--replace", disk)
+            self.assert_recovered(store, "abc")
+            store.larder("repair", "--wait")
+            store.stop()

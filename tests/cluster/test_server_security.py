@@ -1,0 +1,136 @@
+"""`larder server`: the credentials, the cluster secret and the certificates."""
+import pathlib
+import re
+import shutil
+import socket
+import ssl
+
+from access import basic
+from certificates import NEW_KEY, Authority, openssl
+from harness import curl, fetch
+from namespaces import NetworkTest
+from supervised import ServerTest, objects, wipe
+
+
+def served_certificate(host, port, ca):
+    """Connects as a strict client that trusts only `ca`."""
+    context = ssl.create_default_context(cafile=ca)
+    context.verify_flags |= ssl.VERIFY_X509_STRICT
+    with context.wrap_socket(socket.create_connection((host, port), 30), server_hostname=host) as connection:
+        return connection.getpeercert()
+
+
+class LoopbackTest(ServerTest):
+    def test_adding_a_key_to_an_open_store(self):
+        store = self.local_machine()
+        store.start("a", "b")
+        stored = self.fill(store, objects(2))
+        added = store.larder("key", "add", "owner", "--permissions", "admin")
+        self.assertIn(f"S3 endpoint:  http://{store.host}:{store.port + 10}\n", added)
+        store.await_banner(2)
+        self.expect(fetch("GET", store.url + "/photos/0"), 401)
+        self.expect(fetch("GET", f"http://{store.host}:{store.port + 11}/keys"), 401)
+        self.assert_readable(store, stored)
+
+        # A key that is added just before the stop also survives the loss of its disk.
+        secret = re.search(r"Secret key: +(\S+)", store.larder("key", "add", "late"))[1]
+        store.stop()
+        wipe(store / "a")
+        store.start("b", "--replace", "a")
+        self.expect(fetch("GET", store.url + "/photos/0"), 401)
+        self.expect(fetch("GET", store.url + "/photos/0", None, basic("late:" + secret)), 200)
+
+    def test_own_files(self):
+        store, authority = self.local_machine(), Authority()
+        cert, key = authority.issue("IP:" + store.host)
+        (store / "accounts").write_text("owner owner-secret admin\n")
+        (store / "secret").write_text("a cluster secret that is long enough\n")
+        store.start("a", "--tls-cert", cert, "--tls-key", key, "--tls-ca", authority.cert,
+                    "--credentials", "accounts", "--secret", "secret")
+        stored = self.fill(store, objects(2))
+        store.restart("a")
+        self.assert_readable(store, stored)
+        self.assertEqual(store.account(), ("owner", "owner-secret"))
+        self.assertEqual(store.settings["secret"], str(store / "secret"))
+        self.assertEqual([path.name for path in (store / "a/security").iterdir()], ["token"])
+        self.assertEqual(store.larder("get", "photos/0").encode(), stored["/photos/0"])
+
+    def test_a_self_signed_certificate(self):
+        store = self.local_machine()
+        for name, host in (("other", "127.0.0.2"), ("own", store.host)):
+            openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=" + name, "-addext", "subjectAltName=IP:" + host,
+                    "-keyout", store / f"{name}.key", "-out", store / f"{name}.pem")
+        self.assert_refused(store, ["a", "--tls-cert", "other.pem", "--tls-key", "other.key"],
+                            "is not valid for " + store.host)
+        store.start("a", "--tls-cert", "own.pem", "--tls-key", "own.key")
+        self.assert_readable(store, self.fill(store, objects(2)))
+        self.assertTrue(store.url.startswith("https:"))
+
+    def test_renewal(self):
+        store = self.local_machine()
+        store.run("a", "--tls", "--setup-only")
+        security, authority = store / "a/security", Authority()
+        authority.cert, authority.key = str(security / "ca.pem"), str(security / "ca-key.pem")
+        for days, is_kept in ((100, True), (80, False)):
+            paths = authority.issue("IP:" + store.host, days)
+            pem = "".join(pathlib.Path(path).read_text() for path in paths)
+            (security / "server.pem").write_text(pem)
+            store.run("a", "--setup-only")
+            self.assertEqual((security / "server.pem").read_text() == pem, is_kept)
+        store.start("a")
+        served = served_certificate(store.host, store.port, authority.cert)
+        start, end = (ssl.cert_time_to_seconds(served[name]) for name in ("notBefore", "notAfter"))
+        self.assertIn((end - start) // 86400, range(800, 826))
+
+
+class ExposedTest(NetworkTest):
+    def test_from_the_defaults_to_a_secured_store(self):
+        store = self.host("store1")
+        banner = store.start("a", "b")
+        for port in (3000, 9000, 3080):
+            self.assertIn(f"http://127.0.0.1:{port}\n", banner)
+        for port in (3000, 3001, 3002, 9000, 3080):
+            self.assertRaises(ConnectionRefusedError, socket.create_connection, (store.host, port), 30)
+        examples = "\n".join(re.findall(r"(?m)^  curl .*", banner))
+        self.assertEqual(self.inside(store, "env", "no_proxy=*", "sh", "-ec", examples), "hello")
+
+        banner = store.restart("a", "b", "--listen", "0.0.0.0")
+        security = store / "a/security"
+        for name in ("credentials", "secret", "ca.pem", "token"):
+            self.assertIn(str(security / name), banner)
+        self.assertNotIn(store.account()[1], banner)
+        for path in (*security.iterdir(), *(store / "b/security-copy").iterdir()):
+            self.assertEqual(path.stat().st_mode & 0o077 == 0, path.name != "ca.pem", path)
+        for name in ("a/index", "a/volume", "b/volume"):
+            self.assertEqual((store / name).stat().st_mode & 0o007, 0, name)
+        for port in (3000, 3001, 3002, 9000, 3080):
+            names = served_certificate(store.host, port, security / "ca.pem")["subjectAltName"]
+            self.assertLessEqual({("DNS", "store1"), ("DNS", "localhost")}, set(names))
+        for url in ("3000/greeting", "3001/", "9000/", "3080/keys"):
+            self.expect(fetch("GET", f"https://{store.host}:{url}"), 401, 403)
+        account = store.account()
+        response = curl("-L", "--cacert", security / "ca.pem", "-u", ":".join(account),
+                        store.url + "/greeting")
+        self.assertEqual(response.body, b"hello")
+
+        # The credentials and the CA apply on loopback too, and survive the loss of the index disk.
+        store.stop()
+        shutil.copy(security / "ca.pem", store / "ca.pem")
+        wipe(store / "a")
+        store.start("b", "--replace", "a")
+        self.assertEqual(store.url, "https://127.0.0.1:3000")
+        get = ["curl", "-sSL", "--noproxy", "*", "--cacert", store / "ca.pem", store.url + "/greeting"]
+        self.assertEqual(self.inside(store, *get, "-o", "/dev/null", "-w", "%{http_code}"), "401")
+        self.assertEqual(self.inside(store, *get, "-u", ":".join(account)), "hello")
+
+    def test_no_tls(self):
+        first, second = self.host(), self.host()
+        first.start("a", "--listen", "0.0.0.0", "--no-tls")
+        self.assertEqual(first.url, "http://10.9.0.1:3000")
+        self.expect(fetch("PUT", first.url + "/key", b"x"), 401)
+        self.expect(fetch("GET", "http://10.9.0.1:3080/keys"), 401)
+        first.larder("put", "key", data=b"x")
+        self.copy_token(first, second)
+        self.assert_refused(second, ["--token", "token", "--tls", "a"], "the token decides", status=2)
+        self.assertIn("has joined the store", second.start("--token", "token", "a"))
+        self.await_replicas(second, "a", ["/key"])
