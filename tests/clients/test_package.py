@@ -68,7 +68,8 @@ class InstallTest(CloneTest):
             curl -fs --retry 120 --retry-delay 1 --retry-all-errors localhost:3000/admin/ready
             echo hello | bin/larder put greeting; bin/larder get greeting; bin/larder status
             ss -Hltn | awk '{print $4}' | sort -u >ports""")
-        self.assertRegex(said, "(?s)^ready\nhello\nready\n.*note: each object has only one replica.*--replicas")
+        self.assertRegex(said,
+                         "(?s)^ready\nhello\nready\n.*note: each object has only one replica.*--replicas")
         self.assertEqual((self.clone / "ports").read_text().split(),
                          ["127.0.0.1:3000", "127.0.0.1:3001", "127.0.0.1:9000"])
 
