@@ -190,9 +190,12 @@ static bool await_store(struct supervisor *supervisor)
     for (;;) {
         struct observation seen = check_store(supervisor);
         struct json *status = master_client_get(machine, "/admin/status");
-        bool done = (seen.disks_up && json_bool(json_member(status, "ready"), false) &&
-                     has_final_replicas(machine, status, seen.usable)) ||
-                    loop_now_ms() >= until_ms;
+        /* A restored index is not ready until the operator has run `larder verify --repair`. */
+        bool settled = json_bool(json_member(status, "ready"), false) ||
+                       (seen.all_up && json_bool(json_member(status, "restored"), false));
+        bool done =
+            (seen.disks_up && settled && has_final_replicas(machine, status, seen.usable)) ||
+            loop_now_ms() >= until_ms;
         if (done)
             banner_print(machine, status, seen.disks_up);
         json_free(status);
