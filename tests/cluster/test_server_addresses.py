@@ -1,7 +1,7 @@
-"""`larder server` on several machines with IPv6, a changed address or the operator's certificates."""
+"""`larder server` on several machines with IPv6, changed addresses or disks, or your own certificates."""
 from certificates import Authority
 from namespaces import NetworkTest, ip
-from supervised import objects
+from supervised import objects, wipe
 
 
 class AddressesTest(NetworkTest):
@@ -33,6 +33,21 @@ class AddressesTest(NetworkTest):
         self.assertEqual(sorted(volume["address"] for volume in first.volumes()),
                          ["10.9.0.10:3001", "10.9.0.20:3001"])
         self.assert_readable(first, stored)
+
+    def test_disks_of_a_joined_machine(self):
+        """The disk with the token is replaced, and then another one is given up."""
+        first, second = self.host("one"), self.host("two")
+        first.start("a", "--listen", "0.0.0.0")
+        self.copy_token(first, second)
+        second.start("--token", "token", *"abc")
+        stored = self.fill(first, objects(10))
+        second.stop()
+        wipe(second / "a")
+        self.assert_refused(second, "abc", "but it is empty")
+        self.assertIn("has joined the store, with 4 disks", second.start(*"bc", "--replace", "a"))
+        first.larder("repair", "--wait")
+        self.assertIn("has joined the store, with 3 disks", second.restart(*"ab", "--forget", "c"))
+        self.await_replicas(second, "ab", stored)
 
     def test_own_certificates(self):
         first, second, authority = self.host(), self.host(), Authority()

@@ -13,7 +13,10 @@ class DisksTest(ServerTest):
         for disks in ("ab", "abc"):
             self.assertIn(f"{len(disks)} disks and {len(disks)} replicas", store.restart(*disks))
             self.await_replicas(store, disks, stored)
-        self.assertIn("4 disks and 3 replicas", store.restart(*"dcba"))
+        self.assertIn("4 disks and 3 replicas", store.restart(*"dcba", "--no-rebalance"))
+        store.larder("repair", "--wait")
+        self.assertEqual(store.holds("d", stored), set())
+        store.restart(*"abcd")
         store.until("the rebalance has finished", lambda: "needs_rebalance" not in store.record())
         self.assertGreater(len(store.holds("d", stored)), 15)
         self.assert_readable(store, stored)

@@ -23,9 +23,12 @@ class MachinesTest(NetworkTest):
         self.assertEqual(sorted(volume["zone"] for volume in first.volumes()),
                          ["store1", "store2", "store2", "store3"])
 
+        # S3 works at once. A native GET may be redirected to the machine until the master notices.
         self.disconnect(second)
         for key, body in stored.items():
             self.assertEqual(self.expect(first.s3().get(key), 200).body, body)
+        first.until("the master has noticed",
+                    lambda: [volume["state"] for volume in first.volumes()].count("down") == 2)
         self.assert_readable(first, stored)
         self.assertEqual(third.larder("get", "photos/0").encode(), stored["/photos/0"])
         later = self.fill(first, objects(5, "/later/"))
