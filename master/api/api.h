@@ -33,9 +33,8 @@ enum permission {
     PERMIT_ADMIN,    /* the admin permission, without a restriction to prefixes */
     PERMIT_DOWNLOAD, /* download permission for the key in the path */
     PERMIT_READ,     /* read permission for the key or prefix in the path */
-    PERMIT_WRITE,  /* write permission for the key; a copy must also be able to download its source
-                    */
-    PERMIT_VOLUME, /* none if there is no cluster secret; otherwise the same as PERMIT_ADMIN */
+    PERMIT_WRITE,    /* write permission for the key, and download permission for a copy's source */
+    PERMIT_VOLUME,   /* none if there is no cluster secret; otherwise the same as PERMIT_ADMIN */
     PERMIT_ANYONE
 };
 

@@ -25,8 +25,8 @@ struct census_count {
     uint64_t doubtful;     /* Keys with a replica that was lost or corrupted on a working disk. */
     uint64_t reported;     /* Keys with a bad replica that is not being repaired. */
     uint64_t crowded;      /* Keys whose replicas span fewer zones than they could. */
-    struct redundancy
-        weakest; /* The lowest numbers of any key's available replicas, if `keys` > 0. */
+    /* The fewest volumes, disks and zones that any key's intact replicas span, if `keys` > 0. */
+    struct redundancy weakest;
     uint64_t
         replicas[CENSUS_REPLICAS + 1]; /* Element N counts the keys with N available replicas. */
 };

@@ -8,7 +8,7 @@
  * 2. check_finished() passes the response to claims_check(), which handles disk ownership, and then
  *    to volumes_checked(), which updates the table.
  * 3. If necessary, the volume's ID, zoning and disks are saved in the index, and the volume is sent
- * its name.
+ *    its name.
  *
  * At most one check per volume is in progress, so a hung volume ties up only one connection. A
  * volume's address may change during a check. Each check therefore records the address that it
