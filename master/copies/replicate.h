@@ -26,7 +26,7 @@ struct replicate_spec {
     const char *path;              /* The file's path below each location: "/aa/bb/NAME". */
     const char *const *candidates; /* The replica locations, best first. */
     size_t candidate_count;
-    /* Each candidate's zone (volumes_zone()), or NULL. If it is given, a replica that fails is
+    /* Each candidate's zone (struct ranked), or NULL. If it is given, a replica that fails is
      * replaced by a candidate in a zone that has the fewest replicas. */
     const size_t *zones;
     size_t wanted;       /* The number of replicas to write. */

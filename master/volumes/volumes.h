@@ -49,8 +49,10 @@ struct ranked {
     char place[VOLUME_NAME_MAX + 16];
     enum volume_state state;
     enum volume_kind kind;
-    bool keeps;  /* The result of volumes_keeps(). */
-    size_t zone; /* The result of volumes_zone(). */
+    bool keeps; /* The result of volumes_keeps(). */
+    /* The zone's number, which is the table position of the zone's first volume. The numbers change
+     * if a volume changes its zone. */
+    size_t zone;
 };
 
 /* A disk's write stamps; see volume/disk/write_stamp.h. All are 0 if the volume reports none. */
@@ -97,9 +99,9 @@ struct volume_report {
     char id[IDENTITY_SIZE + 1];     /* The volume's identity, or "". */
     char name[VOLUME_NAME_MAX + 1]; /* The name that the volume has stored, or "". */
     uint64_t free, total;
-    struct zoning zoning;    /* The volume's own --zone and --weight. */
-    char host[ZONE_MAX + 1]; /* The machine's host name, or "". */
-    uint64_t machine;        /* Equal for volumes that run on one kernel; 0 if not reported. */
+    struct zoning zoning;                /* The volume's own --zone and --weight. */
+    char host[ZONE_MAX + 1];             /* The machine's host name, or "". */
+    uint64_t machine;
     uint64_t scrub_objects, scrub_bytes; /* What the current or last scrub has read. */
     struct subvolume_report *subvolumes; /* The disks. volumes_checked() takes over this array. */
     size_t subvolume_count;
@@ -225,12 +227,6 @@ enum status volumes_rank(struct volumes *volumes, const struct key *key, struct 
 enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
                            struct ranked **list, size_t *count) MUST_CHECK;
 
-/* Returns the number of a replica location's zone, which is the table position of the zone's first
- * volume, or VOLUMES_NO_ZONE if the volume is not in the table. The numbers change if a volume
- * changes its zone. Unless `name` is NULL, the zone's name is copied to it. The name is "" for a
- * volume that is a zone of its own. */
-#define VOLUMES_NO_ZONE SIZE_MAX
-size_t volumes_zone(struct volumes *volumes, const char *place, char name[ZONE_MAX + 1]);
 /* Returns true if the replicas at `places` span fewer zones than they could: two of them share a
  * zone, they span fewer than `wanted` (--replicas) zones, and another zone has none. Only the
  * replicas and volumes that count (volumes_keeps()) are considered, even if they are down or

@@ -30,11 +30,12 @@ struct volume {
     char name[VOLUME_NAME_MAX + 1];
     size_t name_len;
     struct volume_facts facts; /* `facts.address` is never "" here. */
-    size_t zone;               /* The number of the volume's zone; see volumes_zone(). */
+    size_t zone;               /* The number of the volume's zone; see struct ranked. */
     uint64_t effective_weight; /* See shares.h. It is not valid if the volume was removed. */
-    /* The host name and machine ID of the last report (struct volume_report). They are empty until
-     * the volume has responded to this master. */
-    char host[ZONE_MAX + 1];
+    /* In the first volume of a zone: how widely the zone accepted replicas at the last call of
+     * volumes_zone_opened(). */
+    size_t zone_openness;
+    char host[ZONE_MAX + 1]; /* The host name in the last report, or "" before the first one. */
     uint64_t machine;
     enum volume_state state;
     enum volume_kind kind;
@@ -61,9 +62,6 @@ struct volume {
     bool lacks_shards; /* The server is too old for shards, or rejects their files. */
     bool takes_batches;
     bool checked; /* The volume has been checked at least once since startup. */
-    /* In the first volume of a zone: the zone accepted replicas at the last call of
-     * volumes_zone_opened(). */
-    bool zone_was_open;
 };
 
 struct volumes {
@@ -120,8 +118,8 @@ void volumes_write_address(const struct volume *volume, const char *place, struc
 void volumes_apply_zoning(struct volumes *volumes);
 void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume,
                             const struct zoning *before);
-/* Returns true if, since the last call, a zone has begun to accept replicas or a volume has changed
- * its zone. volumes_can_spread() may then have become true for any key. */
+/* Returns true if, since the last call, a zone has begun to accept replicas of more keys, or a
+ * volume has changed its zone. volumes_can_spread() may then have become true for any key. */
 bool volumes_zone_opened(struct volumes *volumes);
 
 #endif

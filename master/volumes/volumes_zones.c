@@ -1,5 +1,5 @@
 /*
- * This file answers questions about zones (larder-placement(7)): which zone a replica is in, and
+ * This file answers questions about zones (larder-placement(7)): which zone a volume is in, and
  * whether the replicas of a key could be spread over the zones more evenly.
  */
 #include <string.h>
@@ -65,19 +65,7 @@ void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume
     volumes_apply_zoning(volumes);
     if (strcmp(before->zone, volume->facts.zoning.zone) != 0)
         for (size_t i = 0; i < volumes->count; i++)
-            volumes->list[i]->zone_was_open = false;
-}
-
-size_t volumes_zone(struct volumes *volumes, const char *place, char name[ZONE_MAX + 1])
-{
-    const char *disk;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    const struct volume *volume = volumes_by_place(volumes, place, &disk);
-    size_t zone = volume ? volume->zone : VOLUMES_NO_ZONE;
-    if (name)
-        (void)stpcpy(name, volume ? volume->facts.zoning.zone : "");
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return zone;
+            volumes->list[i]->zone_openness = 0;
 }
 
 /* --- Spreading replicas over zones --- */
@@ -93,15 +81,33 @@ static bool accepts_replicas(const struct volume *volume)
            volume_writable(volumes_state_of(volume, ""));
 }
 
+/* Returns a number that rises when a zone begins to accept replicas of more keys. The key
+ * determines which disk of a volume is used, so a volume with a full or failed disk accepts only
+ * some keys. Disks that refuse are counted, because a PUT may create one that accepts. */
+static size_t zone_openness(const struct volumes *volumes, size_t zone)
+{
+    size_t openness = 0;
+    for (size_t i = zone; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (volume->zone != zone || !accepts_replicas(volume))
+            continue;
+        size_t refusing = 0;
+        for (size_t n = 0; n < volume->subvolume_count; n++)
+            refusing += !volume_writable(volume->subvolumes[n].state);
+        if (!refusing)
+            return SIZE_MAX;
+        openness += PLACEMENT_SUBVOLUMES_MAX + 1 - refusing;
+    }
+    return openness;
+}
+
 bool volumes_zone_opened(struct volumes *volumes)
 {
     bool opened = false;
     for (size_t zone = 0; zone < volumes->count; zone++) {
-        bool open = false;
-        for (size_t i = zone; volumes->zoned && i < volumes->count && !open; i++)
-            open = volumes->list[i]->zone == zone && accepts_replicas(volumes->list[i]);
-        opened = opened || (open && !volumes->list[zone]->zone_was_open);
-        volumes->list[zone]->zone_was_open = open;
+        size_t openness = volumes->zoned ? zone_openness(volumes, zone) : 0;
+        opened = opened || openness > volumes->list[zone]->zone_openness;
+        volumes->list[zone]->zone_openness = openness;
     }
     return opened;
 }

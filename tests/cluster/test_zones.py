@@ -1,4 +1,5 @@
 """Zones and weights: where PUT, repair, drain, rebalance, rebuild and restore put the replicas."""
+import os
 import shutil
 import subprocess
 import unittest
@@ -10,9 +11,9 @@ from shards import Shards
 
 
 class Zones(ClusterTest):
-    def store(self, *options):
+    def store(self, *options, subvolumes=1):
         """Starts a store with three replicas, and one volume for each string of options."""
-        c = self.new_cluster(volumes=0, replicas=3, subvolumes=1, start=False,
+        c = self.new_cluster(volumes=0, replicas=3, subvolumes=subvolumes, start=False,
                              master_options=["--grace", "0"])
         start_together([c.new_volume(start=False, options=["--sync", "none", *text.split()])
                         for text in options])
@@ -37,7 +38,8 @@ class Zones(ClusterTest):
     def layouts(self, c, keys):
         """Returns the combinations of zones that the keys are in, such as {"aab", "abb"}."""
         zoning = self.zoning(c)
-        return {"".join(sorted(zoning[place][0] for place in c.record(key)["volumes"])) for key in keys}
+        return {"".join(sorted(zoning[place.split("/")[0]][0] for place in c.record(key)["volumes"]))
+                for key in keys}
 
     def wait_state(self, c, volume, state):
         poll("the volume is " + state, 20 * SLOW, lambda: any(
@@ -76,6 +78,21 @@ class Zones(ClusterTest):
         self.assertEqual(self.layouts(c, keys + narrow), {"abc"})
         for key in keys + narrow:
             self.assertEqual(sorted(c.places_with(key)), sorted(c.record(key)["volumes"]))
+
+    def test_replicas_move_to_a_zone_when_one_of_its_disks_returns(self):
+        c = self.store("--zone a", "--zone a", "--zone b", "--zone c", subvolumes=2)
+        alone = c.volumes[3]
+        self.fill(c)  # These PUTs create the disks' directories.
+        os.rename(alone.dir + "/sv01", c.path("unmounted"))
+        poll("the disk is down", 20 * SLOW, lambda: any(
+            v["name"] == alone.address and v["subvolumes"].get("sv01", {}).get("state") == "down"
+            for v in c.admin("/admin/volumes")["volumes"]))
+        keys = self.fill(c)
+        self.assertEqual(self.layouts(c, keys), {"aab", "abc"})
+
+        os.rename(c.path("unmounted"), alone.dir + "/sv01")
+        poll("the replicas move by themselves", 30 * SLOW, lambda: self.layouts(c, keys) == {"abc"},
+             every=0.2)
 
     def test_a_spare_comes_from_the_zone_of_the_volume_that_failed(self):
         c = self.store("--zone a --weight 9", "--zone a --weight 9", "--zone b --weight 9",
