@@ -1,4 +1,4 @@
-# Simulates the machines of larder-production(7) for test_production.py. Each machine has its own network,
+# Simulates the machines of larder-production(7) for machines.py. Each machine has its own network,
 # host name, /etc and data directories. Functions stand in for ssh, scp, apt and systemctl.
 # Every shell of the test reads this file through BASH_ENV. TOP is the test's directory.
 # shellcheck shell=bash

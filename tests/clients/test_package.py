@@ -80,6 +80,7 @@ class InstallTest(CloneTest):
             curl -fs --retry 120 --retry-delay 1 --retry-all-errors localhost:3000/admin/ready
             until grep -q 'Try it' server.log; do sleep 0.05; done
             ss -Hltn | awk '{print $4}' | sort -u >ports
+            bin/larder reload $!
             export LARDER_CONFIG_DIR=tools/package
             echo hello | bin/larder put greeting; bin/larder key add app >/dev/null
             until grep -q Credentials server.log; do sleep 0.05; done
