@@ -78,7 +78,7 @@ static bool print_health(const struct json *master)
         say("note: each object has only one replica, so a failed disk loses data.\n"
             "  To keep more, give 'larder server' directories on further disks. With a separate\n"
             "  master, add volumes, raise the master's --replicas (as a service: in\n"
-            "  /etc/larder/master.conf), and run 'larder repair'; see larder-install(7).\n");
+            "  /etc/larder/master.conf), and run 'larder repair'; see larder-services(7).\n");
     say("\n");
     return good && !report_under_replicated(master);
 }
