@@ -131,10 +131,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
         report->free = (uint64_t)json_int(json_member(json, "free"), 0);
         report->total = (uint64_t)json_int(json_member(json, "total"), 0);
         zoning_read(&report->zoning, json);
-        const char *host = json_text(json_member(json, "host"));
-        const char *machine = json_text(json_member(json, "machine"));
-        (void)snprintf(report->host, sizeof report->host, "%s", host ? host : "");
-        report->machine = machine ? strtoull(machine, NULL, 16) : 0;
+        (void)snprintf(report->host, sizeof report->host, "%s", string_member(json, "host"));
         const struct json *scrub = json_member(json, "scrub");
         report->scrub_objects = (uint64_t)json_int(json_member(scrub, "values"), 0);
         report->scrub_bytes = (uint64_t)json_int(json_member(scrub, "bytes"), 0);

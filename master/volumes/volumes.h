@@ -101,7 +101,6 @@ struct volume_report {
     uint64_t free, total;
     struct zoning zoning;                /* The volume's own --zone and --weight. */
     char host[ZONE_MAX + 1];             /* The machine's host name, or "". */
-    uint64_t machine;
     uint64_t scrub_objects, scrub_bytes; /* What the current or last scrub has read. */
     struct subvolume_report *subvolumes; /* The disks. volumes_checked() takes over this array. */
     size_t subvolume_count;

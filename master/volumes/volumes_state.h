@@ -36,7 +36,6 @@ struct volume {
      * volumes_zone_opened(). */
     size_t zone_openness;
     char host[ZONE_MAX + 1]; /* The host name in the last report, or "" before the first one. */
-    uint64_t machine;
     enum volume_state state;
     enum volume_kind kind;
     uint64_t down_since_ms;    /* When the volume went down (loop_now_ms()), or 0. */

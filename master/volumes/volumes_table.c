@@ -516,7 +516,6 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     volume->missed_checks = 0;
     volume->kind = report->kind;
     memcpy(volume->host, report->host, sizeof volume->host);
-    volume->machine = report->machine;
     volume->free = report->free;
     volume->total = report->total;
     volume->scrub_objects = report->scrub_objects;

@@ -116,9 +116,8 @@ static uint64_t device_id(dev_t device)
     return hash_bytes((uint64_t)device, text, len > 0 ? (size_t)len : 0);
 }
 
-/* Appends the machine's host name, and an ID that is the same for all volume servers that run on
- * one kernel, even in containers with different host names. */
-static void add_machine(struct buf *text)
+/* Appends the machine's host name, by which a master recognizes zones that are machines. */
+static void add_host(struct buf *text)
 {
     char host[ZONE_MAX + 1] = "";
     (void)gethostname(host, sizeof host - 1);
@@ -127,7 +126,6 @@ static void add_machine(struct buf *text)
             *at = '?';
     buf_adds(text, ",\"host\":");
     json_add_string(text, host, strlen(host));
-    buf_addf(text, ",\"machine\":\"%" PRIx64 "\"", device_id(0));
 }
 
 /* Appends two JSON members. The first is called `name`, and holds the owner in the format of the
@@ -290,7 +288,7 @@ void admin_health_start(struct service *service, struct http_request *req)
     add_base_path(text, req);
     zoning_describe(text, &service->config->zoning);
     if (health.owners)
-        add_machine(text);
+        add_host(text);
     buf_addf(text, ",\"version\":\"%s\",\"subvolumes\":{", LARDER_VERSION);
     subvolumes_each(service->disks, add_health, &health);
     /* If DIR is the only disk, the objects are stored there, so report its space. */
