@@ -68,8 +68,15 @@ static void set_host(char to[NETWORK_HOST_SIZE], const char *host)
     (void)snprintf(to, NETWORK_HOST_SIZE, "%.*s", NETWORK_HOST_SIZE - 1, host);
 }
 
+/* A name does not count, because a machine often resolves its own name to a loopback address. */
+static bool was_on_loopback(const struct membership *members)
+{
+    return network_is_numeric(members->host) && network_is_loopback(members->host);
+}
+
 /* A store on one machine is exposed only while --listen says so. A store on several machines cannot
- * work on loopback, so it listens where it did before. */
+ * work on loopback, so it listens where it did before. If the master was on loopback, any other
+ * volumes are on this machine too, and are no reason to expose the store. */
 static void choose_listen(struct machine *machine, const char *master_host)
 {
     const struct membership *members = machine->members;
@@ -77,7 +84,8 @@ static void choose_listen(struct machine *machine, const char *master_host)
     bool spans_machines = has_other_machines(members);
     if (*stored && (machine->options->settings[SETTING_LISTEN] || spans_machines))
         set_host(machine->listen, stored);
-    else if (!spans_machines || (members->joined && network_is_loopback(master_host)))
+    else if (!spans_machines ||
+             (members->joined ? network_is_loopback(master_host) : was_on_loopback(members)))
         set_host(machine->listen, "127.0.0.1");
     else
         set_host(machine->listen, strchr(master_host, ':') ? "::" : "0.0.0.0");
@@ -99,8 +107,7 @@ static bool choose_host(const struct machine *machine, const char *master_host,
         set_host(host, members->settings[SETTING_ADVERTISE]);
     else if (!network_is_wildcard(machine->listen))
         set_host(host, machine->listen);
-    else if (members->host[0] && !network_check_port(members->host, 0) &&
-             !(network_is_numeric(members->host) && network_is_loopback(members->host)))
+    else if (members->host[0] && !network_check_port(members->host, 0) && !was_on_loopback(members))
         set_host(host, members->host);
     else if (!members->joined)
         network_own_address(strchr(machine->listen, ':') != NULL, host);

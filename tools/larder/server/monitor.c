@@ -160,6 +160,17 @@ static bool learn_volumes(struct membership *members, const struct json *entries
     return has_grown;
 }
 
+/* A machine that has joined keeps the master's number of replicas in its token, from which a lost
+ * first machine gets that number back. */
+static void learn_replicas(struct machine *machine)
+{
+    struct json *status = master_client_get(machine, "/admin/status");
+    int64_t replicas = json_int(json_member(status, "replicas"), 0);
+    if (replicas >= 1 && replicas <= PLACEMENT_BEST_MAX)
+        machine->members->replicas = (unsigned)replicas;
+    json_free(status);
+}
+
 /* The number of replicas never falls, so it follows only the volumes that are up. A mistyped
  * `larder add-volume` therefore does not raise it. */
 static struct observation observe(struct machine *machine, const struct json *entries)
@@ -175,6 +186,8 @@ static struct observation observe(struct machine *machine, const struct json *en
         seen.usable += strcmp(string_member(json_item(entries, i), "state"), "up") == 0;
     seen.all_up = seen.usable == json_count(entries);
     members->needs_rebalance |= seen.has_grown && !members->joined;
+    if (members->joined)
+        learn_replicas(machine);
     grow_replicas(machine, seen.usable);
     return seen;
 }

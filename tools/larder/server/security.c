@@ -71,7 +71,8 @@ static bool read_path(const char *path, struct buf *content)
 
 /* --- Copies on the other disks --- */
 
-/* Restores a missing file from its newest copy, if there is one. */
+/* Restores a missing file from its newest copy, if there is one. An unreadable copy is an error,
+ * because the file would otherwise be created anew, and would then replace all its copies. */
 static bool restore(const struct machine *machine, enum file file)
 {
     const struct disk *source = NULL;
@@ -85,9 +86,15 @@ static bool restore(const struct machine *machine, enum file file)
             newest = info.st_mtime;
         }
     }
+    if (!source || exists(machine, file))
+        return true;
     struct buf content = BUF_INIT;
-    bool ok = !source || exists(machine, file) || !files_read(source, files[file].copy, &content) ||
-              store(machine, file, &content);
+    bool ok = files_read(source, files[file].copy, &content);
+    if (!ok)
+        output_error("cannot restore a file from %s/%s: %s. Make that copy readable, or delete it "
+                     "to use the one on another disk",
+                     source->path, files[file].copy, strerror(errno));
+    ok = ok && store(machine, file, &content);
     buf_free(&content);
     return ok;
 }

@@ -173,12 +173,11 @@ static struct observation check_store(struct supervisor *supervisor)
 
 /* Returns whether the master has the number of replicas that it will keep. A machine that joins
  * waits for this, so that the master does not restart just after the banner. */
-static bool has_final_replicas(struct machine *machine, const struct json *status, size_t disks)
+static bool has_final_replicas(const struct machine *machine, const struct json *status,
+                               size_t disks)
 {
-    struct membership *members = machine->members;
+    const struct membership *members = machine->members;
     int64_t replicas = json_int(json_member(status, "replicas"), 0);
-    if (members->joined && replicas >= 1 && replicas <= PLACEMENT_BEST_MAX)
-        members->replicas = (unsigned)replicas;
     return !members->joined || members->fixed_replicas || replicas >= AUTOMATIC_REPLICAS_MAX ||
            replicas >= (int64_t)disks;
 }

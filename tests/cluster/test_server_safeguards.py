@@ -1,0 +1,48 @@
+"""`larder server` does not expose a store, lose its access keys or lower its replicas by itself."""
+import json
+
+from harness import free_port
+from supervised import ServerTest, wipe
+
+
+class SafeguardsTest(ServerTest):
+    def test_a_volume_of_another_process_does_not_expose_the_store(self):
+        """The record lists every volume of the master, including those from `larder add-volume`."""
+        store = self.machine(["--port", free_port(), "--volume-port", free_port(), "--s3", "off",
+                              "--console", "off", "--setup-only"])
+        store.run("a")
+        path = store / "a/members.json"
+        record = json.loads(path.read_text())
+        record["volumes"].append({"name": "127.0.0.1:4001", "address": "127.0.0.1:4001"})
+        path.write_text(json.dumps(record))
+        self.assertIn("open to every user of this machine", store.run("a"))
+        self.assertIn("master = http://127.0.0.1:", (store / "a/client.conf").read_text())
+
+    def test_an_unreadable_copy_does_not_lead_to_new_access_keys(self):
+        store = self.local_machine()
+        store.run(*"abc", "--setup-only")
+        accounts = "owner owner-secret admin\n"
+        (store / "a/security/credentials").write_text(accounts)
+        store.run(*"abc", "--setup-only")
+        wipe(store / "a")
+        broken = store / "b/security-copy/credentials"
+        broken.unlink()
+        broken.mkdir()  # Unlike a file without permissions, this is unreadable even for root.
+        self.assertIn(f"cannot restore a file from {broken}",
+                      store.run(*"abc", "--replace", "a", "--setup-only", status=1))
+        broken.rmdir()
+        store.run(*"abc", "--setup-only")
+        self.assertEqual((store / "a/security/credentials").read_text(), accounts)
+
+    def test_a_replaced_first_machine_keeps_the_latest_replicas(self):
+        first = self.local_machine()
+        second = self.machine(["--listen", self.local_machine().host, "--port", first.port])
+        (first / "secret").write_text("a cluster secret that is long enough\n")
+        first.start("a", "--secret", "secret", "--replicas", "1")
+        second.start("a", "--token", first / "a/security/token")
+        first.restart("a", "--replicas", "2")
+        token = second / "a/security/token"
+        second.until("the token is current", lambda: json.loads(token.read_text())["replicas"] == 2)
+        first.stop()
+        wipe(first / "a")
+        self.assertIn("2 disks and 2 replicas", first.start("--token", token, "--replace", "a"))
