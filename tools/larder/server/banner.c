@@ -46,8 +46,9 @@ static void say_state(const struct machine *machine, const struct json *status, 
         return;
     }
     if (!disks_up) {
-        say("larder is running, but the master does not use all disks of this machine. It must be "
-            "able to reach their ports at %s. 'larder status' has the details.\n",
+        say("larder is running, but the master does not use all disks of this machine. 'larder "
+            "status' says why. If they are down, check that the master can reach their ports at "
+            "%s.\n",
             members->host);
         return;
     }
