@@ -37,7 +37,7 @@ class JoiningTest(NetworkTest):
         self.assert_refused(second, ["a", "--replicas", "2"], "only on the first machine", status=2)
         self.assert_refused(other, ["a", "--token", second / "token"], "different store", status=2)
 
-        self.assertIn("It must be able to reach their ports at " + other.host, hidden.await_banner())
+        self.assertIn("the master can reach their ports at " + other.host, hidden.await_banner())
         self.assertIn("has joined the store", hidden.restart("a", "--advertise", ""))
         self.assertIn("cannot join the store at 10.9.0.5:3000", early.await_exit(1))
         self.assertGreater(time.monotonic() - began, 29)
