@@ -75,21 +75,22 @@ static bool was_on_loopback(const struct membership *members)
 }
 
 /* A store on one machine is exposed only while --listen says so. A store on several machines cannot
- * work on loopback, so it listens where it did before. If the master was on loopback, any other
- * volumes are on this machine too, and are no reason to expose the store. */
+ * work on loopback, so it listens where it did before, and a token implies all addresses. */
 static void choose_listen(struct machine *machine, const char *master_host)
 {
-    const struct membership *members = machine->members;
-    const char *stored = members->settings[SETTING_LISTEN];
-    bool spans_machines = has_other_machines(members);
-    if (*stored && (machine->options->settings[SETTING_LISTEN] || spans_machines))
+    struct membership *members = machine->members;
+    char *stored = members->settings[SETTING_LISTEN];
+    bool master_is_local =
+        members->joined ? network_is_loopback(master_host) : was_on_loopback(members);
+    if (*stored && (machine->options->settings[SETTING_LISTEN] || has_other_machines(members)))
         set_host(machine->listen, stored);
-    else if (!spans_machines ||
-             (members->joined ? network_is_loopback(master_host) : was_on_loopback(members)))
+    else if (!*master_host || master_is_local)
         set_host(machine->listen, "127.0.0.1");
     else
         set_host(machine->listen, strchr(master_host, ':') ? "::" : "0.0.0.0");
     machine->is_exposed = !network_is_loopback(machine->listen);
+    if (machine->is_exposed)
+        memcpy(stored, machine->listen, sizeof machine->listen);
 }
 
 static bool is_advertise_in_force(const struct machine *machine)
