@@ -230,30 +230,32 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
     }
 }
 
-static uint64_t free_bytes(const struct index *index)
+/* Returns ST_NO_SPACE if fewer than `bytes` are free, and ST_IO if the index's directory is gone.
+ */
+static enum status check_free(const struct index *index, uint64_t bytes)
 {
     struct statvfs info;
     if (statvfs(index->path, &info))
-        return 0;
-    return (uint64_t)info.f_bavail * info.f_frsize;
+        return ST_IO;
+    return (uint64_t)info.f_bavail * info.f_frsize < bytes ? ST_NO_SPACE : ST_OK;
 }
 
 bool index_has_spare(const struct index *index, uint64_t bytes)
 {
-    return free_bytes(index) >= index->options.reserve_bytes + bytes;
+    return check_free(index, index->options.reserve_bytes + bytes) == ST_OK;
 }
 
-/* Returns true if the reserve is free. The result is cached briefly, because a check for every
+/* Checks that the reserve is free. The result is cached briefly, because a check for every
  * group would take 2% of the master's CPU time. */
-static bool has_free_space(struct index *index)
+static enum status check_reserve(struct index *index)
 {
     uint64_t now = loop_now_ms();
     if (now < index->space_ok_until_ms)
-        return true;
-    if (free_bytes(index) < index->options.reserve_bytes)
-        return false;
-    index->space_ok_until_ms = now + SPACE_CHECK_MS;
-    return true;
+        return ST_OK;
+    enum status st = check_free(index, index->options.reserve_bytes);
+    if (!st)
+        index->space_ok_until_ms = now + SPACE_CHECK_MS;
+    return st;
 }
 
 /* Passes the shard map to options.shards. The map is read from the database, because a failed write
@@ -273,15 +275,16 @@ static void notify_shards(struct index *index)
 /* Reopens the database after a failed write. Readers wait for a few milliseconds. */
 static enum status reopen(struct index *index)
 {
-    if (free_bytes(index) < REOPEN_SPACE)
-        return ST_NO_SPACE;
+    enum status st = check_free(index, REOPEN_SPACE);
+    if (st)
+        return st;
     char *error = NULL;
     (void)pthread_rwlock_wrlock(&index->db_lock);
     index_drop_snapshots(index);
     ldb_close(index->db);
     index->reopenings++;
     index_suspect_all(index);
-    enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
+    st = ldb_open(&index->db, index->path, &index->db_options, &error);
     /* Reopening may have made the failed write visible. */
     if (index->record_cache)
         record_cache_clear(index->record_cache);
@@ -429,8 +432,8 @@ static void commit_group(struct index *index, struct index_change *group, uint64
 {
     if (planted("ack-before-commit"))
         post_results(&group, ST_OK);
-    enum status st = ST_NO_SPACE; /* A leader needs space too, to apply what it logs. */
-    if (has_free_space(index))
+    enum status st = check_reserve(index); /* A leader needs space too, to apply what it logs. */
+    if (!st)
         st = index->options.log ? index_commit_to_log(index, group, term, count)
                                 : commit_locally(index, group, count);
     if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) /* These are not storage failures. */

@@ -5,6 +5,7 @@
  */
 #include "master/objects/health.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -233,8 +234,15 @@ static void check_index(struct master *master, struct health *health)
     uint64_t reserve = master->config->reserve_bytes;
     struct statvfs disk;
     char trouble[ETCD_PROBLEM_MAX];
-    if (statvfs(path, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < reserve)
-        health_add(health, master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING,
+    enum health_effect unwritable = master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING;
+    if (statvfs(path, &disk))
+        health_add(health, unwritable,
+                   "Mount its disk again, and restart the master. If the index is lost, restart "
+                   "'larder server' with --replace DIR, or see larder-recovery(7)",
+                   "the index directory (%s) %s", path,
+                   errno == ENOENT ? "is missing" : "cannot be accessed");
+    else if ((uint64_t)disk.f_bavail * disk.f_frsize < reserve)
+        health_add(health, unwritable,
                    "Free up space on that disk; writes then resume automatically",
                    "the index disk (%s) has less than %" PRIu64 " MiB free (--reserve)", path,
                    reserve >> 20);
@@ -257,9 +265,9 @@ static void check_index(struct master *master, struct health *health)
  * disks can therefore accept some keys but not others.
  */
 
-/* Volumes and disks are grouped by their enum volume_state. STALLED and GIVEN_UP are two extra
- * groups for conditions that the state does not show. */
-enum { NAMES_MAX = 4, STALLED = VOLUME_FOREIGN + 1, GIVEN_UP, STATES };
+/* Volumes and disks are grouped by their enum volume_state. The extra groups are for conditions
+ * that the state does not show. ROOT_DOWN is the own directory of a volume server that responds. */
+enum { NAMES_MAX = 4, STALLED = VOLUME_FOREIGN + 1, GIVEN_UP, ROOT_DOWN, STATES };
 
 /* A buffer for part of a message. append() truncates text that does not fit. */
 typedef char phrase[HEALTH_TEXT / 2];
@@ -311,6 +319,11 @@ static const struct {
      "Mount the disk again, or follow 'Replace a failed disk' in larder-runbooks(7). To give up "
      "only that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
      "HOST:PORT/svXX'"},
+    {ROOT_DOWN, "down",
+     "The volume server is running, but its directory is missing, emptied or unreadable. Mount the "
+     "disk again. If it is lost, restart 'larder server' with --replace DIR, or follow 'Replace a "
+     "failed disk' in larder-runbooks(7)",
+     NULL},
     {STALLED, "stalled because syncs do not complete",
      "Check the disk and the kernel log on that machine. The disk is used again automatically when "
      "syncs complete",
@@ -376,8 +389,12 @@ static void summarize_disks(struct volume_summary *summary, const struct volumes
     summary->partly_writable += unwritable > 0 && unwritable < volumes->subvolumes;
     bool stalled = stalling && stalling == holding;
     /* This volume responds, so it is not called down even if all of its disks are. */
-    bool disks_down = worst == VOLUME_DOWN && root != VOLUME_DOWN;
-    if (stalled || (unwritable >= volumes->subvolumes && !disks_down)) {
+    bool all_unwritable = unwritable >= volumes->subvolumes;
+    if (!stalled && all_unwritable && root == VOLUME_DOWN) {
+        add_name(&summary->disks[ROOT_DOWN], volume->name, "");
+        return;
+    }
+    if (stalled || (all_unwritable && worst != VOLUME_DOWN)) {
         add_name(&summary->volumes[stalled ? STALLED : (int)worst], volume->name, "");
         return;
     }

@@ -324,6 +324,22 @@ enum status volume_scrub(struct http_fetcher *fetcher, const char *volume, bool 
     return http == 404 || http == 405 || http == 501 ? ST_NOT_FOUND : ST_PEER;
 }
 
+struct json *volume_scrub_within(struct http_fetcher *fetcher, const char *volume, unsigned ms)
+{
+    struct buf url = BUF_INIT;
+    struct json *scrub = NULL;
+    buf_addf(&url, "%s%s/admin/scrub", url_scheme(), volume);
+    struct http_call_spec spec = request("GET", &url);
+    spec.timeout_ms = spec.name_timeout_ms = ms;
+    if (buf_ok(&url) && !http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
+        size_t len;
+        const char *text = http_fetch_body(fetcher, &len);
+        scrub = json_parse(text, len, NULL);
+    }
+    buf_free(&url);
+    return scrub;
+}
+
 enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
                               const char *subvolume, struct json **quarantine, char *why)
 {

@@ -101,6 +101,11 @@ enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
 enum status volume_scrub(struct http_fetcher *fetcher, const char *volume, bool post,
                          struct json **scrub, char *why) MUST_CHECK;
 
+/* Fetches the scrub's progress with a single request that takes at most `ms`. Returns NULL on any
+ * failure. Free the result with json_free(). */
+struct json *volume_scrub_within(struct http_fetcher *fetcher, const char *volume,
+                                 unsigned ms) MUST_CHECK;
+
 /* --- Single replicas --- */
 
 struct volume_copy {

@@ -261,6 +261,10 @@ static void print_figures(const struct json *master)
 
 /* --- Volumes --- */
 
+/* The time for one scrub line, and for all of them. A machine that the master has not found to be
+ * down yet must not delay the output, which would then be outdated. */
+enum { SCRUB_MS = 400, ALL_SCRUBS_MS = 800 };
+
 /* Prints the FREE and ERRORS columns of a volume or disk, and pads the latter to `width`. WebDAV
  * volumes report no free space. */
 static void print_space(const struct json *object, int width)
@@ -289,14 +293,17 @@ static void note_if_down(void *arg, const char *name UNUSED, const struct json *
         *good = false;
 }
 
-/* Prints a line for a disk, unless it is up or has the same state as its volume. */
+/* Prints a line for a disk, unless it is up or has the same state as its volume. The volume's
+ * own directory, which has no name, is listed only if it is down. */
 static void print_disk(void *arg, const char *name, const struct json *disk)
 {
     const struct json *volume = arg;
     const char *state = flag(disk, "stalled") ? "stalled" : text_of(disk, "state");
-    if (!*name || strcmp(state, "up") == 0 || strcmp(state, text_of(volume, "state")) == 0)
+    if ((!*name && strcmp(state, "down") != 0) || strcmp(state, "up") == 0 ||
+        strcmp(state, text_of(volume, "state")) == 0)
         return;
-    say("  /%-30s %-10s %-8s", name, flag(disk, "given_up") ? "given-up" : state, "");
+    say("  %c%-30s %-10s %-8s", *name ? '/' : '(', *name ? name : "its disk)",
+        flag(disk, "given_up") ? "given-up" : state, "");
     print_space(disk, 0);
     say("\n");
 }
@@ -311,17 +318,16 @@ static const char *address_of(const struct json *volume)
 
 /* Prints a line such as "scrub: ended 0:07 ago: 1.2G of 1.2G read, 0 corrupt". The master does not
  * track scrubs, so the request goes to the volume server. Nothing is printed if that server does
- * not respond or is too old. */
-static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
+ * not respond promptly or is too old, or if `until_ms` has passed. */
+static void print_scrub(struct http_fetcher *fetcher, const struct json *volume, uint64_t until_ms)
 {
-    char why[VOLUME_WHY];
     struct buf text = BUF_INIT;
-    struct json *scrub;
     bool can_scrub = strcmp(text_of(volume, "kind"), "larder") == 0 &&
                      strcmp(text_of(volume, "state"), "down") != 0 &&
                      strcmp(text_of(volume, "state"), "lost") != 0;
-    if (!can_scrub || volume_scrub(fetcher, address_of(volume), false, &scrub, why))
+    if (!can_scrub || loop_now_ms() >= until_ms)
         return;
+    struct json *scrub = volume_scrub_within(fetcher, address_of(volume), SCRUB_MS);
     if (scrub && add_run_state(&text, scrub)) {
         add_bytes_of(&text, json_unsigned(scrub, "bytes"),
                      json_unsigned(scrub, "total_bytes_estimate"));
@@ -362,6 +368,7 @@ static bool print_volumes(const struct json *volumes)
 {
     bool good = true;
     struct http_fetcher *fetcher = http_fetcher_new();
+    uint64_t until_ms = loop_now_ms() + ALL_SCRUBS_MS;
     bool wide = has_zones_or_weights(volumes);
     say("%-33s %-10s %-8s %-16s %s\n", "VOLUME", "STATE", "KIND", "FREE",
         wide ? "ERRORS WEIGHT   ZONE" : "ERRORS");
@@ -382,7 +389,7 @@ static bool print_volumes(const struct json *volumes)
         json_each(json_member(volume, "subvolumes"), print_disk, volume);
         json_each(json_member(volume, "subvolumes"), note_if_down, &good);
         if (fetcher)
-            print_scrub(fetcher, volume);
+            print_scrub(fetcher, volume, until_ms);
     }
     say("\n");
     http_fetcher_free(fetcher);
