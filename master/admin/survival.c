@@ -119,7 +119,7 @@ static void add_statement(struct buf *out, const struct survival *survival)
     const char *part = survival->disks < 0 ? "volume" : "disk";
     if (survival->disks == 0) {
         add_any(out, survival->volumes, "volume");
-        buf_adds(out, ", but not the loss of a disk: volumes share one disk");
+        buf_adds(out, ", but not the loss of a drive: several volumes are on one file system");
     } else if (survival->zones < 0) {
         add_any(out, survival->volumes, "volume");
         if (parts < survival->volumes) {

@@ -1,8 +1,11 @@
 """`larder server`: adding, moving and removing disks, and the directories that it refuses."""
+import os
 import shutil
+import signal
+import time
 
 from namespaces import NetworkTest
-from supervised import ServerTest, objects, wipe
+from supervised import Endpoint, ServerTest, objects, wipe
 
 
 class DisksTest(ServerTest):
@@ -49,6 +52,43 @@ class DisksTest(ServerTest):
         store.restart("a", "c", "moved")
         self.await_replicas(store, "c", stored)
 
+    def test_disks_that_fail_while_the_store_runs(self):
+        store = self.local_machine()
+        store.start(*"abc")
+        self.fill(store, objects(1))
+        frozen = [store.parts()[disk] for disk in "bc"]
+        try:
+            for pid in frozen:
+                os.kill(pid, signal.SIGSTOP)
+            began = time.monotonic()
+            store.larder("status", status=None)
+            self.assertLess(time.monotonic() - began, 8)
+        finally:
+            for pid in frozen:
+                os.kill(pid, signal.SIGCONT)
+
+        wipe(store / "b")
+        store.until("the disk is down", lambda: "but 1 disk is down" in store.admin("status")["verdict"])
+        self.assertRegex(store.larder("status", status=1),
+                         r"(?s)server is running.*--replace DIR.*\n  \(its disk\) +down")
+        wipe(store / "a")
+        store.home = store / "c"
+        self.assertRegex(store.larder("status", status=1), "^writes are refused: the index dir.* is missing")
+        store.until("a write names the cause", lambda: b"/index) is" in store.request("PUT", "/k", b"x").body)
+        self.assertRegex(store.larder("put", "/k", "-", data=b"x", status=1),
+                         r"with 500 .* is missing.*larder-recovery\(7\)")
+
+    def test_a_key_creates_its_own_bucket(self):
+        store = self.local_machine()
+        store.start("a")
+        store.larder("key", "add", "root", "--permissions", "admin")
+        text = store.larder("key", "add", "shop", "--bucket", "invoices")
+        self.assertRegex(text, "creates no bucket.*aws s3 mb")
+        shop = Endpoint(store.settings["s3"], ("shop", text.split("Secret key:")[1].split()[0]))
+        store.until("the key is in force",
+                    lambda: shop.get("/other").status == 403 and shop.put("/invoices").status == 200)
+        self.expect(shop.get("/invoices"), 200)
+
     def test_refused_directories(self):
         store = self.local_machine()
         self.assertIn("directories are ready", store.run("foreign", "--setup-only"))
@@ -66,6 +106,7 @@ class DisksTest(ServerTest):
                               ("a b c --forget c", "still listed"),
                               ("a b c --replace new", "no disk of this machine is missing"),
                               ("--replace new", "nothing to refill them from"),
+                              ("a b c e{1...4}", "no quotes: e{1..4}"),
                               ("a b c/volume", "separately started")):
             with self.subTest(args):
                 self.assert_refused(store, args.split(), message)

@@ -1,10 +1,11 @@
 """`larder server --token`: the token file, and networks that are unusual or broken."""
 import base64
 import json
+import subprocess
 import time
 
 from namespaces import NetworkTest
-from supervised import snapshot
+from supervised import LARDER, snapshot
 
 
 class JoiningTest(NetworkTest):
@@ -27,12 +28,16 @@ class JoiningTest(NetworkTest):
                 (text[:len(text) // 2], "not a complete token", 2), ("", "not a complete token", 2),
                 (json.dumps({**token, "larder_token": 2}), "newer release", 2),
                 (json.dumps({**token, "secret": wrong_secret}), "cannot join the store", 1),
+                (text.replace(first.host, "127.0.0.1"), "names a loopback address", 1),
                 (foreign.replace(other.host, first.host), "certificate", 1)):
             (second / "token").write_text(content)
             self.assert_refused(second, ["--token", "token", "a"], message, status)
             self.assertNotIn("does not respond yet", second.output())
         (second / "token").write_bytes(text.replace("\n", "\r\n").encode("utf-16"))
         self.assertIn("has joined the store", second.start("--token", "token", "a"))
+        self.assertIn("on its first machine", second.larder("key", "add", "app", status=2))
+        plain = subprocess.run([*first.prefix, LARDER, "status"], capture_output=True, text=True, timeout=60)
+        self.assertIn("use --store DIR", plain.stderr)
         second.stop()
         self.assert_refused(second, ["a", "--replicas", "2"], "only on the first machine", status=2)
         self.assert_refused(other, ["a", "--token", second / "token"], "different store", status=2)

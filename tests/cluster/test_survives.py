@@ -10,7 +10,7 @@ from masters import Masters, have_etcd
 from shards import Shards, ShardsTest
 
 HOST = socket.gethostname()
-SHARED_DISK = "any two volumes, but not the loss of a disk: volumes share one disk"
+SHARED_DISK = "any two volumes, but not the loss of a drive: several volumes are on one file system"
 # This prefix runs a volume server with a file system of its own, mounted on the next argument.
 OWN_DISK = ["unshare", "-rm", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$0" && exec "$@"']
 
@@ -113,7 +113,7 @@ class SurvivesTest(ShardsTest):
         store.start_master(ready=False)
         note = "  %d keys have their replicas in too few zones; repair will move them" % in_a
         poll(note, 30 * SLOW, lambda: note in store.larder("status").stdout.decode(), every=0.2)
-        survives = self.wait_text(store, "any one volume, but not the loss of a disk: volumes share one disk")
+        survives = self.wait_text(store, SHARED_DISK.replace("two volumes", "one volume"))
         self.assertEqual((survives["zones"], survives["crowded"]), (0, in_a))
 
         for volume in store.volumes[2:]:

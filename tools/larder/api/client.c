@@ -632,10 +632,11 @@ uint64_t json_unsigned(const struct json *json, const char *name)
  * showing. The text is cut at the first control character, which could disturb the terminal. */
 bool client_reason(const struct client *client, struct buf *out)
 {
+    enum { REASON_MAX = 1200 }; /* The master's health summary and its advice fit. */
     size_t len;
     const char *body = client_body(client, &len);
     size_t n = 0;
-    while (n < len && n < 300 && !iscntrl((unsigned char)body[n]))
+    while (n < len && n < REASON_MAX && !iscntrl((unsigned char)body[n]))
         n++;
     if (n == 0 || body[0] == '<' || body[0] == '{')
         return false;
@@ -681,6 +682,9 @@ static void explain_no_master(const struct client *client, struct buf *out)
     buf_adds(out, advice);
     if (running)
         local_config_advise(out);
+    if (!local_config_master() &&
+        (strstr(client->why[0], "TLS only") || strstr(client->why[0], "unknown CA")))
+        buf_adds(out, ". If 'larder server' runs the store on this machine, use --store DIR");
 }
 
 void client_why(const struct client *client, enum status st, struct buf *out)

@@ -293,6 +293,10 @@ static void print_notes(const struct key_command *key)
     if (!key->before.accounts && !key->after.admins)
         output_note("No account can administer the store yet. Add one with 'larder key add admin "
                     "--permissions admin'.");
+    if (key->buckets.count && !key->json)
+        output_note("This command creates no bucket. Create one in the console, or with an S3 "
+                    "client ('aws s3 mb s3://BUCKET'). An access key with the write permission may "
+                    "create its own buckets.");
     const char *prefixes = buf_text(&key->wanted.prefixes);
     for (const char *at = prefixes; *at; at++)
         if (*at != '/' && (at[1] == ' ' || !at[1])) {
@@ -440,6 +444,9 @@ static bool find_file(struct key_command *key)
     key->path = local_config_accounts();
     if (key->path)
         return true;
+    if (local_config_has_joined())
+        return refuse("this machine has joined a store, whose access keys are managed on its first "
+                      "machine. Run the command there");
     return refuse("no credentials file is configured on this machine. On the master's machine, "
                   "name it with --file FILE, or use --store DIR for a store of 'larder server'");
 }

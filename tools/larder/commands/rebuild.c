@@ -348,8 +348,8 @@ static void rebuild_report(const struct rebuild *rebuild)
     for (size_t i = 0; i < WALK_STRAYS_SHOWN && rebuild->found.stray[i]; i++)
         say("  %s\n", rebuild->found.stray[i]);
     if (inventory_has_exclusions(rebuild->inventory))
-        say("The index does not include the files on the volumes in --without. Wipe those\n"
-            "volumes before they return, or rebuild again with them.\n");
+        say("The index does not include the files of lost or excluded volumes. If such a volume\n"
+            "turns up with its old files, empty it before you use it, or rebuild again with it.\n");
 }
 
 /* --- The command --- */

@@ -32,6 +32,19 @@ static bool is_inside(const char *inner, const char *outer)
     return strncmp(inner, outer, len) == 0 && inner[len] == '/';
 }
 
+/* MinIO expands {1...4} itself. Here it would become one directory, and a store with one disk. */
+static bool check_no_range(const char *typed, const char *path)
+{
+    const char *brace = strchr(typed, '{');
+    const char *dots = brace ? strstr(brace, "...") : NULL;
+    if (!dots || !strchr(dots, '}') || access(path, F_OK) == 0)
+        return true;
+    output_error("%s: larder does not expand ranges. List the directories, or let the shell do "
+                 "that, with two dots and no quotes: %.*s%s",
+                 typed, (int)(dots - typed), typed, dots + 1);
+    return false;
+}
+
 /* A directory that is named twice is added once, because --replace usually repeats an argument. */
 static bool add_path(struct inspection *inspection, const struct server_options *options,
                      const char *typed, bool replace)
@@ -50,6 +63,8 @@ static bool add_path(struct inspection *inspection, const struct server_options 
             output_error("%s cannot be given to both --replace and --without", path);
         return !replace;
     }
+    if (!check_no_range(typed, path))
+        return false;
     for (size_t i = 0; i < inspection->count; i++) {
         struct inspected *dir = &inspection->dirs[i];
         if (strcmp(dir->path, path) == 0) {

@@ -15,7 +15,7 @@
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/terminal/output.h"
 
-enum { WAIT_S = 30, RETRY_NS = 250 * 1000 * 1000, REJECTIONS_MAX = 4 };
+enum { WAIT_S = 30, LOOPBACK_WAIT_S = 2, RETRY_NS = 250 * 1000 * 1000, REJECTIONS_MAX = 4 };
 
 /* --- Loading the token --- */
 
@@ -169,20 +169,23 @@ static bool has_zones(const struct json *response)
 
 /* Returns the master's list of volumes, or NULL. People start their machines at about the same
  * time, and the master restarts when one of them joins, so this waits for it. If requests keep
- * failing although the port is open, the token is wrong, and waiting would not help. */
-static struct json *await_master(struct machine *machine)
+ * failing although the port is open, the token is wrong, and waiting would not help. A
+ * loopback address is usually a mistake, so it gets only the time that a restart takes. */
+static struct json *await_master(struct machine *machine, const char *host, unsigned port)
 {
-    char host[NETWORK_HOST_SIZE];
-    unsigned port = addresses_split(machine->master, host), rejections = 0;
-    uint64_t until_ms = loop_now_ms() + WAIT_S * 1000ULL;
+    unsigned rejections = 0;
+    bool is_loopback = network_is_loopback(host);
+    uint64_t began_ms = loop_now_ms();
     for (bool has_said = false;;) {
         struct json *response = master_client_get(machine, "/admin/volumes");
         bool is_down = !response && !network_accepts(host, port);
         rejections = response || is_down ? 0 : rejections + 1;
+        uint64_t until_ms =
+            began_ms + (is_down && is_loopback ? LOOPBACK_WAIT_S : WAIT_S) * 1000ULL;
         if (has_zones(response) || rejections == REJECTIONS_MAX || loop_now_ms() >= until_ms)
             return response;
         json_free(response);
-        if (is_down && !has_said)
+        if (is_down && !has_said && !is_loopback)
             output_error("the master at %s does not respond yet; trying for %d seconds",
                          machine->master, WAIT_S);
         has_said = has_said || is_down;
@@ -195,10 +198,17 @@ bool join_contact_master(struct machine *machine)
     struct membership *members = machine->members;
     if (!master_client_open(machine))
         return false;
-    struct json *response = await_master(machine);
+    char host[NETWORK_HOST_SIZE];
+    unsigned port = addresses_split(machine->master, host);
+    struct json *response = await_master(machine, host, port);
     const struct json *volumes = json_member(response, "volumes");
     bool ok = volumes != NULL;
-    if (!ok)
+    if (!ok && network_is_loopback(host) && !network_accepts(host, port))
+        output_error("cannot join the store at %s: the token names a loopback address, and no "
+                     "master runs there on this machine. Restart the first machine with '--listen "
+                     "0.0.0.0', and copy its token again",
+                     machine->master);
+    else if (!ok)
         output_error("cannot join the store at %s: %s. Check that 'larder server --listen 0.0.0.0' "
                      "is running there, that no firewall blocks its ports, and that the token is "
                      "current",

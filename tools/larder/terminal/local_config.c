@@ -45,6 +45,7 @@ static const struct option_program program = {
 
 /* The results. An empty buffer means that there is none. */
 static struct buf master, ca, secret, accounts, s3, skipped;
+static bool from_server; /* The results come from a client.conf. */
 
 static bool is_set(const char *text)
 {
@@ -121,6 +122,7 @@ bool local_config_load_store(const char *dir)
                      "Restart 'larder server' to write it again",
                      dir);
     options_free(&program);
+    from_server = found;
     return found;
 }
 
@@ -136,6 +138,7 @@ static bool try_server(const char *config_dir)
         free(dirs.items[i]);
     }
     free(dirs.items);
+    from_server = found;
     return found;
 }
 
@@ -237,6 +240,11 @@ const char *local_config_accounts(void)
 const char *local_config_s3(void)
 {
     return text_or_null(&s3);
+}
+
+bool local_config_has_joined(void)
+{
+    return from_server && !accounts.len;
 }
 
 /* Only the first file is reported, because the others usually have the same cause. */
