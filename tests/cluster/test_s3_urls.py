@@ -45,6 +45,13 @@ class S3Urls(ClusterTest):
     def read(self, key):
         return self.tool("get", "--raw", key)
 
+    def test_get_into_a_directory(self):
+        self.store("/into/deep/name", "/into/folder/")
+        for directory in (".", "dir/"):
+            self.tool("get", "s3://into/deep/name", directory)
+            self.assertEqual((self.home / directory / "name").read_text(), "/into/deep/name")
+        self.assertIn("directory", self.tool("get", "/into/folder/", "dir", status=1))
+
     def test_every_command(self):
         self.store("/all2/other")
         self.tool("put", "s3://all/a", "file")

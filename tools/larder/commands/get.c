@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/http/http_fetch.h"
@@ -45,6 +46,17 @@ static struct progress *progress_for(const struct download *download)
     return progress_new_bytes("reading", sized ? object.size : 0);
 }
 
+/* Appends the path to write. In a directory, the file is named after the key's last component. If
+ * that is empty, "." or "..", the path still names a directory, so the download fails. */
+static void add_destination(struct buf *path, const char *file, const struct key *key)
+{
+    struct stat info;
+    const char *name = strrchr(key->bytes, '/');
+    buf_adds(path, file);
+    if (name && strcmp(file, "-") != 0 && stat(file, &info) == 0 && S_ISDIR(info.st_mode))
+        buf_adds(path, file[strlen(file) - 1] == '/' ? name + 1 : name);
+}
+
 /* Downloads one object and returns the exit status. `file` is NULL if the FILE argument was
  * omitted. */
 static int get_one(const struct get *get, const char *text, const char *file)
@@ -54,14 +66,16 @@ static int get_one(const struct get *get, const char *text, const char *file)
     int result = EXIT_TROUBLE;
     if (!arguments_key(text, get->options.raw, &key))
         return EXIT_TROUBLE;
+    struct buf path = BUF_INIT;
+    add_destination(&path, file ? file : "-", &key);
     interrupt_watch(); /* Catch signals, so that the partial file can be removed. */
     const struct download download = {.client = client_new(get->options.master),
                                       .fetcher = http_fetcher_new(),
                                       .key = &key,
-                                      .file = file ? file : "-",
+                                      .file = buf_text(&path),
                                       .text_only = !file && isatty(STDOUT_FILENO),
                                       .share = &share};
-    if (download.client && download.fetcher) {
+    if (download.client && download.fetcher && buf_ok(&path)) {
         share.progress = progress_for(&download);
         result = download_run(&download) == DOWNLOAD_DONE ? EXIT_OK : EXIT_FAILED;
         if (client_status(download.client) == 404 && arguments_is_folder(key.bytes))
@@ -70,6 +84,7 @@ static int get_one(const struct get *get, const char *text, const char *file)
     progress_free(share.progress);
     http_fetcher_free(download.fetcher);
     client_free(download.client);
+    buf_free(&path);
     return result;
 }
 
@@ -199,6 +214,7 @@ int get_run(int argc, char **argv)
         "larder get", "KEY [FILE|-]\n   or: larder get -r PREFIX/ DIR",
         "Downloads the object KEY to FILE, or to standard output, and verifies its MD5. FILE\n"
         "is replaced only by a complete download. Unreadable and corrupt replicas are skipped.\n"
+        "If FILE is a directory, the object is saved in it under the last part of its key.\n"
         "Exit status: 0 everything was downloaded, 1 something failed, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 1, 2, resolve_urls, &get);
