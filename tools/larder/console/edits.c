@@ -318,12 +318,18 @@ void edit_delete(struct visit *visit)
 
 /* --- Buckets --- */
 
+static void refuse_bucket(struct visit *visit, int status, const char *title, const char *text)
+{
+    visit->request->status = status;
+    page_bucket_error(&visit->page, title, text);
+}
+
 static void refuse_bucket_name(struct visit *visit)
 {
-    visit_refuse(visit, 400, "Invalid bucket name",
-                 "A bucket name has 3 to 63 characters: lower-case letters, digits, dots and "
-                 "hyphens. It must begin and end with a letter or a digit, and a dot cannot be "
-                 "next to a dot or a hyphen. It cannot be an IP address or the word admin.");
+    refuse_bucket(visit, 400, "Invalid bucket name",
+                  "A bucket name has 3 to 63 characters: lower-case letters, digits, dots and "
+                  "hyphens. It must begin and end with a letter or a digit, and a dot cannot be "
+                  "next to a dot or a hyphen. It cannot be an IP address or the word admin.");
 }
 
 /* S3 reports success if the bucket exists, even to an account that could not have created it. Both
@@ -342,14 +348,14 @@ void edit_create_bucket(struct visit *visit)
     (void)snprintf(folder, sizeof folder, "/%s/", name);
     bool asked = store_permissions(session, folder, &may);
     if (asked && !may.write)
-        visit_refuse(visit, 403, "No bucket was created",
-                     "Your access key may not create a bucket with this name.");
+        refuse_bucket(visit, 403, "No bucket was created",
+                      "Your access key may not create a bucket with this name.");
     else if (asked && buckets_find(session, name, &exists) && !exists &&
              buckets_create(session, name))
         return_to_keys(visit, folder, strlen(folder), "create");
     else if (exists)
-        visit_refuse(visit, 409, "The bucket exists",
-                     "A bucket with this name already exists. Choose another name.");
+        refuse_bucket(visit, 409, "The bucket exists",
+                      "A bucket with this name already exists. Choose another name.");
     else if (session->status == 400)
         refuse_bucket_name(visit);
     else

@@ -77,6 +77,12 @@ void page_error(struct page *page, const char *title, const char *text)
     html(&page->out, "<p>$s</p></section></main>\n", text);
 }
 
+void page_bucket_error(struct page *page, const char *title, const char *text)
+{
+    begin_health(page, "bad", title);
+    html(&page->out, "<p>$s</p><p><a href=/keys>Back to the form</a></p></section></main>\n", text);
+}
+
 /* --- The overview --- */
 
 static bool flag(const struct json *object, const char *name)

@@ -25,6 +25,8 @@ void page_begin(struct page *page, const char *title);
 
 void page_overview(struct page *page, const struct survey *survey);
 void page_error(struct page *page, const char *title, const char *text);
+/* Like page_error(), with a link back to the form that creates a bucket. */
+void page_bucket_error(struct page *page, const char *title, const char *text);
 /* `problem` says why the user is asked to sign in again, and may be NULL. */
 void page_sign_in(struct page *page, const char *problem);
 
