@@ -47,10 +47,10 @@ def complaints_about(store, listed):
             complaints.append("%s has not %d copies of one version on as many volumes: %s" % (
                 key, store.replicas, places))
     complaints += ["%s has no file" % key for key in listed if key not in found]
-    return complaints + _left_over(store)
+    return complaints + left_over(store)
 
 
-def _left_over(store):
+def left_over(store):
     """Temp files."""
     return ["temp files are left in %s: %s" % (folder, names[:5])
             for volume in store.volumes for folder, _, names in os.walk(volume.dir)

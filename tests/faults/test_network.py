@@ -3,6 +3,8 @@ import random
 import unittest
 
 import means
+from harness import poll
+import copies
 from network import FlippingProxy, Hosts
 from store import FaultTest
 
@@ -82,6 +84,9 @@ class PartitionTest(FaultTest):
                 hosts.spoil(host, fault)
                 load.more(150, 2 + rng.random() * 2)
                 hosts.mend(host)
+        # If the master's reset of an upload was lost in a partition, the volume server removes the
+        # temporary file only after TCP keepalive has found the connection dead (http_listen.c).
+        poll("abandoned uploads are cleaned up", 130, lambda: not copies.left_over(store), every=0.2)
         self.end(store, "a volume cut off (each way), reset, with 30 % loss, at 1 Mbit/s, cut off "
                  "from the master only (each way)", rounds)
 
