@@ -237,9 +237,14 @@ class Watches(Asking):
         self.assert_all(watch.take(24))
         page = json.loads(fetch("GET", store.url + "/k1?list&sizes&prefix=/&hidden", None, app).body)
         self.assertEqual(len(page["values"]), 11)
-        self.expect(fetch("GET", store.url + "/?list&own&rows&limit=9", None, app), 403)
         for target in "/admin/catalog?prefix=/&hidden", "/admin/events?prefix=/":
             self.expect(fetch("GET", store.url + target, None, basic("reader:pw")), 403)
+        # Every account may list what anonymous users may list, so they must lose that permission first.
+        with open(accounts, "w") as f:
+            f.write("app pw read /k\n")
+        poll("the master has reloaded its accounts", 10,
+             lambda: fetch("GET", store.url + "/?list").status == 401)
+        self.expect(fetch("GET", store.url + "/?list&own&rows&limit=9", None, app), 403)
 
     @unittest.skipUnless(have_etcd(), "no etcd")
     def test_it_outlives_the_writer_of_a_group(self):
