@@ -118,7 +118,7 @@ computing()
     : >"$logs/built"
     step counted unit "${sanitized[@]}" unit
     step one tsan-unit "${threads[@]}" unit-threads
-    step one tidy make -k -j2 tidy
+    step one tidy make -k -j2 tidy TIDY_NODES=75000
     step counted fuzz make -j2 fuzz FUZZ_SECONDS=3
 }
 
