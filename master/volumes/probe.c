@@ -139,6 +139,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
         const char *batch_base = json_text(json_member(json, "batch_base"));
         report->takes_batches = batch_base && report->address &&
                                 strcmp(batch_base, strchrnul(report->address, '/')) == 0;
+        report->features = features_read(json);
         report->lacks_shards = !json_member(json, "shard");
         if (report->sharing)
             read_sharing(report->sharing, json);

@@ -17,6 +17,7 @@
 #include "common/base/attr.h"
 #include "common/base/durable.h"
 #include "common/base/status.h"
+#include "common/format/features.h"
 #include "common/format/key.h"
 #include "common/format/owner.h"
 #include "common/format/placement.h"
@@ -107,6 +108,7 @@ struct volume_report {
     /* One owner per disk, or NULL if none are reported. The caller frees it. */
     struct disk_owner *owners;
     struct sharing *sharing; /* The caller's struct to fill in, or NULL. */
+    unsigned features;       /* A combination of enum feature. */
     bool takes_batches;      /* See larder-protocol(7), 'Batches'. */
     bool lacks_shards;       /* The server is too old for shards, or rejects their files. */
     bool unknown_shards; /* The volume says that the store has shards, but this index has none. */
@@ -240,6 +242,8 @@ bool volumes_can_spread(struct volumes *volumes, const struct key *key, const ch
 /* Returns the state of a replica location, or VOLUME_UNKNOWN if its volume is not in the table. */
 enum volume_state volumes_state(struct volumes *volumes, const char *place);
 enum volume_kind volumes_kind(struct volumes *volumes, const char *place);
+/* Returns true if the location's volume announced the feature in its last health report. */
+bool volumes_support(struct volumes *volumes, const char *place, enum feature feature);
 
 bool volume_readable(enum volume_state state);
 bool volume_writable(enum volume_state state);

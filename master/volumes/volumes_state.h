@@ -38,6 +38,7 @@ struct volume {
     char host[ZONE_MAX + 1]; /* The host name in the last report, or "" before the first one. */
     enum volume_state state;
     enum volume_kind kind;
+    unsigned features;         /* A combination of enum feature. */
     uint64_t down_since_ms;    /* When the volume went down (loop_now_ms()), or 0. */
     uint64_t up_since_ms;      /* When the volume came up (loop_now_ms()), or 0 if it is not up. */
     uint64_t check_started_ms; /* When the check in progress started (loop_now_ms()), or 0. */

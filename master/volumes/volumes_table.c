@@ -172,6 +172,7 @@ bool volumes_keeps_replicas(const struct volume *volume, const char *subvolume)
 struct place_status {
     enum volume_state state;
     enum volume_kind kind;
+    unsigned features;
     bool keeps, removed, unresponsive, settled;
 };
 
@@ -185,6 +186,7 @@ static struct place_status status_of(struct volumes *volumes, const char *place)
         status = (struct place_status){
             .state = volumes_state_of(volume, disk),
             .kind = volume->kind,
+            .features = volume->features,
             .keeps = volumes_keeps_replicas(volume, disk),
             .removed = volume->facts.removed || disks_is_given_up(volume, disk),
             .unresponsive = volume->missed_checks >= 2,
@@ -202,6 +204,11 @@ enum volume_state volumes_state(struct volumes *volumes, const char *place)
 enum volume_kind volumes_kind(struct volumes *volumes, const char *place)
 {
     return status_of(volumes, place).kind;
+}
+
+bool volumes_support(struct volumes *volumes, const char *place, enum feature feature)
+{
+    return status_of(volumes, place).features & feature;
 }
 
 bool volumes_keeps(struct volumes *volumes, const char *place)
@@ -525,6 +532,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
         volume->claims_since_ms = loop_now_ms();
     volume->claims = report->claims;
     volume->lacks_shards = report->lacks_shards;
+    volume->features = report->features;
     volume->takes_batches = report->takes_batches;
     volume->recent = report->recent;
     volume->refused = report->foreign;

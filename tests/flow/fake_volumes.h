@@ -13,6 +13,7 @@ enum { FAKE_VOLUMES = 6 };
 struct fake_volume {
     enum volume_state state;
     enum volume_kind kind;
+    unsigned features;
     bool lost, settled;
     bool discounted; /* its copies do not count */
     bool removed;
@@ -75,6 +76,11 @@ enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_
 enum volume_state volumes_state(struct volumes *volumes UNUSED, const char *place)
 {
     return volume_at(place)->state;
+}
+
+bool volumes_support(struct volumes *volumes UNUSED, const char *place, enum feature feature)
+{
+    return volume_at(place)->features & feature;
 }
 
 enum volume_kind volumes_kind(struct volumes *volumes UNUSED, const char *place)

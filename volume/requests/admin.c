@@ -15,6 +15,7 @@
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/base/version.h"
+#include "common/format/features.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "volume/config.h"
@@ -251,6 +252,9 @@ static void add_health(void *arg, struct subvolume *sub)
     }
 }
 
+/* The features that this volume server has. */
+enum { FEATURES = 0 };
+
 /* Appends "batch_base", which announces support for batches. Its value is the part of this
  * request's path that precedes /admin/. The master uses it to detect a proxy that rewrites paths,
  * because such a proxy would not rewrite the paths inside a batch. */
@@ -286,6 +290,7 @@ void admin_health_start(struct service *service, struct http_request *req)
     if (secret_is_set())
         buf_adds(text, ",\"secret\":true");
     add_base_path(text, req);
+    features_describe(text, FEATURES);
     zoning_describe(text, &service->config->zoning);
     if (health.owners)
         add_host(text);

@@ -1,0 +1,39 @@
+/* Converts the features of a volume server to and from their names. */
+#include "common/format/features.h"
+
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+
+static const struct {
+    enum feature feature;
+    const char *name;
+} names[] = {
+    {FEATURE_TRAILERS, "trailers"},
+    {FEATURE_COPIES, "copies"},
+    {FEATURE_LATE_MD5, "late-md5"},
+};
+enum { NAMES = sizeof names / sizeof *names };
+
+void features_describe(struct buf *out, unsigned features)
+{
+    buf_adds(out, ",\"features\":[");
+    for (size_t i = 0, shown = 0; i < NAMES; i++)
+        if (features & names[i].feature)
+            buf_addf(out, "%s\"%s\"", shown++ ? "," : "", names[i].name);
+    buf_addc(out, ']');
+}
+
+unsigned features_read(const struct json *report)
+{
+    const struct json *list = json_member(report, "features");
+    unsigned features = 0;
+    for (size_t i = 0; i < json_count(list); i++) {
+        const char *name = json_text(json_item(list, i));
+        for (size_t k = 0; name && k < NAMES; k++)
+            if (strcmp(name, names[k].name) == 0)
+                features |= names[k].feature;
+    }
+    return features;
+}

@@ -1,0 +1,25 @@
+/*
+ * The optional parts of the protocol that a volume server announces in its health report. During an
+ * upgrade, a master uses a feature only with the volume servers that have it. larder-protocol(7),
+ * 'Features', describes them.
+ */
+#ifndef LARDER_COMMON_FEATURES_H
+#define LARDER_COMMON_FEATURES_H
+
+#include "common/base/attr.h"
+
+struct buf;
+struct json;
+
+enum feature {
+    FEATURE_TRAILERS = 1, /* A PUT may end with the object's MD5, which is then not computed. */
+    FEATURE_COPIES = 2,   /* An object can be copied to another key without computing its MD5. */
+    FEATURE_LATE_MD5 = 4  /* Parts can be joined into an object whose MD5 is computed later. */
+};
+
+/* Appends the JSON member "features" for a combination of enum feature, after a comma. */
+void features_describe(struct buf *out, unsigned features);
+/* Returns the features in a health report. Unknown names are ignored. */
+unsigned features_read(const struct json *report) MUST_CHECK;
+
+#endif
