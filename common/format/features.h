@@ -17,6 +17,13 @@ enum feature {
     FEATURE_LATE_MD5 = 4  /* Parts can be joined into an object whose MD5 is computed later. */
 };
 
+/* The headers that belong to these features. */
+#define HEADER_COPY_FROM    "Larder-Copy-From"
+#define HEADER_COPY_HEADERS "Larder-Copy-Headers"
+#define HEADER_COPY_RANGE   "Larder-Copy-Range"
+#define HEADER_DIGEST       "Larder-Digest"
+#define HEADER_MD5          "Larder-MD5"
+
 /* Appends the JSON member "features" for a combination of enum feature, after a comma. */
 void features_describe(struct buf *out, unsigned features);
 /* Returns the features in a health report. Unknown names are ignored. */

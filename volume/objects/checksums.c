@@ -16,12 +16,12 @@
 
 #include "common/base/buf.h"
 
-enum { SUM = sizeof(XXH64_canonical_t), PAGE_SUMS = CHECKSUM_PAGE_BLOCKS * SUM };
+enum { SUM = BLOCK_DIGEST_SUM, PAGE_SUMS = CHECKSUM_PAGE_BLOCKS * SUM };
 
 struct checksums {
-    XXH3_state_t *block; /* The hash state of the incomplete block. */
-    uint64_t size;       /* The number of bytes added so far. */
-    uint64_t blocks;     /* The number of blocks completed so far. */
+    struct block_digest *digest; /* Hashes the blocks. */
+    uint64_t size;               /* The number of bytes added so far. */
+    uint64_t blocks;             /* The number of blocks completed so far. */
     char page[CHECKSUM_PAGE];
     struct buf output;
 };
@@ -40,27 +40,6 @@ static bool sum_equals(const char *stored, XXH64_hash_t sum)
     return memcmp(stored, bytes, SUM) == 0;
 }
 
-struct checksums *checksums_new(void)
-{
-    struct checksums *sums = calloc(1, sizeof *sums);
-    if (!sums)
-        return NULL;
-    sums->block = XXH3_createState();
-    if (sums->block && XXH3_64bits_reset(sums->block) == XXH_OK)
-        return sums;
-    checksums_free(sums);
-    return NULL;
-}
-
-void checksums_free(struct checksums *sums)
-{
-    if (!sums)
-        return;
-    (void)XXH3_freeState(sums->block);
-    buf_free(&sums->output);
-    free(sums);
-}
-
 /* Adds the page's own checksum and appends the page to the output. The page number is the seed of
  * that checksum, so a page in the wrong position is detected too. */
 static void end_page(struct checksums *sums)
@@ -71,35 +50,52 @@ static void end_page(struct checksums *sums)
     memset(sums->page, 0, CHECKSUM_PAGE);
 }
 
-static void end_block(struct checksums *sums)
+static void end_block(void *arg, const char sum[SUM])
 {
-    store_sum(sums->page + sums->blocks % CHECKSUM_PAGE_BLOCKS * SUM,
-              XXH3_64bits_digest(sums->block));
-    (void)XXH3_64bits_reset(sums->block);
+    struct checksums *sums = arg;
+    memcpy(sums->page + sums->blocks % CHECKSUM_PAGE_BLOCKS * SUM, sum, SUM);
     if (++sums->blocks % CHECKSUM_PAGE_BLOCKS == 0)
         end_page(sums);
 }
 
+struct checksums *checksums_new(void)
+{
+    struct checksums *sums = calloc(1, sizeof *sums);
+    if (!sums)
+        return NULL;
+    sums->digest = block_digest_new();
+    if (!sums->digest) {
+        free(sums);
+        return NULL;
+    }
+    block_digest_observe(sums->digest, end_block, sums);
+    return sums;
+}
+
+void checksums_free(struct checksums *sums)
+{
+    if (!sums)
+        return;
+    block_digest_free(sums->digest);
+    buf_free(&sums->output);
+    free(sums);
+}
+
 void checksums_add(struct checksums *sums, const void *data, size_t len)
 {
-    const char *next = data;
-    while (len > 0) {
-        size_t missing = CHECKSUM_BLOCK - (size_t)(sums->size % CHECKSUM_BLOCK);
-        size_t piece = len < missing ? len : missing;
-        (void)XXH3_64bits_update(sums->block, next, piece);
-        sums->size += piece;
-        next += piece;
-        len -= piece;
-        if (piece == missing)
-            end_block(sums);
-    }
+    block_digest_add(sums->digest, data, len);
+    sums->size += len;
+}
+
+void checksums_digest(struct checksums *sums, char digest[BLOCK_DIGEST_HEX + 1])
+{
+    block_digest_finish(sums->digest, digest);
 }
 
 void checksums_finish(struct checksums *sums, const char *md5)
 {
-    char trailer[CHECKSUM_TRAILER_MAX];
-    if (sums->size % CHECKSUM_BLOCK)
-        end_block(sums);
+    char trailer[CHECKSUM_TRAILER_MAX], digest[BLOCK_DIGEST_HEX + 1];
+    checksums_digest(sums, digest); /* This ends the last block. */
     if (sums->blocks % CHECKSUM_PAGE_BLOCKS)
         end_page(sums);
     buf_add(&sums->output, trailer, checksums_trailer(md5, sums->size, trailer));

@@ -14,12 +14,13 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "common/base/block_digest.h"
 
 struct buf;
 
 enum {
     CHECKSUMS_ABOVE = 1024 * 1024, /* Objects up to this size are verified by their MD5 only. */
-    CHECKSUM_BLOCK = 32 * 1024,    /* The number of object bytes per checksum. */
+    CHECKSUM_BLOCK = BLOCK_DIGEST_BLOCK, /* The number of object bytes per checksum. */
     CHECKSUM_PAGE = 512,
     CHECKSUM_PAGE_BLOCKS = 63,
     CHECKSUM_TRAILER_MAX = 80,
@@ -36,6 +37,8 @@ void checksums_free(struct checksums *sums);
 
 /* Adds the next bytes of the object, in pieces of any size. */
 void checksums_add(struct checksums *sums, const void *data, size_t len);
+/* Writes the object's block digest. Nothing may be added afterwards. */
+void checksums_digest(struct checksums *sums, char digest[BLOCK_DIGEST_HEX + 1]);
 /* Appends the last page and the trailer. `md5` is the object's MD5 in hexadecimal. */
 void checksums_finish(struct checksums *sums, const char *md5);
 /* Returns the output so far. The caller may save it and then empty the buffer. */

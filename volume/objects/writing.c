@@ -51,10 +51,10 @@ struct writing {
     int root; /* The disk's root directory. */
     int fd;   /* The temporary file, or -1 once it is closed. */
     char temp[SUBVOLUME_TEMP_NAME];
-    bool has_temp; /* True while the temporary file exists. */
-    bool has_md5;  /* True if the file system stored the MD5 attribute. */
-    bool direct;   /* True while writes bypass the page cache. */
-    struct md5 *md5;
+    bool has_temp;   /* True while the temporary file exists. */
+    bool has_md5;    /* True if the file system stored the MD5 attribute. */
+    bool direct;     /* True while writes bypass the page cache. */
+    struct md5 *md5; /* NULL after writing_skip_md5(). */
     struct checksums *sums;
     struct checksum_draft sums_file;
     uint64_t written;
@@ -102,6 +102,12 @@ void writing_bypass_cache(struct writing *w)
     w->direct = w->disk->set_direct(w->fd, true) == 0;
 }
 
+void writing_skip_md5(struct writing *w)
+{
+    md5_free(w->md5);
+    w->md5 = NULL;
+}
+
 /* Switches back to writing through the page cache. */
 static void end_direct(struct writing *w)
 {
@@ -134,7 +140,8 @@ static enum status write_all(struct writing *w, const char *data, size_t len)
 
 static void hash(struct writing *w, const void *data, size_t len)
 {
-    md5_update(w->md5, data, len);
+    if (w->md5)
+        md5_update(w->md5, data, len);
     checksums_add(w->sums, data, len);
     checksum_file_spill(&w->sums_file, w->op, checksums_output(w->sums));
 }
@@ -263,10 +270,17 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
 static enum status check_digest(struct writing *w, struct writing_end *end)
 {
     unsigned char digest[MD5_SIZE];
-    enum status st = md5_finish(w->md5, digest);
-    if (st)
-        return st;
-    md5_hex(digest, end->md5);
+    checksums_digest(w->sums, end->digest);
+    if (end->expected_digest && strcmp(end->expected_digest, end->digest) != 0)
+        return ST_DIGEST;
+    if (w->md5) {
+        enum status st = md5_finish(w->md5, digest);
+        if (st)
+            return st;
+        md5_hex(digest, end->md5);
+    } else if (!end->given_md5 || md5_parse(end->given_md5, end->md5)) {
+        return ST_BAD_REQUEST;
+    }
     return end->expected && strcmp(end->expected, end->md5) != 0 ? ST_DIGEST : ST_OK;
 }
 

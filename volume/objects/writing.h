@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "common/base/block_digest.h"
 #include "common/base/md5.h"
 #include "common/base/status.h"
 #include "volume/objects/store.h"
@@ -32,6 +33,10 @@ enum status writing_begin(struct writing **writing, const struct store_op *op) M
 enum { WRITING_BLOCK = 4096 };
 void writing_bypass_cache(struct writing *writing);
 
+/* Turns off the computation of the MD5. Call this before adding any data, and supply the MD5 in
+ * writing_end.given_md5. */
+void writing_skip_md5(struct writing *writing);
+
 /* Appends data. After a failure, the caller must call writing_abort(). */
 enum status writing_add(struct writing *writing, const void *data, size_t len) MUST_CHECK;
 
@@ -44,8 +49,13 @@ struct writing_end {
     const char *type;     /* Input: the Content-Type, or NULL. */
     const char *headers;  /* Input: the stored headers (common/format/stored_headers.h), or NULL. */
     const char *expected; /* Input: the expected MD5 in hexadecimal, or NULL. */
-    char md5[MD5_HEX + 1]; /* Output: the MD5 of the data. */
-    bool replaced;         /* Output: true if an existing object was replaced. */
+    /* Input after writing_skip_md5(): the MD5 in lower-case hexadecimal, which the sender has
+     * computed from the same bytes as `expected_digest`. */
+    const char *given_md5;
+    const char *expected_digest; /* Input: the expected block digest in lower case, or NULL. */
+    char digest[BLOCK_DIGEST_HEX + 1]; /* Output: the block digest of the data. */
+    char md5[MD5_HEX + 1];             /* Output: the MD5 of the data. */
+    bool replaced;                     /* Output: true if an existing object was replaced. */
     /* Output: identifies the new file for the verified cache. Its inode is 0 if the file could not
      * be identified, for example because another write has already replaced it. */
     struct verified_file stored;
@@ -55,7 +65,7 @@ struct writing_end {
  * Gives the object its final name and makes it durable. Frees `writing`, whatever the result. The
  * errors include:
  *
- * - ST_DIGEST if the MD5 is not the expected one.
+ * - ST_DIGEST if the MD5 or the block digest is not the expected one.
  * - ST_CONFLICT if the path is a directory, or one of its parents is a file.
  * - ST_NOT_IMPLEMENTED if the file system cannot store a Content-Encoding.
  * - ST_METADATA_TOO_LARGE if the stored headers do not fit.
