@@ -35,7 +35,7 @@ struct block_reader *block_reader_new(struct backfills *backfills, const struct 
             .backfills = backfills,
             .op = op,
             .object = object,
-            .file = checksum_file_open(op, object->attributes.md5, object->size),
+            .file = checksum_file_open(op, store_content_hash(&object->attributes), object->size),
             .page_number = NO_PAGE};
     return reader;
 }

@@ -129,6 +129,20 @@ static enum status read_stored_headers(struct subvolume *sub, int fd, const stru
     return st;
 }
 
+enum status store_read_digest(struct subvolume *sub, int fd, const struct store_op *op,
+                              struct store_attributes *attributes)
+{
+    char text[64];
+    if (attributes->md5[0] || attributes->malformed)
+        return ST_OK;
+    enum status st = read_attribute(sub, fd, op, STORE_DIGEST_ATTRIBUTE, text, sizeof text);
+    if (strlen(text) == BLOCK_DIGEST_HEX && strspn(text, "0123456789abcdef") == BLOCK_DIGEST_HEX)
+        memcpy(attributes->digest, text, sizeof attributes->digest);
+    else
+        attributes->malformed = text[0] != '\0';
+    return st;
+}
+
 /* --- Reading --- */
 
 /* Opens a regular file, without following a symbolic link or waiting on a FIFO. Returns the
@@ -220,6 +234,8 @@ enum status store_open(const struct store_op *op, struct store_object *object)
         return st;
     copy_stat(object, &info);
     st = store_read_attributes(sub, object->fd, op, &object->attributes);
+    if (!st)
+        st = store_read_digest(sub, object->fd, op, &object->attributes);
     if (!st)
         st = read_stored_headers(sub, object->fd, op, object);
     object->corrupt = !st && !has_right_size(op, object);

@@ -14,6 +14,7 @@
 #include <time.h>
 
 #include "common/base/attr.h"
+#include "common/base/block_digest.h"
 #include "common/base/md5.h"
 #include "common/base/status.h"
 #include "common/format/meta.h"
@@ -51,7 +52,19 @@ struct store_attributes {
     /* True if the MD5 or size attribute exists but is invalid. That counts as corruption, whereas a
      * missing attribute does not. */
     bool malformed;
+    /* The block digest if the object's MD5 is pending, or "". Set by store_read_digest(). */
+    char digest[BLOCK_DIGEST_HEX + 1];
 };
+
+/* The attribute that holds the block digest of an object that was joined without an MD5. */
+#define STORE_DIGEST_ATTRIBUTE "user.larder.digest"
+
+/* Returns the hash that the object is verified against: its MD5, or its block digest while the MD5
+ * is pending. Returns "" if there is neither. */
+static inline const char *store_content_hash(const struct store_attributes *attributes)
+{
+    return attributes->md5[0] ? attributes->md5 : attributes->digest;
+}
 
 /* Identifies a file in one particular state. */
 struct verified_file {
@@ -102,6 +115,10 @@ enum status store_begin_change(const struct store_op *op, int root) MUST_CHECK;
  * an error only if a read fails unexpectedly, for example with an I/O error. */
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
                                   struct store_attributes *attributes) MUST_CHECK;
+
+/* Reads the block digest if `attributes` has no MD5. An invalid digest sets `malformed`. */
+enum status store_read_digest(struct subvolume *sub, int fd, const struct store_op *op,
+                              struct store_attributes *attributes) MUST_CHECK;
 
 /* Returns true if `text` is safe to send in an HTTP header. Attributes need this check because any
  * program may have written them. */

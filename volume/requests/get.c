@@ -189,7 +189,8 @@ static bool needs_verification(const struct get *get)
     const struct store_object *object = &get->object;
     struct verified_cache *cache = get->flow.service->verified;
     struct verified_file file = store_identify(object);
-    if (!get->plan.sends || !(object->attributes.md5[0] || object->attributes.malformed))
+    if (!get->plan.sends ||
+        !(store_content_hash(&object->attributes)[0] || object->attributes.malformed))
         return false;
     if (verified_cache_has(cache, &file, loop_now_ms())) {
         if (is_still_verified(get)) {
