@@ -204,6 +204,54 @@ START_TEST(test_attributes_that_are_none)
 }
 END_TEST
 
+static struct store_attributes attributes_with(const char *name, const char *text)
+{
+    struct store_object value;
+    ck_assert_int_eq(setxattr(disk_path("plain"), name, text, strlen(text), 0), 0);
+    ck_assert_int_eq(open_value("plain", &value), ST_OK);
+    (void)close(value.fd);
+    return value.attributes;
+}
+
+START_TEST(test_compact_attribute_overrides_separate_ones)
+{
+    write_file("sv00/plain", "hello");
+    (void)attributes_with("user.larder.md5", "149603e6c03516362a8da23f624db945");
+    (void)attributes_with("user.larder.size", "5");
+    struct store_attributes got = attributes_with("user.larder.created", "17");
+    ck_assert_str_eq(got.md5, "149603e6c03516362a8da23f624db945");
+    ck_assert(got.has_size && got.size == 5 && got.created == 17 && !got.no_epoch);
+    got = attributes_with("user.larder.info", "5d41402abc4b2a76b9719d911017c592 5 018 more");
+    ck_assert_str_eq(got.md5, "5d41402abc4b2a76b9719d911017c592");
+    ck_assert(got.has_size && got.size == 5 && got.created == 18 && got.no_epoch && !got.malformed);
+    ck_assert(attributes_with("user.larder.info", "5d41402abc4b2a76b9719d911017c592").malformed);
+    ck_assert(attributes_with("user.larder.info", " 5 18").malformed);
+}
+END_TEST
+
+/* A changed byte in the MD5 or the size never makes the file look as if it had no attributes, which
+ * would turn off its verification. */
+START_TEST(test_corrupt_compact_attribute)
+{
+    unsigned seed = 1;
+    write_file("sv00/plain", "hello");
+    for (int round = 0; round < 500; round++) {
+        char text[] = "5d41402abc4b2a76b9719d911017c592 5 18";
+        struct store_object value;
+        text[rand_r(&seed) % (MD5_HEX + 3)] = (char)(1 + rand_r(&seed) % 255);
+        ck_assert_int_eq(setxattr(disk_path("plain"), "user.larder.info", text, strlen(text), 0),
+                         0);
+        if (open_value("plain", &value)) {
+            ck_assert(value.corrupt);
+            continue;
+        }
+        ck_assert(value.attributes.malformed ||
+                  (value.attributes.md5[0] && value.attributes.has_size));
+        (void)close(value.fd);
+    }
+}
+END_TEST
+
 START_TEST(test_only_files_are_served)
 {
     write_file("secret", "secret");
@@ -249,6 +297,8 @@ int main(void)
                                   test_a_term_that_is_over,
                                   test_damaged_value,
                                   test_attributes_that_are_none,
+                                  test_compact_attribute_overrides_separate_ones,
+                                  test_corrupt_compact_attribute,
                                   test_only_files_are_served,
                                   test_long_type_is_left_out,
                                   NULL};

@@ -26,6 +26,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
+#include "volume/disk/compact_attribute.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
@@ -457,16 +458,22 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
 }
 
 /* Returns true if `file` was written by a request with an epoch. For other requests, writing.c puts
- * a leading '0' in the attribute that holds the creation time. Returns false if the file has no
+ * a leading '0' before the creation time. Returns false if the file has no
  * creation time, which means that larder did not write it or that the file system has no extended
  * attributes. */
 static bool is_owned_object(int root, const char *file)
 {
     char path[PATH_LIMIT + 32];
-    char created[32];
+    char text[COMPACT_ATTRIBUTE_SIZE] = "";
+    if (!file[0])
+        return false;
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d/%s", root, file);
-    ssize_t len = file[0] ? lgetxattr(path, "user.larder.created", created, sizeof created) : -1;
-    return len > 0 && created[0] != '0';
+    const char *created = text;
+    if (lgetxattr(path, COMPACT_ATTRIBUTE, text, sizeof text - 1) > 0)
+        created = compact_attribute_split(text).created;
+    else if (lgetxattr(path, "user.larder.created", text, sizeof text - 1) <= 0)
+        return false;
+    return created[0] && created[0] != '0';
 }
 
 /* Decides whether the change is allowed. Returns ST_NOT_FOUND if its epoch does not own this disk.

@@ -23,6 +23,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
+#include "volume/disk/compact_attribute.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/owner.h"
 #include "volume/disk/parents.h"
@@ -90,25 +91,48 @@ bool store_is_header_value(const char *text)
     return true;
 }
 
+/* Parses the MD5, size and creation time. A separate attribute may be absent, but the compact one
+ * is malformed unless it has both the MD5 and the size. */
+static void parse_fields(struct compact_fields fields, bool compact,
+                         struct store_attributes *attributes)
+{
+    if (strlen(fields.md5) != MD5_HEX || md5_parse(fields.md5, attributes->md5))
+        attributes->md5[0] = '\0';
+    attributes->has_size = read_decimal(fields.size, &attributes->size);
+    attributes->malformed = ((compact || fields.md5[0]) && !attributes->md5[0]) ||
+                            ((compact || fields.size[0]) && !attributes->has_size);
+    if (!read_decimal(fields.created, &attributes->created))
+        attributes->created = 0;
+    attributes->no_epoch = fields.created[0] == '0';
+}
+
+static enum status read_separate_attributes(struct subvolume *sub, int fd,
+                                            const struct store_op *op,
+                                            struct store_attributes *attributes)
+{
+    char md5[64], size[64], created[64];
+    enum status st;
+    if ((st = read_attribute(sub, fd, op, "user.larder.md5", md5, sizeof md5)) ||
+        (st = read_attribute(sub, fd, op, "user.larder.size", size, sizeof size)) ||
+        (st = read_attribute(sub, fd, op, "user.larder.created", created, sizeof created)))
+        return st;
+    parse_fields((struct compact_fields){md5, size, created}, false, attributes);
+    return ST_OK;
+}
+
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
                                   struct store_attributes *attributes)
 {
-    char md5[64], size[64], created[64], unlinked[64];
+    char compact[COMPACT_ATTRIBUTE_SIZE], unlinked[64];
     enum status st;
     memset(attributes, 0, sizeof *attributes);
-    if ((st = read_attribute(sub, fd, op, "user.larder.md5", md5, sizeof md5)) ||
-        (st = read_attribute(sub, fd, op, "user.larder.size", size, sizeof size)) ||
-        (st = read_attribute(sub, fd, op, "user.larder.created", created, sizeof created)) ||
+    if ((st = read_attribute(sub, fd, op, COMPACT_ATTRIBUTE, compact, sizeof compact)) ||
         (st = read_attribute(sub, fd, op, "user.larder.unlinked", unlinked, sizeof unlinked)))
         return st;
-    if (strlen(md5) != MD5_HEX || md5_parse(md5, attributes->md5))
-        attributes->md5[0] = '\0';
-    attributes->has_size = read_decimal(size, &attributes->size);
-    attributes->malformed = (md5[0] && !attributes->md5[0]) || (size[0] && !attributes->has_size);
-    if (!read_decimal(created, &attributes->created))
-        attributes->created = 0;
-    attributes->no_epoch = created[0] == '0';
     attributes->unlinked = unlinked[0] == '1';
+    if (!compact[0])
+        return read_separate_attributes(sub, fd, op, attributes);
+    parse_fields(compact_attribute_split(compact), true, attributes);
     return ST_OK;
 }
 

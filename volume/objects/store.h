@@ -111,7 +111,7 @@ enum status store_begin_change(const struct store_op *op, int root) MUST_CHECK;
 
 /* Reads the file's attributes, except for the Content-Type and the other stored headers. An
  * attribute that is unavailable or invalid is left unset, and an invalid MD5 or size also sets
- * `malformed`. An attribute that is empty or longer than 63 bytes just counts as missing. Returns
+ * `malformed`. An attribute that is empty or far too long just counts as missing. Returns
  * an error only if a read fails unexpectedly, for example with an I/O error. */
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
                                   struct store_attributes *attributes) MUST_CHECK;
