@@ -131,7 +131,7 @@ class AnswersTest(ClusterTest):
                 path = c.volume_of(place).dir + "/" + place.split("/")[1] + file_path(key)
                 with open(path, "rb") as f:
                     self.assertEqual(f.read(), value)
-                self.assertEqual(os.getxattr(path, "user.larder.md5"), md5(value).encode())
+                self.assertEqual(os.getxattr(path, "user.larder.info").split()[0], md5(value).encode())
 
     def test_existing_key_is_forbidden(self):
         c, key = self.cluster, self.key()

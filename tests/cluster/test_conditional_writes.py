@@ -83,7 +83,7 @@ class ConditionsTest(ClusterTest):
         for volume in c.volumes:
             for name in c.files(volume):
                 if ("/" + name).endswith(file_path(key)):
-                    os.removexattr(os.path.join(volume.dir, name), "user.larder.md5")
+                    os.removexattr(os.path.join(volume.dir, name), "user.larder.info")
         self.assertIn("-", self.head(key)["etag"])
         self.tags(key)
 

@@ -238,7 +238,9 @@ static void break_digest(void)
 {
     char full[400];
     full_path(path, full);
-    ck_assert_int_eq(setxattr(full, "user.larder.md5", "no digest at all", 16, 0), 0);
+    bool compact = getxattr(full, "user.larder.info", NULL, 0) > 0;
+    const char *name = compact ? "user.larder.info" : "user.larder.md5";
+    ck_assert_int_eq(setxattr(full, name, "no digest at all", 16, XATTR_REPLACE), 0);
 }
 
 /* An attribute that cannot be one is damage, too. */

@@ -141,6 +141,7 @@ START_TEST(test_numbers_too_large)
     char full[128];
     ck_assert_int_eq(put("n/one", "hello"), ST_OK);
     (void)snprintf(full, sizeof full, "%s/sv00/n/one", dir);
+    ck_assert_int_eq(removexattr(full, "user.larder.info"), 0);
     ck_assert_int_eq(setxattr(full, "user.larder.created", much, sizeof much - 1, 0), 0);
     ck_assert_int_eq(setxattr(full, "user.larder.size", much, sizeof much - 1, 0), 0);
     ck_assert_int_eq(list("n", LISTING_META, &text, &pieces), ST_OK);

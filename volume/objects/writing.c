@@ -27,6 +27,7 @@
 
 #include "common/base/loop.h"
 #include "common/base/planted.h"
+#include "volume/disk/compact_attribute.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/owner.h"
@@ -237,27 +238,37 @@ static enum status set_headers(struct writing *w, const char *headers)
 }
 
 /*
- * Sets all attributes, in an order that saves work on ext4. The size and the creation time come
- * first, because both fit in a 256-byte inode. Only the MD5 then goes to a separate block.
+ * Sets the MD5, size and creation time as separate attributes, in an order that saves work on ext4.
+ * The size and the creation time come first, because both fit in a 256-byte inode. Only the MD5
+ * then goes to a separate block.
  *
  * With the MD5 first, ext4 could allocate a block only to free it again. The MD5 would fill the
  * inode, so the size and the creation time would go to a new block. Another file can have the same
  * size and creation time. ext4 shares identical attribute blocks, so it would then use that file's
  * block and free the new one.
  */
-static enum status set_attributes(struct writing *w, const struct writing_end *end)
+static enum status set_separate_attributes(struct writing *w, const struct writing_end *end,
+                                           bool *supported)
 {
     char number[32];
-    bool supported = true;
     (void)snprintf(number, sizeof number, "%" PRIu64, w->written);
-    enum status st = set_attribute(w, "user.larder.size", number, &supported);
+    enum status st = set_attribute(w, "user.larder.size", number, supported);
     if (!st) { /* A leading 0 marks an object written without an epoch (volume/disk/owner.h). */
         (void)snprintf(number, sizeof number, "%s%" PRIu64, w->op->epoch.id[0] ? "" : "0",
                        loop_wall_ms());
-        st = set_attribute(w, "user.larder.created", number, &supported);
+        st = set_attribute(w, "user.larder.created", number, supported);
     }
-    if (!st)
-        st = set_attribute(w, "user.larder.md5", end->md5, &supported);
+    return st ? st : set_attribute(w, "user.larder.md5", end->md5, supported);
+}
+
+/* The compact attribute comes first, so that it gets the space in the inode. */
+static enum status set_attributes(struct writing *w, const struct writing_end *end)
+{
+    char compact[COMPACT_ATTRIBUTE_SIZE];
+    bool supported = true;
+    enum status st = compact_attribute_format(compact, end->md5, w->written, w->op->epoch.id[0])
+                         ? set_attribute(w, COMPACT_ATTRIBUTE, compact, &supported)
+                         : set_separate_attributes(w, end, &supported);
     w->has_md5 = supported;
     /* The default Content-Type is not stored. On ext4, that saves 5 of the 90 microseconds that a
      * write takes. */
