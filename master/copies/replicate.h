@@ -15,6 +15,8 @@
 #include "common/base/md5.h"
 #include "common/base/status.h"
 
+struct http_call;
+struct http_call_spec;
 struct replicate;
 struct worker;
 
@@ -55,6 +57,13 @@ struct replicate_spec {
      * and this string lists them (larder-protocol(7), 'Parts'). The caller then supplies no bytes,
      * and calls only replicate_end(). The string must stay valid until replicate_free(). */
     const char *parts;
+    /* If this is not NULL, each candidate copies the object from an existing replica. As with
+     * `parts`, the caller calls only replicate_end(). This function starts a candidate's request
+     * with the headers and the callback in `spec`, or returns NULL if the candidate has failed.
+     * `failed_http` is 0 at first. If the volume responds without having stored the object, the
+     * function is called again with the response's status, and may try another source. */
+    struct http_call *(*copy)(void *arg, size_t candidate, int failed_http, const char *path,
+                              const struct http_call_spec *spec);
     /* Called when the buffer has space again, after replicate_data() accepted only part of its
      * input. */
     void (*resume)(void *arg);
