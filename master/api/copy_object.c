@@ -1,7 +1,7 @@
 /*
  * Handles PUT /KEY?from=SOURCE, which copies an object within the store. The source object is
- * looked up on whichever shard has it. It is then stored under the new key by an ordinary PUT that
- * reads its bytes from the volumes.
+ * looked up on whichever shard has it. It is then stored under the new key by a PUT whose bytes
+ * the volumes copy, or which reads them from the volumes (master/objects/put.c).
  */
 #include <stdlib.h>
 #include <string.h>

@@ -7,6 +7,7 @@
  *    as garbage, so that they are removed if the PUT never completes.
  * 3. put_intent_saved() starts to read the source.
  * 4. put_body_data() streams the bytes to the volumes (copies/replicate.h), until put_body_ended().
+ *    If the volumes copy an existing object themselves (volume_copy.h), the source is not read.
  * 5. put_replicated() runs when every volume has responded or has been dropped. If the key was
  *    unlinked, the steps under "Replacing a hidden object" follow.
  * 6. put_publish() commits the new record, which makes the object visible.
@@ -38,6 +39,7 @@
 #include "master/objects/edit.h"
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
+#include "master/objects/volume_copy.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/spread.h"
 #include "master/volumes/volumes.h"
@@ -66,7 +68,9 @@ struct put {
     size_t zones[SPREAD_MAX];
     size_t candidate_count;
     struct replicate *rep;
-    struct buf why; /* a specific error message for the client, or empty */
+    struct volume_copy *copy; /* not NULL while the volumes are copying `op.original` */
+    bool asked[SPREAD_MAX];   /* The candidate may have a file from a copy that was abandoned. */
+    struct buf why;           /* a specific error message for the client, or empty */
     uint64_t received;
     /* The following members are used for yielding the key while the source pauses. */
     enum { LOCKED, YIELDING, YIELDED, RELOCKING } lock;
@@ -98,6 +102,7 @@ static void put_body_ended(void *arg, enum status st);
 static void watch_pauses(struct put *put);
 static void request_lock(struct put *put);
 static void put_relocked(struct put *put);
+static void put_copied(void *arg, enum status st);
 static void put_replicated(void *arg, enum status st);
 static void put_publish(struct put *put);
 static void put_committed(void *arg, enum status st);
@@ -219,6 +224,7 @@ static enum status add_intent(struct put *put, uint64_t generation)
 {
     enum status st = ST_OK;
     put->generation = generation;
+    memset(put->asked, 0, sizeof put->asked);
     put->naming = name_choose_naming(&put->edit.key, generation);
     for (size_t i = 0; i < put->candidate_count && !st; i++)
         st = record_add_garbage(&put->edit.rec, generation, put->naming, put->candidates[i]);
@@ -247,6 +253,12 @@ static void put_resume(void *arg)
     source->resume(source);
 }
 
+static struct http_call *put_copy_call(void *arg, size_t candidate, int failed_http,
+                                       const char *path, const struct http_call_spec *spec)
+{
+    return volume_copy_call(((struct put *)arg)->copy, candidate, failed_http, path, spec);
+}
+
 static enum status start_replicas(struct put *put)
 {
     const struct config *config = put->edit.worker->master->config;
@@ -271,11 +283,12 @@ static enum status start_replicas(struct put *put)
         .headers = put->op.headers,
         .last_headers = put->op.last_headers ? &put->op.headers : NULL,
         .digest = !put->op.skip_md5,
-        .expected_md5 = put->op.md5[0] ? put->op.md5 : NULL,
+        .expected_md5 = put->op.md5[0] && !put->copy ? put->op.md5 : NULL,
         .checked_late = put->reader || (put->op.source && !may_complete_early),
         .parts = put->op.parts,
+        .copy = put->copy ? put_copy_call : NULL,
         .resume = put_resume,
-        .done = put_replicated,
+        .done = put->copy ? put_copied : put_replicated,
         .arg = put,
     };
     if (!st && !(put->rep = replicate_start(&spec)))
@@ -283,20 +296,68 @@ static enum status start_replicas(struct put *put)
     return st;
 }
 
-static void put_intent_saved(void *arg, enum status st)
+/* Returns the result for a candidate, once the volumes have responded. */
+static enum replica_end result_of(const struct put *put, size_t candidate)
 {
-    struct put *put = arg;
+    enum replica_end end = replicate_result(put->rep, candidate);
+    return end == REPLICA_UNUSED && put->asked[candidate] ? REPLICA_FAILED : end;
+}
+
+static void start_writing(struct put *put, enum status st)
+{
     if (!st)
         st = start_replicas(put);
     if (st) {
         put_end(put, st);
-    } else if (put->op.source && !put->op.parts) {
+    } else if (put->op.source && !put->op.parts && !put->copy) {
         if (!put->edit.op.exclusive)
             watch_pauses(put);
         put->op.source->read(put->op.source, &put_body, put);
     } else {
         replicate_end(put->rep);
     }
+}
+
+static void put_intent_saved(void *arg, enum status st)
+{
+    struct put *put = arg;
+    const struct put_operation *op = &put->op;
+    /* If the client expects a different MD5 from the original's, the master finds out which of the
+     * two is wrong. */
+    if (!st && op->original && !op->parts &&
+        (!op->md5[0] || !strcmp(op->md5, op->original->rec.md5))) {
+        const struct volume_copy_spec spec = {.worker = put->edit.worker,
+                                              .request_id = put->edit.op.request_id,
+                                              .original = op->original,
+                                              .offset = op->original_offset,
+                                              .length = (uint64_t)put->length,
+                                              .candidates = put->candidates,
+                                              .candidate_count = put->candidate_count};
+        put->copy = volume_copy_new(&spec);
+    }
+    start_writing(put, st);
+}
+
+/* Continues after the volumes have tried to copy the object. If one of them could not, all replicas
+ * are written again through the master, under the same intent. */
+static void put_copied(void *arg, enum status st)
+{
+    struct put *put = arg;
+    bool wrong = !st && put->op.md5[0] && strcmp(put->op.md5, replicate_md5(put->rep)) != 0;
+    bool again = st != ST_NOT_LEADER && (wrong || volume_copy_abandoned(put->copy));
+    for (size_t i = 0; i < put->candidate_count && again; i++)
+        put->asked[i] = volume_copy_asked(put->copy, i);
+    volume_copy_free(put->copy);
+    put->copy = NULL;
+    if (!again) {
+        put->received = (uint64_t)put->length;
+        put_replicated(put, st);
+        return;
+    }
+    log_event(LOG_INFO, "put", "request=%s event=copy-through-master", put->edit.op.request_id);
+    replicate_free(put->rep);
+    put->rep = NULL;
+    start_writing(put, ST_OK);
 }
 
 static size_t put_body_data(void *arg, const char *data, size_t len)
@@ -575,7 +636,7 @@ static enum status describe_staged(struct put *put)
     rec->naming = put->naming;
     memcpy(rec->md5, put->op.md5, sizeof rec->md5);
     for (size_t i = 0; i < put->candidate_count && !st; i++) {
-        put->staged_ends[i] = replicate_result(put->rep, i);
+        put->staged_ends[i] = result_of(put, i);
         if (put->staged_ends[i] == REPLICA_STORED)
             st = record_add_place(rec, put->candidates[i]);
         else if (put->staged_ends[i] == REPLICA_UNUSED)
@@ -675,7 +736,7 @@ static enum status update_record(struct put *put)
     enum status st = retire_old_version(put);
     for (size_t i = 0; i < put->candidate_count; i++) {
         const char *place = put->candidates[i];
-        enum replica_end end = put->rep ? replicate_result(put->rep, i) : put->staged_ends[i];
+        enum replica_end end = put->rep ? result_of(put, i) : put->staged_ends[i];
         if (end == REPLICA_STORED) {
             stored[count++] = place;
             kept += volumes_keeps(master->volumes, place);
@@ -767,6 +828,7 @@ static void put_free(void *arg)
 {
     struct put *put = arg;
     replicate_free(put->rep);
+    volume_copy_free(put->copy);
     reader_free(put->reader);
     if (put->staged)
         record_free(&put->staged->rec);

@@ -6,6 +6,7 @@
 #define LARDER_MASTER_PUT_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "common/base/md5.h"
 
@@ -39,8 +40,10 @@ struct put_operation {
      */
     enum status refusal;
     /* The object that is being copied, or NULL. If an object is copied onto itself and has changed
-     * before the key is locked, the PUT fails with ST_CONFLICT rather than undo that change. */
+     * before the key is locked, the PUT fails with ST_CONFLICT rather than undo that change.
+     * `source` is read only if the volumes cannot make the copy themselves (volume_copy.h). */
     const struct stored *original;
+    uint64_t original_offset; /* the position in `original` at which `source` begins */
     /* If not NULL, placement uses this key instead of the object's own key to choose the replica
      * locations. */
     const struct key *placement_key;

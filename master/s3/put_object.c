@@ -5,7 +5,7 @@
  * 1. store_body() takes the bytes from the request. For a copy, find_original() and
  *    original_found() look up the original, which is the object to copy from.
  * 2. For a copy, choose_checksum() determines the checksum before anything is written, so that the
- *    volume servers store it too. copy() then starts to read the original.
+ *    volume servers store it too. copy() then describes the copy.
  * 3. store() submits the edit (master/objects/put.c).
  * 4. stored() responds. For a part, part_checked() first confirms that the upload is still open.
  */
@@ -341,6 +341,7 @@ static void copy(void *arg, enum status st)
     else
         st = copy_object_headers(&writing->put, object, &writing->checksum, &writing->headers);
     writing->put.original = object;
+    writing->put.original_offset = writing->range.offset;
     writing->range.failure = &writing->failure;
     writing->put.source = reader_new(&writing->range);
     store(writing, writing->put.source ? st : ST_NO_MEMORY);

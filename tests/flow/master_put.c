@@ -5,6 +5,7 @@
 #include "master/api/api.h"
 #include "master/objects/edit.h"
 #include "master/objects/reader.h"
+#include "master/objects/volume_copy.h"
 #include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_health.h"
 #include "tests/flow/fake_http.h"
@@ -54,6 +55,33 @@ struct http_source *reader_new(const struct reader_spec *spec UNUSED)
 
 void reader_free(struct http_source *source UNUSED)
 {
+}
+
+/* No PUT in this file is a copy. tests/cluster/test_volume_copies.py tests those. */
+struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec UNUSED)
+{
+    return NULL;
+}
+
+void volume_copy_free(struct volume_copy *copy UNUSED)
+{
+}
+
+struct http_call *volume_copy_call(struct volume_copy *copy UNUSED, size_t candidate UNUSED,
+                                   int failed_http UNUSED, const char *path UNUSED,
+                                   const struct http_call_spec *spec UNUSED)
+{
+    return NULL;
+}
+
+bool volume_copy_abandoned(const struct volume_copy *copy UNUSED)
+{
+    return false;
+}
+
+bool volume_copy_asked(const struct volume_copy *copy UNUSED, size_t candidate UNUSED)
+{
+    return false;
 }
 
 static void setup(void)
