@@ -1,0 +1,173 @@
+"""Compares larder with MinIO, Garage and SeaweedFS through S3. `make bench PEERS=DIR` runs this program.
+larder-bench(1), 'Comparison with other stores', describes the settings and the method."""
+import argparse
+import json
+import os
+import shutil
+import signal
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import load
+import stores
+import workload
+from measure import measure_store, xfs
+from servers import MIB, Failure, run
+from stores import STORES
+from tables import SETUPS, Results, heading
+
+ROOT = Path(__file__).resolve().parents[3]
+REPORT = ROOT / "build/bench-peers.md"
+OUTPUT = ROOT / "build/bench-peers"  # This holds the load generator, the logs and the raw results.
+
+
+def names(variable, known, default):
+    chosen = os.environ.get(variable, "").lower().replace(",", " ").split() or default
+    for name in chosen:
+        if name not in known:
+            raise Failure(f"{variable} has the unknown name '{name}'. Choose from: {', '.join(known)}.")
+    return list(dict.fromkeys(chosen))
+
+
+def number(variable, kind, default):
+    try:
+        value = kind(os.environ.get(variable) or default)
+    except ValueError:
+        value = 0
+    if not 0 < value < 10**6:
+        raise Failure(f"{variable} must be a positive {'integer' if kind is int else 'number'}.")
+    return value
+
+
+def find_programs(notes):
+    """Returns the directory of the programs for each chosen store that is installed."""
+    default = ["larder", *(["base"] if os.environ.get("BENCH_BASE") else []), "minio", "garage", "weed"]
+    variables = {"larder": "LARDER_BIN", "larder-nosync": "LARDER_BIN", "base": "BENCH_BASE"}
+    found = {}
+    for name in names("STORES", STORES, default):
+        kind, directory = STORES[name], os.environ.get(variables.get(name, "PEERS"))
+        if directory and os.access(Path(directory, kind.program).expanduser(), os.X_OK):
+            found[name] = Path(directory).expanduser().resolve()
+        elif name in variables:
+            raise Failure(f"cannot find the programs of '{name}'. "
+                          + ("Set BASE to a commit or a directory." if name == "base" else "Run `make`."))
+        else:
+            notes.append(f"{kind.title} is left out, because {directory} has no program `{kind.program}`.")
+            print(notes[-1], file=sys.stderr)
+    if not found:
+        raise Failure("none of the chosen stores is installed. See larder-bench(1) for how to get them.")
+    return found
+
+
+class Comparison:
+    def __init__(self, prefixes, quick):
+        self.notes = ["This was a quick run with small sizes, so its figures mean little."] if quick else []
+        self.turns = number("BENCH_TURNS", int, 1 if quick else 3)
+        self.time_limit = 60 * number("BENCH_MINUTES", float, 60)
+        seconds = number("BENCH_SECONDS", float, 0.1 if quick else 1)
+        keys, self.large, self.xfs_size = (100, 16 * MIB, 32 * MIB) if quick else (1000, 256 * MIB, 1 << 30)
+        rows = workload.small_rows(seconds, keys) + workload.large_rows(seconds, self.large)
+        xfs_rows = workload.xfs_rows(self.xfs_size)
+        for prefix in prefixes:
+            if not workload.select(rows + xfs_rows, [prefix]):
+                known = ", ".join(row.name for row in rows + xfs_rows)
+                raise Failure(f"no row starts with '{prefix}'. The rows are: {known}.")
+        self.programs = find_programs(self.notes)
+        columns = [(name, setup) for setup in names("SETUPS", SETUPS, SETUPS) for name in self.programs]
+        self.results = Results(columns, workload.select(rows, prefixes), workload.select(xfs_rows, prefixes))
+
+    def describe(self, data):
+        versions = [f"{STORES[name].title} {stores.version(name, programs, data)}"
+                    for name, programs in self.programs.items()]
+        if "base" in self.programs:
+            self.notes.append(f"The earlier larder is {os.environ.get('BASE')}.")
+        file_system = run("df", "--output=fstype", data).split()[-1]
+        self.notes += [f"Versions: {'; '.join(versions)}.",
+                       f"The servers and the load generator share {len(os.sched_getaffinity(0))} cores and "
+                       f"one {file_system} file system.",
+                       "larder runs with `--subvolumes 1`, as it does under `larder server`."]
+
+    def measure(self, column, turn, rows, generator, parent):
+        name, setup = column
+        began = time.monotonic()
+        store = STORES[name](self.programs[name], parent / f"{name}-{setup}-{turn}", setup == "redundant")
+        results = measure_store(store, generator, rows, OUTPUT / "logs")
+        if turn == "xfs" and "error" not in results["store"]:
+            del results["store"]  # The memory target applies to the other rows.
+        self.results.add(column, turn, results)
+        store.free_space()
+        print(f"{heading(*column)}, turn {turn}: {time.monotonic() - began:.0f} s", file=sys.stderr)
+
+    def run_turns(self, data):
+        columns, began = self.results.columns, time.monotonic()
+        with load.Load(OUTPUT / "s3load", self.large) as generator:
+            for turn in range(1, self.turns + 1):
+                for column in columns if turn % 2 else reversed(columns):
+                    self.measure(column, turn, self.results.rows, generator, data)
+                if turn < self.turns and (time.monotonic() - began) / turn * (turn + 1) > self.time_limit:
+                    self.notes.append(f"Only {turn} of {self.turns} turns fitted into BENCH_MINUTES.")
+                    break
+
+    def run_xfs(self, data):
+        try:
+            with xfs(data / "xfs"), load.Load(OUTPUT / "s3load", self.xfs_size) as generator:
+                for column in self.results.columns:
+                    if column[0] == "larder":
+                        self.measure(column, "xfs", self.results.xfs_rows, generator, data / "xfs")
+        except Failure as error:
+            self.notes.append(f"The XFS rows could not be run: {error}.")
+
+    def run(self, data):
+        self.describe(data)
+        try:
+            if self.results.rows:
+                self.run_turns(data)
+            if self.results.xfs_rows and "larder" in self.programs:
+                self.run_xfs(data)
+        except KeyboardInterrupt:
+            self.notes.append("The run was interrupted.")
+            raise
+        finally:
+            (OUTPUT / "results.json").write_text(json.dumps(self.results.records))
+            REPORT.write_text(self.results.markdown(self.notes))
+            print(f"{REPORT.read_text()}\nThis report is in {REPORT.relative_to(ROOT)}.", flush=True)
+
+
+def interrupt_once(*_):
+    """Both make and the shell may forward a signal, and the second one must not interrupt the cleanup."""
+    for signal_number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(signal_number, signal.SIG_IGN)
+    raise KeyboardInterrupt
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="PEERS=DIR tools/bench.sh", description=__doc__)
+    parser.add_argument("rows", nargs="*", metavar="ROW", help="the name of a row, or a prefix of names")
+    parser.add_argument("--quick", action="store_true", help="use small sizes, to see that everything works")
+    arguments = parser.parse_args()
+    comparison = Comparison(arguments.rows, arguments.quick or bool(os.environ.get("QUICK")))
+    shutil.rmtree(OUTPUT / "logs", ignore_errors=True)
+    (OUTPUT / "logs").mkdir(parents=True)
+    load.build(OUTPUT / "s3load")
+    for signal_number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(signal_number, interrupt_once)
+    data = Path(tempfile.mkdtemp(prefix="larder-bench.", dir=os.environ.get("TMPDIR") or "/tmp")).resolve()
+    try:
+        comparison.run(data)
+    finally:
+        with ThreadPoolExecutor(16) as pool:  # Each deletion may wait for the disk.
+            list(pool.map(shutil.rmtree, list(data.glob("*/data*/"))))
+        shutil.rmtree(data)
+    return 1 if comparison.results.failures() else 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except Failure as failure:
+        sys.exit(f"bench: {failure}")
+    except KeyboardInterrupt:
+        sys.exit(1)

@@ -1,0 +1,107 @@
+"""Collects the results of the comparison and formats them as Markdown."""
+import statistics
+
+from servers import MIB
+from stores import STORES
+from workload import MEMORY_TARGET, XFS_TARGET
+
+SETUPS = ("one", "redundant")
+
+
+def figure(number):
+    if number is None:
+        return "-"
+    return f"{number:,.0f}" if number >= 100 else f"{number:.3g}"
+
+
+def table(headings, lines):
+    rule = ["---"] + ["--:"] * (len(headings) - 1)
+    return "\n".join("| " + " | ".join(cells) + " |" for cells in [headings, rule, *lines])
+
+
+def heading(store, setup):
+    return f"{STORES[store].title}, {STORES[store].redundancy if setup == 'redundant' else '1 copy'}"
+
+
+class Results:
+    """A column is a pair of a store's name and a setup."""
+
+    def __init__(self, columns, rows, xfs_rows):
+        self.columns, self.rows, self.xfs_rows = columns, rows, xfs_rows
+        self.records = []
+
+    def add(self, column, turn, results):
+        self.records += [{"column": column, "turn": turn, "row": row} | r for row, r in results.items()]
+
+    def failures(self):
+        return [f"{heading(*r['column'])}, {r['row']}: {' '.join(r['error'].split())}"
+                for r in self.records if "error" in r]
+
+    def values(self, column, row, value):
+        return [value(r) for r in self.records
+                if (r["column"], r["row"]) == (column, row) and "error" not in r]
+
+    def median(self, column, row, value):
+        values = self.values(column, row, value)
+        return statistics.median(values) if values else None
+
+    def rate_with_spread(self, column, row):
+        rates = self.values(column, row.name, row.rate)
+        if len(rates) < 2:
+            return figure(rates[0] if rates else None)
+        median = statistics.median(rates)
+        return f"{figure(median)} ±{(max(rates) - min(rates)) / 2 / median:.0%}"
+
+    def memory(self, column):
+        return self.values(column, "store", lambda r: r["memory"] / MIB)
+
+    def measurements(self):
+        def line(title, unit, cell):
+            return [title, unit, *map(cell, self.columns)]
+
+        def milliseconds(row, unit, seconds):
+            return line("", unit, lambda c: figure(self.median(c, row.name, lambda r: 1000 * seconds(r))))
+
+        lines = [line("synced before the response", "", lambda c: STORES[c[0]].synced)]
+        for row in self.rows:
+            lines.append(line(f"**{row.title}** (`{row.name}`)", row.unit,
+                              lambda c, row=row: self.rate_with_spread(c, row)))
+            if row.job.get("Max") != 1:
+                lines.append(milliseconds(row, "p99, ms", lambda r: r["p99"]))
+            if row.job["Op"] == "multipart":
+                lines.append(milliseconds(row, "Complete, ms", lambda r: r["complete"]))
+            lines.append(milliseconds(row, "CPU, ms/op", lambda r: r["cpu"] / r["ops"]))
+        lines.append(line("**peak memory**", "MiB", lambda c: figure(max(self.memory(c), default=None))))
+        lines.append(line("turns", "", lambda c: str(len(self.memory(c)))))
+        return table(["Row", "Unit", *(heading(*column) for column in self.columns)], lines)
+
+    def target_lines(self, column):
+        def line(title, value, target, met):
+            verdict = "not measured" if value is None else "met" if met(value) else "**missed**"
+            return [title, heading(*column), figure(value), target, verdict]
+
+        for row in self.rows:
+            target = row.targets[SETUPS.index(column[1])]
+            if target:
+                own, minio = (self.median((s, column[1]), row.name, row.rate) for s in ("larder", "minio"))
+                yield line(f"{row.title}, ratio to MinIO", own / minio if own and minio else None,
+                           f"at least {target}", lambda ratio, target=target: ratio >= target)
+        if self.rows:
+            yield line("peak memory, MiB", max(self.memory(column), default=None),
+                       f"under {MEMORY_TARGET // MIB}", lambda peak: peak < MEMORY_TARGET / MIB)
+        for row in self.xfs_rows:
+            took = self.median(column, row.name, lambda r: r.get("complete", r["seconds"]))
+            yield line(f"{row.title} on XFS, seconds", took, f"under {XFS_TARGET}", lambda t: t < XFS_TARGET)
+
+    def markdown(self, notes):
+        parts = ["# larder compared with other stores", "\n".join(f"- {note}" for note in notes)]
+        if self.rows:
+            parts += ["## Measurements", self.measurements(),
+                      "The figures are medians, and ± is half the range of the turns. Memory is the highest "
+                      "of all turns. larder-bench(1) describes the method."]
+        targets = [line for c in self.columns if c[0] == "larder" for line in self.target_lines(c)]
+        if targets:
+            parts += ["## Targets", table(["Row", "Store", "Result", "Target", "Outcome"], targets)]
+        if self.failures():
+            parts += ["## Failures", "\n".join(f"- {failure}" for failure in self.failures())]
+        return "\n\n".join(parts) + "\n"
