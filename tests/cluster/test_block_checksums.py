@@ -71,6 +71,25 @@ class ChecksumTest(S3Test):
         return bytes(body.partition(b"\r\n\r\n")[2]) if body.startswith(b"HTTP/1.1 200") else b""
 
 
+class PageCacheTest(ChecksumTest):
+    def evict(self):
+        with open(self.path, "rb") as file:
+            os.fsync(file.fileno())
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def test_long_reads_from_the_disk(self):
+        c = self.one_replica()
+        for start in (0, 1, BLOCK + 1):
+            for end in (5 * MIB, 8 * MIB + 1, len(DATA)):
+                self.evict()
+                self.expect_range(start, end)
+        flip_in_file(self.path, 5 * MIB)
+        self.evict()
+        body = self.received(c)
+        self.assertTrue(0 < len(body) <= 5 * MIB, len(body))
+        self.assertTrue(body == DATA[:len(body)])
+
+
 class RangeTest(ChecksumTest):
     def test_ranges_at_every_boundary(self):
         c = self.one_replica()

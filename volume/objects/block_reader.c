@@ -10,6 +10,9 @@
 #include <unistd.h>
 
 #include "common/base/planted.h"
+#include "volume/disk/disk.h"
+#include "volume/disk/subvolume.h"
+#include "volume/disk/subvolumes.h"
 #include "volume/objects/backfill.h"
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/checksums.h"
@@ -23,6 +26,7 @@ struct block_reader {
     int file;                  /* The checksum file, or -1. */
     struct backfill *backfill; /* The source of the checksums if the file is unusable. */
     uint64_t page_number;      /* The number of the loaded page, or NO_PAGE. */
+    bool direct;               /* True if reads should bypass the page cache. */
     char page[CHECKSUM_PAGE];
 };
 
@@ -48,6 +52,11 @@ void block_reader_free(struct block_reader *reader)
         (void)close(reader->file);
     backfill_leave(reader->backfill);
     free(reader);
+}
+
+void block_reader_bypass_cache(struct block_reader *reader)
+{
+    reader->direct = true;
 }
 
 bool block_reader_verified_all(const struct block_reader *reader)
@@ -77,6 +86,21 @@ static enum check_result start_backfill(struct block_reader *reader)
     return reader->backfill ? CHECK_AGAIN : CHECK_FAILED;
 }
 
+/* Tries to read with direct I/O. After any failure the reader uses ordinary reads, which tell a
+ * failing disk from a file system without direct I/O. A backfill has just filled the page cache, so
+ * its reader gains nothing from bypassing it. */
+static bool read_directly(struct block_reader *reader, uint64_t offset, char *to, size_t len)
+{
+    if (!reader->direct || reader->backfill || len % BLOCK_READER_ALIGNMENT)
+        return false;
+    const struct store_op *op = reader->op;
+    const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
+    int fd = reader->object->fd;
+    reader->direct = !disk->set_direct(fd, true) && disk->read(fd, to, len, offset) == (ssize_t)len;
+    (void)disk->set_direct(fd, false);
+    return reader->direct;
+}
+
 enum check_result block_reader_read(struct block_reader *reader, uint64_t offset, char *to,
                                     size_t len)
 {
@@ -84,7 +108,7 @@ enum check_result block_reader_read(struct block_reader *reader, uint64_t offset
         return start_backfill(reader);
     enum check_result result =
         reader->backfill ? backfill_step(reader->backfill, reader->op, reader->object) : CHECK_GOOD;
-    if (result == CHECK_GOOD)
+    if (result == CHECK_GOOD && !read_directly(reader, offset, to, len))
         result = check_read(reader->op, reader->object, offset, to, len);
     if (result != CHECK_GOOD)
         return result;

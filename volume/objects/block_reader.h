@@ -28,6 +28,11 @@ void block_reader_free(struct block_reader *reader);
 enum check_result block_reader_read(struct block_reader *reader, uint64_t offset, char *to,
                                     size_t len) MUST_CHECK;
 
+/* Makes later reads bypass the page cache whenever that is possible. Their buffers must be aligned
+ * to BLOCK_READER_ALIGNMENT. This function does not block. */
+enum { BLOCK_READER_ALIGNMENT = 4096 };
+void block_reader_bypass_cache(struct block_reader *reader);
+
 /* Returns true if the whole object was compared with its MD5. Call this only after a read has
  * returned CHECK_GOOD. */
 bool block_reader_verified_all(const struct block_reader *reader) MUST_CHECK;

@@ -9,14 +9,17 @@
 #include <stdlib.h>
 
 struct memory_budget {
+    size_t total;
     atomic_size_t left;
 };
 
 struct memory_budget *memory_budget_new(size_t bytes)
 {
     struct memory_budget *budget = malloc(sizeof *budget);
-    if (budget)
-        atomic_init(&budget->left, bytes);
+    if (!budget)
+        return NULL;
+    budget->total = bytes;
+    atomic_init(&budget->left, bytes);
     return budget;
 }
 
@@ -32,6 +35,11 @@ bool memory_budget_take(struct memory_budget *budget, size_t bytes)
         if (atomic_compare_exchange_weak(&budget->left, &left, left - bytes))
             return true;
     return false;
+}
+
+bool memory_budget_is_plentiful(const struct memory_budget *budget)
+{
+    return atomic_load(&budget->left) > budget->total - budget->total / 4;
 }
 
 void memory_budget_release(struct memory_budget *budget, size_t bytes)

@@ -11,7 +11,8 @@
  *                some blocks of a large one, by their block checksums.
  *   get_next     Sends the chunk, or a response without a body. If a large object has no block
  *                checksums yet, it first repeats get_read until they have been computed.
- *   get_send     Sends one of several chunks, and then starts reading the next.
+ *   get_stream   Sends one of several chunks. A long response has two buffers, and reads the next
+ *                chunk meanwhile. Any other response reads it afterwards.
  *
  * If the first chunk is corrupt or unreadable, the client is redirected to another replica or gets
  * an error. If a later chunk fails, the connection is closed. In both cases the scrub examines the
@@ -47,9 +48,17 @@
 enum {
     COPY_MAX = 8 * 1024, /* Up to this size, copying is faster than sendfile(). */
     CHUNK = 256 * 1024,
+    DIRECT_CHUNK = 1024 * 1024, /* This is larger because every direct read waits for the disk. */
+    /* A response of at least this size is long; see plan_reading_ahead(). */
+    LONG_RESPONSE = 4 * 1024 * 1024,
     /* The polling interval and timeout while another request computes the block checksums. */
     WAIT_STEP_MS = 20,
     WAIT_MAX_MS = 5 * 60 * 1000
+};
+
+struct chunk {
+    char *data;
+    size_t from, to; /* The part that is still to be sent. */
 };
 
 struct get {
@@ -61,11 +70,15 @@ struct get {
     struct response_plan plan;
     struct block_reader *blocks; /* Set only while a large object is being verified. */
     struct loop_timer *retry;    /* Created after the first CHECK_WAIT. */
-    char *chunk;                 /* The read buffer, or NULL if no verification is needed. */
-    size_t capacity;             /* The size of `chunk`. */
+    struct chunk reading;        /* Its data is NULL if no verification is needed. */
+    struct chunk sending;        /* Shares the buffer of `reading` unless `reads_ahead` is set. */
+    size_t capacity;             /* The size of each buffer. */
     size_t held;                 /* Bytes taken from the memory budget. */
-    size_t from, to;             /* The part of the chunk that is still to be sent. */
-    uint64_t sent;               /* Bytes of the response body sent so far. */
+    uint64_t streamed;           /* Bytes of the body that have been moved to `sending`. */
+    unsigned steps;              /* The steps in progress: sending a chunk, and reading ahead. */
+    bool reads_ahead;            /* True if there are two buffers. */
+    bool direct;                 /* True if the chunks after the first bypass the page cache. */
+    bool disconnected;           /* True if the client has gone. */
     enum check_result check;     /* The result of the last read. */
     bool needs_lookup;           /* True if planning must wait for the MD5 from a master. */
     bool suspect;                /* True if the object is corrupt or could not be read. */
@@ -81,7 +94,9 @@ static void get_next(void *arg);
 static void get_wait(struct get *get);
 static void get_send_chunk(struct get *get);
 static void get_send_file(struct get *get);
+static void get_stream(struct get *get);
 static void get_send(void *arg, bool alive);
+static void get_step_done(void *arg);
 static void get_sent(void *arg, int err);
 static void get_fail(struct get *get);
 static void get_free(struct get *get);
@@ -214,20 +229,55 @@ static uint64_t blocks_left(const struct get *get)
 {
     uint64_t end = block_start(get->plan.offset + get->plan.length + CHECKSUM_BLOCK - 1);
     return (end < get->object.size ? end : get->object.size) -
-           block_start(get->plan.offset + get->sent);
+           block_start(get->plan.offset + get->streamed);
 }
 
-static bool allocate_chunk(struct get *get)
+/*
+ * Prepares a long response to read one chunk while it sends another. Returns false if the response
+ * is short or memory is scarce.
+ *
+ * Filling the page cache can cost more CPU time than all the rest of a GET, and is wasted on an
+ * object that is read only once. If the response's first block is not cached, only the first chunk
+ * is therefore read through the cache. A repeated request finds that chunk, and caches the rest.
+ */
+static bool plan_reading_ahead(struct get *get)
 {
-    get->capacity = (size_t)get->object.size;
-    if (is_large(get))
-        get->capacity = blocks_left(get) < CHUNK ? (size_t)blocks_left(get) : CHUNK;
-    if (memory_budget_take(get->flow.service->budget, get->capacity))
-        get->held = get->capacity;
-    else if (is_large(get))
-        get->capacity = CHECKSUM_BLOCK;
-    get->chunk = malloc(get->capacity + 1); /* The extra byte avoids malloc(0). */
-    return get->chunk != NULL;
+    struct memory_budget *budget = get->flow.service->budget;
+    if (get->plan.length < LONG_RESPONSE || !memory_budget_is_plentiful(budget))
+        return false;
+    bool cold =
+        get_disk(get)->cached(get->object.fd, block_start(get->plan.offset), CHECKSUM_BLOCK) == 0;
+    size_t capacity = cold ? DIRECT_CHUNK : CHUNK;
+    if (!memory_budget_take(budget, 2 * capacity))
+        return false;
+    get->held = 2 * capacity;
+    get->capacity = capacity;
+    get->reads_ahead = true;
+    get->direct = cold;
+    return true;
+}
+
+static char *new_buffer(const struct get *get)
+{
+    /* The extra byte avoids malloc(0). */
+    return get->direct ? aligned_alloc(BLOCK_READER_ALIGNMENT, get->capacity)
+                       : malloc(get->capacity + 1);
+}
+
+static bool allocate_chunks(struct get *get)
+{
+    if (!plan_reading_ahead(get)) {
+        get->capacity = (size_t)get->object.size;
+        if (is_large(get))
+            get->capacity = blocks_left(get) < CHUNK ? (size_t)blocks_left(get) : CHUNK;
+        if (memory_budget_take(get->flow.service->budget, get->capacity))
+            get->held = get->capacity;
+        else if (is_large(get))
+            get->capacity = CHECKSUM_BLOCK;
+    }
+    get->reading.data = new_buffer(get);
+    get->sending.data = get->reads_ahead ? new_buffer(get) : get->reading.data;
+    return get->reading.data && get->sending.data;
 }
 
 static void get_open(void *arg)
@@ -269,8 +319,8 @@ static void apply_check_result(struct get *get, enum check_result check)
 static void check_size(struct get *get)
 {
     if (!is_large(get)) {
-        apply_check_result(get, allocate_chunk(get)
-                                    ? check_small(&get->flow.op, &get->object, get->chunk)
+        apply_check_result(get, allocate_chunks(get)
+                                    ? check_small(&get->flow.op, &get->object, get->reading.data)
                                     : CHECK_FAILED);
     } else if (get->lookup.other_size) {
         get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.op, &get->object);
@@ -288,7 +338,7 @@ static void get_plan(void *arg)
         return;
     if (is_large(get))
         get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.op, &get->object);
-    if ((get->blocks || !is_large(get)) && allocate_chunk(get))
+    if ((get->blocks || !is_large(get)) && allocate_chunks(get))
         get_read(get);
     else
         get->flow.result = ST_NO_MEMORY;
@@ -297,12 +347,12 @@ static void get_plan(void *arg)
 static enum check_result read_small(struct get *get)
 {
     struct verified_file file = store_identify(&get->object);
-    enum check_result result = check_small(&get->flow.op, &get->object, get->chunk);
+    enum check_result result = check_small(&get->flow.op, &get->object, get->reading.data);
     if (result == CHECK_GOOD)
         verified_cache_add(get->flow.service->verified, &file, &get->object.attributes,
                            loop_now_ms());
-    get->from = (size_t)get->plan.offset;
-    get->to = get->from + (size_t)get->plan.length;
+    get->reading.from = (size_t)get->plan.offset;
+    get->reading.to = get->reading.from + (size_t)get->plan.length;
     return result;
 }
 
@@ -313,12 +363,13 @@ static enum check_result read_blocks(struct get *get)
      * none, it computes them, which compares the whole file with its MD5. */
     if (!get->plan.sends)
         return block_reader_read(get->blocks, 0, NULL, 0);
-    uint64_t next = get->plan.offset + get->sent, start = block_start(next);
+    uint64_t next = get->plan.offset + get->streamed, start = block_start(next);
     uint64_t wanted = get->plan.offset + get->plan.length - start;
-    size_t len = blocks_left(get) < get->capacity ? (size_t)blocks_left(get) : get->capacity;
-    get->from = (size_t)(next - start);
-    get->to = wanted < len ? (size_t)wanted : len;
-    return block_reader_read(get->blocks, start, get->chunk, len);
+    size_t max = get->direct && !get->started ? CHUNK : get->capacity;
+    size_t len = blocks_left(get) < max ? (size_t)blocks_left(get) : max;
+    get->reading.from = (size_t)(next - start);
+    get->reading.to = wanted < len ? (size_t)wanted : len;
+    return block_reader_read(get->blocks, start, get->reading.data, len);
 }
 
 static void get_read(void *arg)
@@ -378,7 +429,7 @@ static void get_next(void *arg)
     else if (get->check == CHECK_WAIT)
         get_wait(get);
     else if (get->started)
-        get_send(get, true);
+        get_stream(get);
     else if (get->plan.sends && (get->blocks || get->held))
         get_send_chunk(get);
     else
@@ -410,20 +461,39 @@ static void get_send_chunk(struct get *get)
 {
     struct http_request *req = get->flow.req;
     const struct response_plan *plan = &get->plan;
+    const struct chunk *chunk = &get->reading;
     response_headers(plan, req, &get->object);
     /* This header tells a master that every byte is verified before it is sent. If this response
      * fails, the master may therefore keep what it has received, and fetch the rest from another
      * replica. */
     if (get->blocks)
         http_reply_header(req, "Larder-Verified", "blocks");
-    if (get->to - get->from == plan->length) {
+    if (chunk->to - chunk->from == plan->length) {
         get_close(get);
-        http_reply_block_eager(req, plan->status, get->chunk + get->from, get->to - get->from,
-                               get_sent, get);
+        http_reply_block_eager(req, plan->status, chunk->data + chunk->from,
+                               chunk->to - chunk->from, get_sent, get);
         return;
     }
     http_reply_start_length(req, plan->status, plan->length);
     get->started = true;
+    if (get->direct)
+        block_reader_bypass_cache(get->blocks);
+    get_stream(get);
+}
+
+/* Sends the chunk that has just been verified. Until both steps are done, the event loop uses only
+ * `sending`, `steps` and `disconnected`, because the job may be using the other members. */
+static void get_stream(struct get *get)
+{
+    char *unused = get->sending.data;
+    get->sending = get->reading;
+    get->reading.data = unused;
+    get->streamed += get->sending.to - get->sending.from;
+    get->steps = 1;
+    if (get->reads_ahead && get->streamed < get->plan.length) {
+        get->steps++;
+        flow_continue(&get->flow, get_read, get_step_done);
+    }
     get_send(get, true);
 }
 
@@ -431,20 +501,34 @@ static void get_send_chunk(struct get *get)
 static void get_send(void *arg, bool alive)
 {
     struct get *get = arg;
-    if (alive && get->from < get->to) {
-        size_t sent = http_reply_piece_now(get->flow.req, get->chunk + get->from,
-                                           get->to - get->from, get_send, get);
-        get->from += sent;
-        get->sent += sent;
-        if (get->from < get->to)
+    struct chunk *chunk = &get->sending;
+    if (alive && chunk->from < chunk->to) {
+        chunk->from += http_reply_piece_now(get->flow.req, chunk->data + chunk->from,
+                                            chunk->to - chunk->from, get_send, get);
+        if (chunk->from < chunk->to)
             return;
     }
-    if (alive && get->sent < get->plan.length) {
-        read_again(get);
+    get->disconnected = !alive;
+    get_step_done(get);
+}
+
+/* Continues once the chunk has been sent and no read is in progress. A failure of reading ahead
+ * therefore takes effect only after the intact chunk before it has been sent. */
+static void get_step_done(void *arg)
+{
+    struct get *get = arg;
+    if (--get->steps > 0)
         return;
+    if (get->flow.result) {
+        get_fail(get);
+    } else if (get->disconnected || get->streamed == get->plan.length) {
+        http_reply_end(get->flow.req, !get->disconnected);
+        get_free(get);
+    } else if (get->reads_ahead) {
+        get_next(get);
+    } else {
+        read_again(get);
     }
-    http_reply_end(get->flow.req, alive);
-    get_free(get);
 }
 
 /* Sends the body with sendfile(), or sends a response that has no body. */
@@ -523,7 +607,9 @@ static void get_free(struct get *get)
 {
     get_close(get);
     loop_timer_free(get->retry);
-    free(get->chunk);
+    free(get->reading.data);
+    if (get->reads_ahead)
+        free(get->sending.data);
     if (get->held)
         memory_budget_release(get->flow.service->budget, get->held);
     flow_free(&get->flow);
