@@ -13,6 +13,7 @@ enum {
     CHUNK = 256 * 1024,
     MIB = 1024 * 1024,
     LARGE = 3 * MIB + 17,
+    LONG = 5 * MIB + 17, /* A response of this size reads ahead. */
     MANY_CALLS = 60,
     DEADLINE_MS = 20000
 };
@@ -21,11 +22,11 @@ static const char path[] = "/sv00/aa/bb/value";
 static const size_t sizes[] = {1, 1000, CHUNK + 4000, MIB, MIB + 1, LARGE};
 enum { SIZES = sizeof sizes / sizeof sizes[0], FIRST_LARGE = 4 };
 
-static char value[LARGE]; /* of which the first bytes are put */
+static char value[LONG]; /* of which the first bytes are put */
 
 static void begin(const char *at, size_t len)
 {
-    for (size_t i = 0; i < LARGE; i++)
+    for (size_t i = 0; i < len || i < LARGE; i++)
         value[i] = (char)(i * 7 + (i >> 11));
     volume_make_dir();
     faults_reset();
@@ -179,6 +180,38 @@ START_TEST(test_out_of_the_cache)
     faults.uncached = false;
     ck_assert(value_is(path, value, len));
     ck_assert_uint_eq(verified(), 3);
+    end();
+}
+END_TEST
+
+START_TEST(test_only_cold_long_responses_bypass_the_cache)
+{
+    begin(path, LONG);
+    faults_reset();
+    ck_assert(value_is(path, value, LONG));
+    faults.uncached = true;
+    ck_assert_int_eq(ask("GET", path, NULL, 0, "Range: bytes=0-2999999"), 206);
+    ck_assert_uint_eq(faults.bypasses, 0);
+    ck_assert(value_is(path, value, LONG));
+    ck_assert_uint_gt(faults.bypasses, 0);
+    end();
+}
+END_TEST
+
+/* A file system may accept O_DIRECT and still refuse the read. That is not corruption. */
+START_TEST(test_failed_direct_read_is_repeated)
+{
+    begin(path, LONG);
+    faults_arm(FAULT_ERROR, EINVAL, UINT_MAX);
+    faults.uncached = true;
+    ck_assert(value_is(path, value, LONG));
+    /* The last call reads the unaligned end of the file, and the one before it is a direct read. */
+    faults_arm(FAULT_ERROR, EINVAL, faults.calls - 1);
+    faults.uncached = true;
+    ck_assert(value_is(path, value, LONG));
+    faults_disarm();
+    ck_assert_str_eq(faults.failed, "read");
+    ck_assert_uint_eq(metric("reads_damaged_total"), 0);
     end();
 }
 END_TEST
@@ -405,11 +438,12 @@ END_TEST
 /* The connection goes in the midst of a stream: nothing is left behind (the sanitizer tells). */
 START_TEST(test_readers_that_go)
 {
-    begin(path, LARGE);
+    size_t len = _i ? LONG : LARGE;
+    begin(path, len);
     faults.uncached = true;
     for (unsigned i = 0; i < 20; i++)
         (void)close(connect_slowly(path));
-    ck_assert(value_is(path, value, LARGE));
+    ck_assert(value_is(path, value, len));
     end();
 }
 END_TEST
@@ -422,6 +456,8 @@ int main(void)
     tcase_add_loop_test(tcase, test_verified_once, 0, SIZES);
     tcase_add_loop_test(tcase, test_in_the_real_cache, 0, FIRST_LARGE);
     tcase_add_loop_test(tcase, test_out_of_the_cache, 0, FIRST_LARGE);
+    tcase_add_test(tcase, test_only_cold_long_responses_bypass_the_cache);
+    tcase_add_test(tcase, test_failed_direct_read_is_repeated);
     tcase_add_test(tcase, test_empty_value);
     tcase_add_test(tcase, test_plain_files);
     tcase_add_loop_test(tcase, test_flipped_bits, 0, SIZES * 6);
@@ -432,7 +468,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_unreadable, 0, SIZES);
     tcase_add_loop_test(tcase, test_every_call_fails_once, 0, 6);
     tcase_add_loop_test(tcase, test_slow_readers, 3, 5);
-    tcase_add_test(tcase, test_readers_that_go);
+    tcase_add_loop_test(tcase, test_readers_that_go, 0, 2);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }
