@@ -9,6 +9,9 @@
  *   put_written      continues with the next chunk, or finishes
  *   put_finish       responds with 201, 204 or an error
  *
+ * If the body ends with a trailer (common/format/trailer.h), the MD5 is taken from there instead of
+ * being computed, and the object must match the trailer's block digest.
+ *
  * An object that fits in one chunk needs only one job. Small objects that arrive for a disk at the
  * same time are written together by put_write_many() instead of put_write(); see disk_queue.h.
  *
@@ -22,9 +25,11 @@
 #include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/base/buf.h"
 #include "common/base/md5.h"
+#include "common/format/trailer.h"
 #include "common/http/http_server.h"
 #include "volume/config.h"
 #include "volume/disk/buffer_pool.h"
@@ -63,7 +68,11 @@ struct put {
     size_t chunk_bytes;          /* The largest size of a chunk. */
     bool working;                /* True while a job is in progress. */
     uint64_t received, max_size; /* The bytes received so far, and their limit. */
-    int64_t length;              /* The Content-Length, or -1 for chunked encoding. */
+    int64_t length;              /* The object's length, or -1 for chunked encoding. */
+    bool has_trailer;
+    size_t trailer_len; /* The number of bytes in `trailer_bytes` so far. */
+    char trailer_bytes[TRAILER_SIZE];
+    struct trailer trailer;
     char expected[MD5_HEX + 1];
     struct buf headers; /* The stored headers. */
     /* These members belong to the job while one is in progress. */
@@ -125,6 +134,21 @@ static bool is_direct(const struct put *put)
     return put->length >= DIRECT_MIN;
 }
 
+/* Subtracts the trailer from the length, if the request announces one. */
+static enum status put_expect_trailer(struct put *put)
+{
+    const char *format = http_request_header(put->flow.req, TRAILER_HEADER);
+    if (!format)
+        return ST_OK;
+    if (strcasecmp(format, TRAILER_FORMAT) != 0 || put->length < TRAILER_SIZE)
+        return ST_BAD_REQUEST;
+    put->has_trailer = true;
+    put->length -= TRAILER_SIZE;
+    put->end.given_md5 = put->trailer.md5;
+    put->end.expected_digest = put->trailer.digest;
+    return ST_OK;
+}
+
 static enum status put_check_headers(struct put *put)
 {
     const struct http_request *req = put->flow.req;
@@ -146,6 +170,9 @@ static enum status put_check_headers(struct put *put)
     put->end.headers = put->headers.len ? buf_text(&put->headers) : NULL;
     put->end.expected = digest ? put->expected : NULL;
     put->length = http_request_body_length(req);
+    st = put_expect_trailer(put);
+    if (st)
+        return st;
     put->chunk_bytes = is_direct(put) ? DIRECT_CHUNK_BYTES : CHUNK_BYTES;
     unsigned long long max_size = put->flow.service->config->max_value;
     put->max_size = max_size ? max_size : UINT64_MAX;
@@ -185,9 +212,9 @@ static void drop_chunk(const struct put *put, struct chunk *chunk)
     *chunk = (struct chunk){NULL, 0, 0};
 }
 
-static size_t put_received(void *arg, const char *data, size_t len)
+/* Collects bytes of the object, and returns how many were accepted. */
+static size_t put_collect(struct put *put, const char *data, size_t len)
 {
-    struct put *put = arg;
     size_t taken = 0;
     while (taken < len && !put->failure) {
         if (put->filling.data && put->filling.len == put->filling.size) {
@@ -212,11 +239,26 @@ static size_t put_received(void *arg, const char *data, size_t len)
     return taken;
 }
 
+static size_t put_received(void *arg, const char *data, size_t len)
+{
+    struct put *put = arg;
+    uint64_t missing = put->has_trailer ? (uint64_t)put->length - put->received : UINT64_MAX;
+    size_t taken = put_collect(put, data, missing < len ? (size_t)missing : len);
+    if (taken < missing)
+        return taken;
+    /* The rest fits, because the body ends at its Content-Length. */
+    memcpy(put->trailer_bytes + put->trailer_len, data + taken, len - taken);
+    put->trailer_len += len - taken;
+    return len;
+}
+
 static void put_body_ended(void *arg, enum status st)
 {
     struct put *put = arg;
     if (put->failure)
         return;
+    if (!st && put->has_trailer && !trailer_parse(&put->trailer, put->trailer_bytes))
+        st = ST_DIGEST;
     put->complete = !st;
     if (st)
         put_fail(put, st);
@@ -246,6 +288,8 @@ static enum status put_write_chunk(struct put *put)
     enum status st = ST_OK;
     if (!put->writing) {
         st = writing_begin(&put->writing, &put->flow.op);
+        if (!st && put->has_trailer)
+            writing_skip_md5(put->writing);
         if (!st && is_direct(put)) {
             writing_bypass_cache(put->writing);
             st = flow_check_space(&put->flow, (uint64_t)put->length);

@@ -1,0 +1,33 @@
+/*
+ * A trailer follows the object in the body of a PUT from a master to a volume server. It carries
+ * the MD5 that the master has computed, so that the volume server need not compute it again.
+ * larder-protocol(7), 'Features', describes the format.
+ */
+#ifndef LARDER_COMMON_TRAILER_H
+#define LARDER_COMMON_TRAILER_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "common/base/block_digest.h"
+#include "common/base/md5.h"
+
+/* The request header that announces a trailer, and its value. */
+#define TRAILER_HEADER "Larder-Trailer"
+#define TRAILER_FORMAT "md5"
+
+/* A trailer is the MD5, the block digest and a CRC32C of those two, all in hexadecimal. */
+enum { TRAILER_CRC_HEX = 8, TRAILER_SIZE = MD5_HEX + BLOCK_DIGEST_HEX + TRAILER_CRC_HEX };
+
+/* Both members are in lower-case hexadecimal, and were computed from the same bytes. */
+struct trailer {
+    char md5[MD5_HEX + 1];
+    char digest[BLOCK_DIGEST_HEX + 1];
+};
+
+/* Writes the trailer, without a NUL. */
+void trailer_format(const struct trailer *trailer, char bytes[TRAILER_SIZE]);
+/* Returns false if the bytes are not an intact trailer. */
+bool trailer_parse(struct trailer *trailer, const char bytes[TRAILER_SIZE]) MUST_CHECK;
+
+#endif
