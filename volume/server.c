@@ -265,7 +265,7 @@ static enum status open_directory(struct server *server, const struct disk *disk
     unsigned threads = config->pool_threads;
     char *error = NULL;
     server->service.queues =
-        disk_queues_new(threads, (size_t)threads * JOBS_PER_THREAD, put_write_many);
+        disk_queues_new(threads, (size_t)threads * JOBS_PER_THREAD, flow_run_batch);
     struct subvolumes_options options = {
         .dir = config->dir,
         .disk = disk,

@@ -195,8 +195,11 @@ struct expiry *expiry_new(struct worker *worker)
     }
     expiry->worker = worker;
     expiry->page = (struct catalog){.limit = PAGE, .names_only = true, .internal = true};
-    expiry->removal = (struct removal){
-        .worker = worker, .request = "expiry", .done = read_next_page, .arg = expiry};
+    expiry->removal = (struct removal){.worker = worker,
+                                       .request = "expiry",
+                                       .background = true,
+                                       .done = read_next_page,
+                                       .arg = expiry};
     (void)pthread_mutex_init(&expiry->lock, NULL);
     loop_timer_set(expiry->timer, TICK_MS);
     return expiry;

@@ -6,7 +6,9 @@
 
 #include "master/objects/shard_client.h"
 
-enum { AT_ONCE = 32 };
+/* The keys that are in progress together share index commits, batches and syncs. Nobody waits for a
+ * background removal, so it leaves more of the disks' time to clients. */
+enum { AT_ONCE = 256, AT_ONCE_IN_BACKGROUND = 32 };
 
 struct item {
     struct removal *removal;
@@ -71,12 +73,13 @@ void removal_add(struct removal *removal, const char *key, const char *match)
 
 void removal_start(struct removal *removal)
 {
-    removal->window = (struct window){.worker = removal->worker,
-                                      .count = removal->count,
-                                      .width = AT_ONCE,
-                                      .start = delete_next,
-                                      .done = all_deleted,
-                                      .arg = removal,
-                                      .st = buf_ok(&removal->list) ? ST_OK : ST_NO_MEMORY};
+    removal->window =
+        (struct window){.worker = removal->worker,
+                        .count = removal->count,
+                        .width = removal->background ? AT_ONCE_IN_BACKGROUND : AT_ONCE,
+                        .start = delete_next,
+                        .done = all_deleted,
+                        .arg = removal,
+                        .st = buf_ok(&removal->list) ? ST_OK : ST_NO_MEMORY};
     window_start(&removal->window);
 }

@@ -1,6 +1,6 @@
 /*
- * Deletes many keys on any shard, a few at a time. Add the keys with removal_add(), and then call
- * removal_start().
+ * Deletes many keys on any shard, a limited number at a time. Add the keys with removal_add(), and
+ * then call removal_start().
  */
 #ifndef LARDER_MASTER_S3_REMOVAL_H
 #define LARDER_MASTER_S3_REMOVAL_H
@@ -12,6 +12,7 @@
 struct removal {
     struct worker *worker;
     const char *request; /* The request ID for log messages. */
+    bool background;     /* No client waits for the result. */
     /* Receives the result for each key, and may be NULL. A missing key is reported as ST_OK, unless
      * an ETag was given for it. */
     void (*each)(void *arg, const char *key, enum status st, const char *why);

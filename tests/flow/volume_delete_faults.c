@@ -271,6 +271,51 @@ START_TEST(test_not_found_is_durable)
 }
 END_TEST
 
+enum { GROUP = 6 };
+
+/* Stores GROUP objects in different directories, and appends a batch that deletes them. */
+static void prepare_batch(struct buf *batch)
+{
+    for (unsigned i = 0; i < GROUP; i++) {
+        char file[32], request[96];
+        (void)snprintf(file, sizeof file, "/sv00/%u/x", i);
+        ck_assert_int_eq(ask("PUT", file, value, sizeof value, NULL), 201);
+        int len = snprintf(request, sizeof request, "DELETE %s HTTP/1.1\r\nHost: v\r\n\r\n", file);
+        buf_addf(batch, "%u %d\n%s", i, len, request);
+    }
+}
+
+/* The DELETEs of a batch share one sync, and none is acknowledged if that sync fails. */
+START_TEST(test_batch_shares_a_sync)
+{
+    bool fired = true, sync_failed = false;
+    for (unsigned k = 1; fired; k++) {
+        struct buf batch = BUF_INIT;
+        begin();
+        prepare_batch(&batch);
+        faults_reset();
+        faults_arm(FAULT_ERROR, EIO, k);
+        ck_assert_int_eq(ask("POST", "/admin/batch", batch.data, batch.len, NULL), 200);
+        faults_disarm();
+        fired = faults.failed[0] != 0;
+        if (!strncmp(faults.failed, "sync", 4)) {
+            sync_failed = true;
+            ck_assert(!body_has("HTTP/1.1 204"));
+        }
+        if (!fired) {
+            ck_assert(body_has("HTTP/1.1 204") && !body_has("HTTP/1.1 5"));
+            ck_assert(!is_on_disk("/sv00/0/x") && !is_on_disk("/sv00/5/x"));
+            ck_assert_uint_eq(faults.dirty_count, 0);
+            ck_assert_uint_lt(faults.syncs, GROUP / 2);
+        }
+        buf_free(&batch);
+        end();
+        ck_assert_uint_lt(k, MANY_CALLS);
+    }
+    ck_assert(sync_failed);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("volume delete faults");
@@ -285,6 +330,7 @@ int main(void)
     tcase_add_test(tcase, test_list_of_links);
     tcase_add_test(tcase, test_dropped_tombstone);
     tcase_add_test(tcase, test_not_found_is_durable);
+    tcase_add_test(tcase, test_batch_shares_a_sync);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

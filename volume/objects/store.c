@@ -362,32 +362,67 @@ static enum status remove_in(struct subvolume *sub, const struct parents *p,
                            : subvolume_error(sub, op->request, "unlink", op->file, errno);
 }
 
-/* The parent directory is synced before this function returns. Otherwise, an object that a client
- * has seen deleted could reappear after a power failure. */
+/* The state of one deletion between its unlink and the sync of its directory. */
+struct deletion {
+    struct subvolume *sub;
+    int root; /* The disk's root directory, or -1. */
+    struct parents parents;
+    bool has_parents; /* True while `parents` is open. */
+};
+
+static enum status remove_file(const struct store_op *op, struct deletion *d)
+{
+    enum status st;
+    d->has_parents = false;
+    d->root = store_enter(op, SUBVOLUME_DELETE, &d->sub, &st);
+    if (d->root < 0)
+        return st;
+    st = op->file[0] ? parents_open(&d->parents, d->sub, d->root, op->file, false, op->request)
+                     : ST_CONFLICT;
+    if (st)
+        return st;
+    d->has_parents = true;
+    st = store_begin_change(op, d->root);
+    if (!st) {
+        st = remove_in(d->sub, &d->parents, op);
+        owners_end_change(d->sub);
+    }
+    /* Sync even if the file was already gone, because another request may have removed it and not
+     * synced yet. */
+    d->parents.changed = st == ST_OK || st == ST_NOT_FOUND;
+    return st;
+}
+
+/* The parent directories are synced before this function returns. Otherwise, an object that a
+ * client has seen deleted could reappear after a power failure. */
+void store_delete_many(const struct store_op *const *ops, enum status *results, unsigned count)
+{
+    _Static_assert((int)STORE_DELETE_MANY <= (int)PARENTS_BATCH, "a group must fit in one call");
+    struct deletion list[STORE_DELETE_MANY];
+    struct parents *opened[STORE_DELETE_MANY];
+    unsigned n = 0;
+    for (unsigned i = 0; i < count; i++) {
+        results[i] = remove_file(ops[i], &list[i]);
+        if (list[i].has_parents)
+            opened[n++] = &list[i].parents;
+    }
+    if (n > 0)
+        parents_close_many(opened, n);
+    for (unsigned i = 0; i < count; i++) {
+        const struct deletion *d = &list[i];
+        if (d->has_parents && d->parents.result)
+            results[i] = d->parents.result;
+        if (!results[i])
+            checksum_file_remove(ops[i], d->root);
+        if (d->root >= 0)
+            (void)subvolume_disk(d->sub)->close(d->root);
+    }
+}
+
 enum status store_delete(const struct store_op *op)
 {
-    struct subvolume *sub;
-    struct parents p;
     enum status st;
-    int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
-    if (root < 0)
-        return st;
-    st = op->file[0] ? parents_open(&p, sub, root, op->file, false, op->request) : ST_CONFLICT;
-    if (!st) {
-        st = store_begin_change(op, root);
-        if (!st) {
-            st = remove_in(sub, &p, op);
-            owners_end_change(sub);
-        }
-        /* Sync even if the file was already gone, because another request may have removed it and
-         * not synced yet. */
-        enum status closed = parents_close(&p, st == ST_OK || st == ST_NOT_FOUND);
-        if (closed)
-            st = closed;
-    }
-    if (!st)
-        checksum_file_remove(op, root);
-    (void)subvolume_disk(sub)->close(root);
+    store_delete_many(&op, &st, 1);
     return st;
 }
 

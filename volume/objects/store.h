@@ -150,6 +150,11 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
  * errors. */
 enum status store_delete(const struct store_op *op) MUST_CHECK;
 
+/* store_delete_many() does the same for up to STORE_DELETE_MANY objects on one file system, and
+ * combines their syncs if possible. It stores the status of each in `results`. */
+enum { STORE_DELETE_MANY = 64 };
+void store_delete_many(const struct store_op *const *ops, enum status *results, unsigned count);
+
 /* Marks an object as unlinked, durably. The file stays, and the mark is used when an index is
  * rebuilt from the volume servers. Returns ST_NOT_FOUND if there is no such object, or
  * ST_NOT_IMPLEMENTED if the file system has no extended attributes. See store_begin_change() for

@@ -43,6 +43,20 @@ static void delete_object(void *arg)
     del->flow.result = store_delete(&del->flow.op);
 }
 
+/* Yields at once, because an unlink may have to wait for the disk. */
+static void delete_objects(void *const *requests, unsigned count, struct disk_queue *queue)
+{
+    _Static_assert((int)DISK_QUEUE_BATCH <= (int)STORE_DELETE_MANY, "a batch must fit in one call");
+    const struct store_op *ops[DISK_QUEUE_BATCH] = {0};
+    enum status results[DISK_QUEUE_BATCH];
+    disk_queue_yield(queue);
+    for (unsigned i = 0; i < count; i++)
+        ops[i] = &((struct delete_request *)requests[i])->flow.op;
+    store_delete_many(ops, results, count);
+    for (unsigned i = 0; i < count; i++)
+        ((struct delete_request *)requests[i])->flow.result = results[i];
+}
+
 /* Writes the tombstone and then removes the file. In this order, a crash between the two steps
  * cannot lose the record of the deletion. A missing file is not an error, because the tombstone has
  * still been written. */
@@ -87,7 +101,10 @@ void delete_start(struct service *service, struct http_request *req, struct path
         st = flow_admit(&del->flow, SUBVOLUME_DELETE, 0);
     if (!st && !pull_cancel(&del->flow))
         st = ST_BUSY;
-    flow_run(&del->flow, st, run, delete_finish);
+    if (tombstone)
+        flow_run(&del->flow, st, run, delete_finish);
+    else
+        flow_run_together(&del->flow, st, run, delete_objects, delete_finish);
 }
 
 static void unlink_object(void *arg)

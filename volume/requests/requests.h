@@ -17,9 +17,10 @@ void routes_handle(struct http_request *req, void *arg);
 
 /* Creates the buffer pool for uploads (service->chunks). Returns NULL if there is no memory. */
 struct buffer_pool *put_chunks_new(void) MUST_CHECK;
-/* Writes several small objects together. This is the disk_queue_run function, and `puts` are the
- * flows that flow_join() queued. */
+/* Writes several small objects together. `puts` are the flows that flow_join() queued. */
 void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue);
+/* Runs a batch of PUTs or a batch of DELETEs. This is the disk_queue_run function of all disks. */
+void flow_run_batch(void *const *flows, unsigned count, struct disk_queue *queue);
 
 /* Creates the threads and state for pulls (pull.c). Returns NULL if memory or threads run out. */
 struct pulls *pulls_new(void) MUST_CHECK;
