@@ -6,13 +6,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <sys/utsname.h>
 #include <sys/xattr.h>
@@ -130,6 +133,38 @@ static enum disk_syncfs_use real_syncfs_use(int fd)
     return fs.f_type == XFS_SUPER_MAGIC ? DISK_SYNCFS_PER_THREAD : DISK_SYNCFS_NEVER;
 }
 
+/* Only sysfs shows whether an ext4 file system has a journal. Its `journal_task` is a process ID if
+ * it has one, and "<none>" otherwise. */
+static bool ext4_has_journal(dev_t device)
+{
+    char path[PATH_MAX], target[PATH_MAX], first;
+    (void)snprintf(path, sizeof path, "/sys/dev/block/%u:%u", major(device), minor(device));
+    ssize_t len = readlink(path, target, sizeof target - 1);
+    if (len < 0)
+        return false;
+    target[len] = '\0';
+    (void)snprintf(path, sizeof path, "/sys/fs/ext4/%.255s/journal_task", basename(target));
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool found = read(fd, &first, 1) == 1 && first >= '0' && first <= '9';
+    (void)close(fd);
+    return found;
+}
+
+/* The result is not remembered, because another file system may later get the same device number.
+ */
+static bool real_has_journal(int fd)
+{
+    struct statfs fs;
+    struct stat info;
+    if (fstatfs(fd, &fs))
+        return false;
+    if (fs.f_type == EXT4_SUPER_MAGIC)
+        return fstat(fd, &info) == 0 && ext4_has_journal(info.st_dev);
+    return fs.f_type == XFS_SUPER_MAGIC;
+}
+
 /* After XFS has shut down, an fsync of a directory succeeds although its changes are lost. Reading
  * an attribute fails with EIO in that state, which reveals the loss. */
 static int real_sync(int fd)
@@ -174,6 +209,7 @@ const struct disk disk_real = {
     .sync = real_sync,
     .sync_all = syncfs,
     .syncfs_use = real_syncfs_use,
+    .has_journal = real_has_journal,
     .wait_writeback = real_wait_writeback,
 };
 

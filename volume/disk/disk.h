@@ -57,6 +57,10 @@ struct disk {
     /* Returns the conditions under which one `sync_all` is a safe and faster replacement for a
      * `sync` of each file, on the file system of `fd`. */
     enum disk_syncfs_use (*syncfs_use)(int fd);
+    /* Returns true if the file system of `fd` is known to log its changes to directories in order.
+     * A `sync` of a changed directory then makes all earlier such changes durable. It may be NULL,
+     * which means false. */
+    bool (*has_journal)(int fd);
     /* Returns 0 unless writing the file's data has failed since `fd` was opened. Call it for each
      * file after `sync_all`, because `sync_all` reports only errors that occurred after its own
      * descriptor was opened. That descriptor may be newer than `fd`. */

@@ -128,15 +128,14 @@ static enum status open_failed(struct parents *p, const char *doing, int err)
     return subvolume_error(p->sub, p->request, doing, p->path, err);
 }
 
-/* Creates each directory of the path, and records the length of the prefix that already existed. If
- * another operation has just created a directory, that operation is responsible for syncing it. */
-static enum status create_all(struct parents *p)
+/* Creates the directories of the path whose names start at offset `from` or later, and records the
+ * length of the prefix that already existed. If another operation has just created a directory,
+ * that operation is responsible for syncing it. Returns the errno of a failure, or 0. */
+static int create_from(struct parents *p, size_t from)
 {
     const struct disk *disk = subvolume_disk(p->sub);
     char prefix[PATH_LIMIT + 64];
-    size_t end;
-    p->existing_len = p->len;
-    for (size_t from = 0; from < p->len; from = end + 1) {
+    for (size_t end; from < p->len; from = end + 1) {
         end = from + strcspn(p->path + from, "/");
         memcpy(prefix, p->path, end);
         prefix[end] = '\0';
@@ -144,15 +143,24 @@ static enum status create_all(struct parents *p)
             if (p->existing_len == p->len)
                 p->existing_len = from > 0 ? from - 1 : 0;
         } else if (errno != EEXIST) {
-            return open_failed(p, "mkdir", errno);
+            return errno;
         }
     }
-    return ST_OK;
+    return 0;
+}
+
+/* Tries the innermost directory first, because it is usually the only one that is missing. */
+static enum status create_all(struct parents *p)
+{
+    const char *slash = memrchr(p->path, '/', p->len);
+    int err = slash ? create_from(p, (size_t)(slash + 1 - p->path)) : ENOENT;
+    if (err == ENOENT)
+        err = create_from(p, 0);
+    return err ? open_failed(p, "mkdir", err) : ST_OK;
 }
 
 /*
- * Syncs the parent of each created directory, starting with the innermost. On a journaling file
- * system, the first fsync covers them all.
+ * Syncs the parent of each created directory, starting with the innermost.
  *
  * Any failure here marks the disk as failed, even a lack of file descriptors. Other operations may
  * already be using the directories, and have no other way to learn that they are not durable.
@@ -180,17 +188,27 @@ static enum status sync_created(struct parents *p)
     return ST_OK;
 }
 
+/* Returns true if the sync in sync_changed() has also made the created directories durable. A
+ * journal has them before the change that was synced, so another fsync would only flush the disk's
+ * cache again. */
+static bool created_are_durable(const struct parents *p, const struct disk *disk)
+{
+    return p->whole_fs || (p->changed && disk->has_journal && disk->has_journal(p->fd));
+}
+
 /* Closes the directory, syncs the directories that `p` created, and leaves the list. Afterwards
  * those directories are durable, or the disk is marked as failed. */
 static void finish_creating(struct parents *p)
 {
     const struct disk *disk = subvolume_disk(p->sub);
+    bool must_sync = p->creating && !p->result && !planted("skip-dir-fsync") && disk->sync_all &&
+                     !created_are_durable(p, disk);
     if (p->fd >= 0)
         (void)disk->close(p->fd); /* nothing was written through it */
     p->fd = -1;
     if (!p->creating)
         return;
-    if (!p->result && !planted("skip-dir-fsync") && !p->whole_fs && disk->sync_all)
+    if (must_sync)
         p->result = sync_created(p);
     leave_creators(p);
 }

@@ -2,10 +2,10 @@
  * Creates the directories that an object file needs, and makes them durable before the object is
  * acknowledged.
  *
- * Syncing a directory does not make its own entry in its parent durable. So an operation that
- * creates directories syncs the parent of each. Any other operation that uses such a new directory
- * waits until those syncs are done. The module does not remember which directories exist, so other
- * processes may remove directories at any time.
+ * Unless the file system has a journal, syncing a directory does not make its own entry in its
+ * parent durable. An operation that creates directories then syncs the parent of each. Any other
+ * operation that uses such a new directory waits until those syncs are done. The module does not
+ * remember which directories exist, so other processes may remove directories at any time.
  */
 #ifndef LARDER_VOLUME_PARENTS_H
 #define LARDER_VOLUME_PARENTS_H
