@@ -50,6 +50,11 @@ static size_t body_length(const struct http_call *call)
     return call->spec.has_body ? (size_t)call->spec.body_length : 0;
 }
 
+static bool is_head(const struct http_call *call)
+{
+    return strncmp(call->request.data, "HEAD ", 5) == 0;
+}
+
 static void batch_free(struct http_batch *batch)
 {
     if (batch->carrier)
@@ -142,7 +147,7 @@ void http_batch_remove(struct http_call *call)
     for (unsigned i = 0; i < batch->count; i++)
         if (batch->calls[i] == call)
             (void)take_call(batch, i);
-    bool is_write = strncmp(call->request.data, "GET ", 4) != 0;
+    bool is_write = strncmp(call->request.data, "GET ", 4) != 0 && !is_head(call);
     if (!batch->carrier || (batch->remaining && !is_write))
         return;
     batch->carrier->repeatable = false;
@@ -175,13 +180,21 @@ static void timer_fired(void *arg)
 
 /* --- Responses --- */
 
+/* The response to a HEAD has no body, whatever its Content-Length says. */
+static bool read_response(struct http_call *call, struct http_batch_frame *frame)
+{
+    if (is_head(call))
+        return http_batch_read_headers(frame, &call->response) && !frame->len;
+    return http_batch_read_response(frame, &call->response);
+}
+
 /* Finishes a call with the response in `frame`. An empty frame means that the response did not fit
  * into the batch, so the call is sent again alone. */
 static void respond(struct http_call *call, struct http_batch_frame *frame)
 {
     if (!frame->len)
         send_alone(call);
-    else if (!http_batch_read_response(frame, &call->response))
+    else if (!read_response(call, frame))
         http_call_finish(call, ST_PEER);
     else
         http_call_finish(call, http_call_deliver(call, frame->data, frame->len));

@@ -64,7 +64,7 @@ unsigned http_batch_split(const char *body, size_t len,
     return count;
 }
 
-bool http_batch_read_response(struct http_batch_frame *frame, struct http_response *response)
+bool http_batch_read_headers(struct http_batch_frame *frame, struct http_response *response)
 {
     while (!response->status) {
         const char *line = frame->data, *end = memchr(line, '\n', frame->len);
@@ -73,6 +73,13 @@ bool http_batch_read_response(struct http_batch_frame *frame, struct http_respon
         frame->data = end + 1;
         frame->len -= (size_t)(frame->data - line);
     }
+    return true;
+}
+
+bool http_batch_read_response(struct http_batch_frame *frame, struct http_response *response)
+{
+    if (!http_batch_read_headers(frame, response))
+        return false;
     const char *length = http_response_header(response, "Content-Length");
     return (length ? strtoull(length, NULL, 10) : 0) == frame->len;
 }

@@ -48,5 +48,8 @@ unsigned http_batch_split(const char *body, size_t len,
  * body. Returns false if the frame is not exactly one response, or if memory runs out. */
 bool http_batch_read_response(struct http_batch_frame *frame,
                               struct http_response *response) MUST_CHECK;
+/* Does the same, but does not compare the rest of the frame with the Content-Length. */
+bool http_batch_read_headers(struct http_batch_frame *frame,
+                             struct http_response *response) MUST_CHECK;
 
 #endif

@@ -24,6 +24,7 @@
 #include "common/base/planted.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
+#include "common/http/http_batch_format.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
@@ -99,6 +100,8 @@ static enum status call_source(struct copy_job *job)
     uint64_t verify_ms = job->spec.md5[0] ? 0 : job->spec.length / VERIFY_BYTES_PER_MS;
     const struct http_call_spec spec = {.method = "GET",
                                         .headers = job->spec.md5[0] ? headers : NULL,
+                                        .small = job->spec.md5[0] &&
+                                                 job->spec.length <= HTTP_BATCH_OBJECT_MAX,
                                         .write = copy_arrived,
                                         .pause_after_write = true,
                                         .done = copy_source_ended,
