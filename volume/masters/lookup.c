@@ -104,7 +104,7 @@ bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup)
     const struct store_attributes *attributes = &lookup->object->attributes;
     struct subvolume_report disk;
     int status;
-    if (attributes->md5[0] || attributes->malformed ||
+    if (store_content_hash(attributes)[0] || attributes->malformed ||
         is_skipped(lookups, hash_file(lookup->object), &status))
         return false;
     subvolume_report(subvolumes_find(lookup->op->disks, lookup->op->subvolume), &disk);

@@ -34,6 +34,7 @@ struct backfill {
     uint64_t offset;
     struct md5 *md5;
     struct checksums *sums;
+    char late_md5[MD5_HEX + 1];
     bool saved;
 };
 
@@ -139,21 +140,35 @@ void backfill_leave(struct backfill *backfill)
     (void)pthread_mutex_unlock(&all->lock);
 }
 
+static enum check_result finish_pending(struct backfill *backfill, const struct store_op *op,
+                                        const struct store_object *object)
+{
+    unsigned char md5[MD5_SIZE];
+    if (md5_finish(backfill->md5, md5))
+        return CHECK_FAILED;
+    md5_hex(md5, backfill->late_md5);
+    checksums_finish_pending(backfill->sums);
+    return check_digest(op, object, backfill->sums);
+}
+
 static enum check_result finish(struct backfill *backfill, const struct store_op *op,
                                 const struct store_object *object)
 {
-    struct checksum_draft draft = {0};
-    enum check_result result = check_md5(op, object, backfill->md5);
+    bool pending = object->attributes.digest[0];
+    struct checksum_draft draft = {.durable = pending};
+    enum check_result result =
+        pending ? finish_pending(backfill, op, object) : check_md5(op, object, backfill->md5);
     if (result != CHECK_GOOD)
         return result;
-    checksums_finish(backfill->sums, object->attributes.md5);
+    if (!pending)
+        checksums_finish(backfill->sums, object->attributes.md5);
     if (!buf_ok(backfill_checksums(backfill)))
         return CHECK_FAILED;
     backfill->saved = checksum_file_commit(&draft, op, backfill_checksums(backfill));
     log_event(LOG_INFO, "checksums",
               "request=%s subvolume=%u path=\"%s\" bytes=%" PRIu64
-              " result=\"verified against the MD5; block checksums %s\"",
-              op->request, op->subvolume, op->file, object->size,
+              " result=\"verified against the %s; block checksums %s\"",
+              op->request, op->subvolume, op->file, object->size, pending ? "block digest" : "MD5",
               backfill->saved ? "saved" : "kept in memory");
     return CHECK_GOOD;
 }
@@ -196,6 +211,11 @@ enum check_result backfill_step(struct backfill *backfill, const struct store_op
     backfill->result = result;
     (void)pthread_mutex_unlock(lock);
     return result;
+}
+
+const char *backfill_md5(const struct backfill *backfill)
+{
+    return backfill->late_md5;
 }
 
 const struct buf *backfill_checksums(const struct backfill *backfill)

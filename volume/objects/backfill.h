@@ -1,6 +1,7 @@
 /*
  * A backfill computes the block checksums of a large object that has no usable ones, for example
  * because an earlier release stored it. It reads the object once and also compares it with its MD5.
+ * If the MD5 is pending, it compares the object with its block digest, and so learns the MD5.
  *
  * S3 clients request many ranges of an object at once, so all requests for the same file share one
  * backfill. Any of them may run the next step, and no thread waits for another. If the result
@@ -34,5 +35,8 @@ enum check_result backfill_step(struct backfill *backfill, const struct store_op
 
 /* Returns the encoded checksums. Call this only after backfill_step() has returned CHECK_GOOD. */
 const struct buf *backfill_checksums(const struct backfill *backfill);
+/* Returns the MD5 that was computed for an object whose MD5 is pending. Call this only after
+ * backfill_step() has returned CHECK_GOOD. */
+const char *backfill_md5(const struct backfill *backfill);
 
 #endif

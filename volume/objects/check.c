@@ -10,6 +10,7 @@
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
+#include "volume/objects/checksums.h"
 
 /* A failed check is logged, but does not mark the disk as failed. A failed disk is read-only, so
  * the object could no longer be moved to the quarantine. Instead, the caller reports the object to
@@ -33,6 +34,32 @@ enum check_result check_md5(const struct store_op *op, const struct store_object
         return CHECK_GOOD;
     check_log(op, object->size, "the object is corrupt and is not sent. Its MD5 is ", hex);
     return CHECK_CORRUPT;
+}
+
+enum check_result check_digest(const struct store_op *op, const struct store_object *object,
+                               struct checksums *sums)
+{
+    char digest[BLOCK_DIGEST_HEX + 1];
+    checksums_digest(sums, digest);
+    if (!strcmp(digest, object->attributes.digest))
+        return CHECK_GOOD;
+    check_log(op, object->size, "the object is corrupt and is not sent. Its block digest is ",
+              digest);
+    return CHECK_CORRUPT;
+}
+
+enum status check_status(enum check_result result)
+{
+    switch (result) {
+    case CHECK_GOOD:
+        return ST_OK;
+    case CHECK_CORRUPT:
+        return ST_DIGEST;
+    case CHECK_UNREADABLE:
+        return ST_IO;
+    default:
+        return ST_NO_MEMORY;
+    }
 }
 
 enum check_result check_read(const struct store_op *op, const struct store_object *object,

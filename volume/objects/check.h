@@ -8,6 +8,8 @@
 #include "common/base/attr.h"
 #include "volume/objects/store.h"
 
+struct checksums;
+
 enum check_result {
     CHECK_GOOD,
     CHECK_AGAIN, /* There is no result yet. Call again. */
@@ -29,6 +31,14 @@ enum check_result check_read(const struct store_op *op, const struct store_objec
 /* Finishes `md5`, which must cover the whole object, and compares it with the stored MD5. */
 enum check_result check_md5(const struct store_op *op, const struct store_object *object,
                             struct md5 *md5) MUST_CHECK;
+
+/* Finishes `sums`, which must cover the whole object, and compares it with the block digest of an
+ * object whose MD5 is pending. */
+enum check_result check_digest(const struct store_op *op, const struct store_object *object,
+                               struct checksums *sums) MUST_CHECK;
+
+/* Converts a final result to the status of a request that needed the object to be intact. */
+enum status check_status(enum check_result result) MUST_CHECK;
 
 /* Logs why the bytes at `offset` are not sent. The message is `error` followed by `detail`. */
 void check_log(const struct store_op *op, uint64_t offset, const char *error, const char *detail);

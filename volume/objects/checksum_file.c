@@ -1,6 +1,6 @@
 /*
- * Writes, opens and removes the files that hold block checksums (checksum_file.h). These files do
- * not have to be durable, so this module makes system calls directly and not through disk.h.
+ * Writes, opens and removes the files that hold block checksums (checksum_file.h). These files can
+ * be recreated, so this module makes its system calls directly, and uses disk.h only for syncs.
  */
 #include "volume/objects/checksum_file.h"
 
@@ -62,12 +62,12 @@ static int open_draft(struct checksum_draft *draft, struct subvolume *sub, int r
 }
 
 static bool append(struct checksum_draft *draft, struct subvolume *sub, int root,
-                   const struct buf *output)
+                   const struct buf *output, bool sync)
 {
     int fd = open_draft(draft, sub, root);
     if (fd < 0)
         return false;
-    bool written = write_all(fd, output);
+    bool written = write_all(fd, output) && (!sync || subvolume_disk(sub)->sync(fd) == 0);
     return close(fd) == 0 && written;
 }
 
@@ -84,6 +84,24 @@ static bool rename_into_place(int root, const char *temp, char *path)
     return renameat(root, temp, root, path) == 0;
 }
 
+/* Syncs the directories of a checksum file, all of which may be new except for the disk's root. */
+static bool sync_directories(const struct store_op *op, int root)
+{
+    const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
+    char path[FILE_PATH];
+    bool synced = true;
+    file_path(op, path);
+    for (char *slash; synced && (slash = strrchr(path, '/'));) {
+        *slash = '\0';
+        int fd = openat(root, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd < 0)
+            return false;
+        synced = disk->sync(fd) == 0;
+        (void)close(fd);
+    }
+    return synced;
+}
+
 /* Renames the draft to its final name, and removes it again if the object no longer exists. A
  * concurrent DELETE removes the object first and its checksum file second. Checking for the object
  * after the rename therefore guarantees that one of the two sides removes the checksum file. */
@@ -97,7 +115,7 @@ static bool publish(struct checksum_draft *draft, const struct store_op *op, int
     draft->temp[0] = '\0';
     if (fstatat(root, op->file, &object, AT_SYMLINK_NOFOLLOW) && errno == ENOENT)
         (void)unlinkat(root, path, 0);
-    return true;
+    return !draft->durable || sync_directories(op, root);
 }
 
 /* Appends `output` to the draft, and publishes the draft if `last` is set. Checksum files are tiny,
@@ -114,7 +132,8 @@ static void write_draft(struct checksum_draft *draft, const struct store_op *op,
     draft->failed = root < 0;
     if (draft->failed)
         return;
-    draft->failed = !append(draft, sub, root, output) || (last && !publish(draft, op, root));
+    draft->failed = !append(draft, sub, root, output, last && draft->durable) ||
+                    (last && !publish(draft, op, root));
     if (draft->failed)
         log_event(LOG_WARN, "checksums",
                   "request=%s subvolume=%u path=\"%s\" error=\"cannot save the block checksums in "
@@ -156,25 +175,72 @@ void checksum_file_discard(struct checksum_draft *draft, const struct store_op *
 
 /* --- Reading --- */
 
-int checksum_file_open(const struct store_op *op, const char *md5, uint64_t size)
+static int open_in(const struct store_op *op, int root, int access)
 {
-    char path[FILE_PATH], expected[CHECKSUM_TRAILER_MAX], found[CHECKSUM_TRAILER_MAX];
+    char path[FILE_PATH];
+    file_path(op, path);
+    return openat(root, path, access | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+}
+
+static int open_for_reading(const struct store_op *op)
+{
     struct subvolume *sub;
     enum status st;
-    file_path(op, path);
     int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return -1;
-    int fd = openat(root, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    int fd = open_in(op, root, O_RDONLY);
     (void)subvolume_disk(sub)->close(root);
-    if (fd < 0)
-        return -1;
-    size_t len = checksums_trailer(md5, size, expected);
-    if (pread(fd, found, len, (off_t)checksums_trailer_offset(size)) == (ssize_t)len &&
-        memcmp(found, expected, len) == 0)
+    return fd;
+}
+
+/* An object that got its MD5 late has two trailers: one with the digest, and one with the MD5. */
+static bool has_trailer(int fd, const char *hash, uint64_t size)
+{
+    char expected[CHECKSUM_TRAILER_MAX], found[2 * CHECKSUM_TRAILER_MAX];
+    size_t len = checksums_trailer(hash, size, expected);
+    ssize_t got = pread(fd, found, 2 * len, (off_t)checksums_trailer_offset(size));
+    return (got >= (ssize_t)len && memcmp(found, expected, len) == 0) ||
+           (got == (ssize_t)(2 * len) && memcmp(found + len, expected, len) == 0);
+}
+
+int checksum_file_open(const struct store_op *op, const char *hash, uint64_t size)
+{
+    int fd = open_for_reading(op);
+    if (fd < 0 || has_trailer(fd, hash, size))
         return fd;
     (void)close(fd);
     return -1;
+}
+
+/* --- Objects whose MD5 is pending --- */
+
+void checksum_file_add_md5(const struct store_op *op, int root, const char *digest, const char *md5,
+                           uint64_t size)
+{
+    char trailer[CHECKSUM_TRAILER_MAX];
+    size_t len = checksums_trailer(md5, size, trailer);
+    int fd = open_in(op, root, O_RDWR);
+    if (fd < 0)
+        return;
+    if (has_trailer(fd, digest, size) && !has_trailer(fd, md5, size) &&
+        pwrite(fd, trailer, len, (off_t)(checksums_trailer_offset(size) + len)) == (ssize_t)len)
+        (void)subvolume_disk(subvolumes_find(op->disks, op->subvolume))->sync(fd);
+    (void)close(fd);
+}
+
+/* The trailer is located from the end of the file, because the object may have lost its size. */
+void checksum_file_read_pending(const struct store_op *op, char digest[BLOCK_DIGEST_HEX + 1])
+{
+    char text[CHECKSUM_PAGE] = "";
+    struct stat file;
+    int fd = open_for_reading(op);
+    if (fd < 0)
+        return;
+    if (fstat(fd, &file) == 0 &&
+        pread(fd, text, sizeof text - 1, file.st_size - file.st_size % CHECKSUM_PAGE) > 0)
+        checksums_parse_pending(text, digest);
+    (void)close(fd);
 }
 
 /* --- Removing --- */

@@ -3,8 +3,8 @@
  * `.larder/checksums` on each disk.
  *
  * The files are derived data: one that is missing, outdated or corrupt is recreated from the object
- * and its MD5. They are therefore never synced, and a failure to write one does not fail any
- * request.
+ * and its MD5 or block digest. They are therefore not synced, and a failure to write one does not
+ * fail any request. The exception is an object whose MD5 is pending (late_md5.h).
  *
  * All functions block. The scrub also writes these files, and it can pause in the middle of one.
  * This module keeps no descriptor open between calls, so that the disk can be unmounted during the
@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "common/base/block_digest.h"
 #include "volume/disk/subvolume.h"
 
 struct buf;
@@ -26,6 +27,7 @@ struct store_op;
 struct checksum_draft {
     const int *root; /* The disk's root directory if the caller keeps it open, or NULL. */
     char temp[SUBVOLUME_TEMP_NAME]; /* The name of the temporary file, or "" if there is none. */
+    bool durable; /* True if checksum_file_commit() must sync the file and its name. */
     bool failed;
 };
 
@@ -41,8 +43,15 @@ bool checksum_file_commit(struct checksum_draft *draft, const struct store_op *o
 void checksum_file_discard(struct checksum_draft *draft, const struct store_op *op);
 
 /* Opens the object's checksum file. Returns a descriptor, or -1 if there is no file that matches
- * this MD5 and size. */
-int checksum_file_open(const struct store_op *op, const char *md5, uint64_t size) MUST_CHECK;
+ * this size and `hash`, which is the result of store_content_hash(). */
+int checksum_file_open(const struct store_op *op, const char *hash, uint64_t size) MUST_CHECK;
+
+/* Makes a checksum file that matches `digest` match `md5` too, durably. A failure is ignored,
+ * because the next read then recreates the file. `root` is the disk's open root directory. */
+void checksum_file_add_md5(const struct store_op *op, int root, const char *digest, const char *md5,
+                           uint64_t size);
+/* Copies the digest from the object's checksum file, if that says that the MD5 is pending. */
+void checksum_file_read_pending(const struct store_op *op, char digest[BLOCK_DIGEST_HEX + 1]);
 
 /* Removes the object's checksum file. Call this after removing the object. `root` is the disk's
  * open root directory. */

@@ -16,6 +16,8 @@
 
 #include "common/base/buf.h"
 
+#define TRAILER_START "larder-checksums 1 "
+
 enum { SUM = BLOCK_DIGEST_SUM, PAGE_SUMS = CHECKSUM_PAGE_BLOCKS * SUM };
 
 struct checksums {
@@ -87,6 +89,14 @@ void checksums_add(struct checksums *sums, const void *data, size_t len)
     sums->size += len;
 }
 
+void checksums_add_known(struct checksums *sums, const char *pages, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        block_digest_add_sum(sums->digest, pages + i / CHECKSUM_PAGE_BLOCKS * CHECKSUM_PAGE +
+                                               i % CHECKSUM_PAGE_BLOCKS * SUM);
+    sums->size += (uint64_t)count * CHECKSUM_BLOCK;
+}
+
 void checksums_digest(struct checksums *sums, char digest[BLOCK_DIGEST_HEX + 1])
 {
     block_digest_finish(sums->digest, digest);
@@ -101,6 +111,14 @@ void checksums_finish(struct checksums *sums, const char *md5)
     buf_add(&sums->output, trailer, checksums_trailer(md5, sums->size, trailer));
 }
 
+void checksums_finish_pending(struct checksums *sums)
+{
+    char digest[BLOCK_DIGEST_HEX + 1];
+    checksums_digest(sums, digest);
+    checksums_finish(sums, digest);
+    buf_adds(&sums->output, CHECKSUM_PENDING);
+}
+
 struct buf *checksums_output(struct checksums *sums)
 {
     return &sums->output;
@@ -108,14 +126,23 @@ struct buf *checksums_output(struct checksums *sums)
 
 size_t checksums_trailer(const char *md5, uint64_t size, char trailer[CHECKSUM_TRAILER_MAX])
 {
-    return (size_t)snprintf(trailer, CHECKSUM_TRAILER_MAX, "larder-checksums 1 %.32s %" PRIu64 "\n",
-                            md5, size);
+    return (size_t)snprintf(trailer, CHECKSUM_TRAILER_MAX, TRAILER_START "%.32s %" PRIu64 "\n", md5,
+                            size);
 }
 
 uint64_t checksums_trailer_offset(uint64_t size)
 {
     const uint64_t bytes_per_page = (uint64_t)CHECKSUM_PAGE_BLOCKS * CHECKSUM_BLOCK;
     return (size + bytes_per_page - 1) / bytes_per_page * CHECKSUM_PAGE;
+}
+
+void checksums_parse_pending(const char *text, char digest[BLOCK_DIGEST_HEX + 1])
+{
+    const size_t start = strlen(TRAILER_START);
+    const char *end = strchr(text, '\n');
+    if (end && !strcmp(end + 1, CHECKSUM_PENDING) && !strncmp(text, TRAILER_START, start) &&
+        strspn(text + start, "0123456789abcdef") == BLOCK_DIGEST_HEX)
+        (void)snprintf(digest, BLOCK_DIGEST_HEX + 1, "%.32s", text + start);
 }
 
 bool checksums_page_is_intact(const char page[CHECKSUM_PAGE], uint64_t number)

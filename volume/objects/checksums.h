@@ -37,10 +37,17 @@ void checksums_free(struct checksums *sums);
 
 /* Adds the next bytes of the object, in pieces of any size. */
 void checksums_add(struct checksums *sums, const void *data, size_t len);
+/* Adds `count` full blocks by their checksums, which fill `pages` from its start. All earlier
+ * blocks must be full too. */
+void checksums_add_known(struct checksums *sums, const char *pages, size_t count);
 /* Writes the object's block digest. Nothing may be added afterwards. */
 void checksums_digest(struct checksums *sums, char digest[BLOCK_DIGEST_HEX + 1]);
 /* Appends the last page and the trailer. `md5` is the object's MD5 in hexadecimal. */
 void checksums_finish(struct checksums *sums, const char *md5);
+/* Like checksums_finish(), for an object whose MD5 is pending. The trailer then holds the block
+ * digest, and is followed by CHECKSUM_PENDING. */
+#define CHECKSUM_PENDING "pending\n"
+void checksums_finish_pending(struct checksums *sums);
 /* Returns the output so far. The caller may save it and then empty the buffer. */
 struct buf *checksums_output(struct checksums *sums);
 
@@ -49,6 +56,9 @@ struct buf *checksums_output(struct checksums *sums);
 /* Formats the trailer that this object's checksums must have. Returns its length. */
 size_t checksums_trailer(const char *md5, uint64_t size, char trailer[CHECKSUM_TRAILER_MAX]);
 uint64_t checksums_trailer_offset(uint64_t size);
+/* Copies the digest from `text`, which is all that follows the pages. Leaves `digest` unchanged
+ * unless checksums_finish_pending() wrote that text. */
+void checksums_parse_pending(const char *text, char digest[BLOCK_DIGEST_HEX + 1]);
 
 /* These two functions verify a page and a block. Pages and blocks are numbered from 0. The last
  * block of an object may be short. */

@@ -19,9 +19,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -52,10 +54,12 @@ struct writing {
     int root; /* The disk's root directory. */
     int fd;   /* The temporary file, or -1 once it is closed. */
     char temp[SUBVOLUME_TEMP_NAME];
-    bool has_temp;   /* True while the temporary file exists. */
-    bool has_md5;    /* True if the file system stored the MD5 attribute. */
-    bool direct;     /* True while writes bypass the page cache. */
-    struct md5 *md5; /* NULL after writing_skip_md5(). */
+    bool has_temp;     /* True while the temporary file exists. */
+    bool has_md5;      /* True if the file system stored the MD5 attribute. */
+    bool direct;       /* True while writes bypass the page cache. */
+    bool pending;      /* True if the object is stored without an MD5. */
+    bool cannot_share; /* True once the file system has refused to share blocks. */
+    struct md5 *md5;   /* NULL after writing_skip_md5(). */
     struct checksums *sums;
     struct checksum_draft sums_file;
     uint64_t written;
@@ -107,6 +111,15 @@ void writing_skip_md5(struct writing *w)
 {
     md5_free(w->md5);
     w->md5 = NULL;
+}
+
+void writing_defer_md5(struct writing *w, uint64_t size)
+{
+    struct subvolume_report disk;
+    subvolume_report(w->sub, &disk);
+    w->pending = size > CHECKSUMS_ABOVE && !disk.no_attributes;
+    if (w->pending)
+        writing_skip_md5(w);
 }
 
 /* Switches back to writing through the page cache. */
@@ -181,18 +194,39 @@ enum status writing_add(struct writing *w, const void *data, size_t len)
     return st ? st : after_write(w);
 }
 
-/* If copy_file_range() fails or copies too little, the rest is written normally. That write then
- * reports any real disk error. */
+/* Appends a range of another file by sharing its blocks. After a failure, the caller writes the
+ * bytes normally, which overwrites anything that was shared and reports any real disk error. */
+static bool share_range(struct writing *w, int fd, uint64_t offset, size_t len)
+{
+    const struct file_clone_range range = {
+        .src_fd = fd, .src_offset = offset, .src_length = len, .dest_offset = w->written};
+    if (w->cannot_share || len == 0 || (offset | len | w->written) % WRITING_BLOCK != 0)
+        return false;
+    w->cannot_share = ioctl(w->fd, FICLONERANGE, &range) != 0 ||
+                      lseek(w->fd, (off_t)(w->written + len), SEEK_SET) < 0;
+    if (w->cannot_share)
+        return false;
+    w->written += len;
+    w->counted += len; /* Shared blocks take no space. */
+    return true;
+}
+
 enum status writing_copy(struct writing *w, int fd, uint64_t offset, const void *data, size_t len)
 {
-    off_t from = (off_t)offset;
-    disk_queue_note_large_write(subvolume_queue(w->sub));
+    if (!share_range(w, fd, offset, len))
+        return writing_add(w, data, len);
     hash(w, data, len);
-    ssize_t n = copy_file_range(fd, &from, w->fd, NULL, len, 0);
-    size_t copied = n > 0 ? (size_t)n : 0;
-    w->written += copied;
-    enum status st = write_all(w, (const char *)data + copied, len - copied);
-    return st ? st : after_write(w);
+    return ST_OK;
+}
+
+bool writing_share(struct writing *w, int fd, uint64_t offset, const char *pages, size_t blocks)
+{
+    if (w->md5 || w->written % CHECKSUM_BLOCK != 0 ||
+        !share_range(w, fd, offset, blocks * CHECKSUM_BLOCK))
+        return false;
+    checksums_add_known(w->sums, pages, blocks);
+    checksum_file_spill(&w->sums_file, w->op, checksums_output(w->sums));
+    return true;
 }
 
 /* --- Finishing --- */
@@ -258,6 +292,10 @@ static enum status set_separate_attributes(struct writing *w, const struct writi
                        loop_wall_ms());
         st = set_attribute(w, "user.larder.created", number, supported);
     }
+    if (!st && w->pending) { /* Without its digest, the object could not be verified. */
+        st = set_attribute(w, STORE_DIGEST_ATTRIBUTE, end->digest, supported);
+        return st || *supported ? st : ST_NOT_IMPLEMENTED;
+    }
     return st ? st : set_attribute(w, "user.larder.md5", end->md5, supported);
 }
 
@@ -289,6 +327,9 @@ static enum status check_digest(struct writing *w, struct writing_end *end)
         if (st)
             return st;
         md5_hex(digest, end->md5);
+    } else if (w->pending) {
+        end->md5[0] = '\0';
+        return w->written > CHECKSUMS_ABOVE ? ST_OK : ST_DIGEST; /* A part may have shrunk. */
     } else if (!end->given_md5 || md5_parse(end->given_md5, end->md5)) {
         return ST_BAD_REQUEST;
     }
@@ -418,14 +459,21 @@ static void publish_all(struct writing_item *list, unsigned count)
         }
 }
 
-static void save_checksums(struct writing *w, const struct writing_end *end)
+static enum status save_checksums(struct writing *w, const struct writing_end *end)
 {
+    if (w->pending) {
+        checksums_finish_pending(w->sums);
+        w->sums_file.durable = true;
+        return checksum_file_commit(&w->sums_file, w->op, checksums_output(w->sums)) ? ST_OK
+                                                                                     : ST_IO;
+    }
     if (w->written > CHECKSUMS_ABOVE && w->has_md5) {
         checksums_finish(w->sums, end->md5);
         (void)checksum_file_commit(&w->sums_file, w->op, checksums_output(w->sums));
     } else if (end->replaced) {
         checksum_file_remove(w->op, w->root);
     }
+    return ST_OK;
 }
 
 void writing_abort(struct writing *w)
@@ -459,7 +507,7 @@ void writing_finish_many(struct writing_item *list, unsigned count)
         struct writing *w = list[i].writing;
         if (!list[i].result) {
             subvolume_note_written(w->sub, w->written - w->counted);
-            save_checksums(w, list[i].end);
+            list[i].result = save_checksums(w, list[i].end);
         }
         writing_abort(w);
         list[i].writing = NULL;

@@ -40,10 +40,22 @@ void writing_skip_md5(struct writing *writing);
 /* Appends data. After a failure, the caller must call writing_abort(). */
 enum status writing_add(struct writing *writing, const void *data, size_t len) MUST_CHECK;
 
-/* Like writing_add(), for data that was read at `offset` of the file `fd` on the same disk. The
- * kernel copies the bytes from that file or shares their blocks. */
+/* Like writing_add(), for data that was read at `offset` of the file `fd`. The two files share the
+ * blocks on the disk if that is possible. */
 enum status writing_copy(struct writing *writing, int fd, uint64_t offset, const void *data,
                          size_t len) MUST_CHECK;
+
+/* Appends `blocks` checksum blocks at `offset` of the file `fd` by sharing them, without reading
+ * them. `pages` holds their checksums, as for checksums_add_known(). Returns false, and appends
+ * nothing, if the file system cannot share them, if the object so far does not end on a block
+ * boundary, or if the MD5 is being computed. */
+bool writing_share(struct writing *writing, int fd, uint64_t offset, const char *pages,
+                   size_t blocks) MUST_CHECK;
+
+/* Like writing_skip_md5(), but the object is stored with its MD5 pending (late_md5.h). `size` is
+ * the size that it will have. The call has no effect if the object is too small for block
+ * checksums, or if the file system has no extended attributes. */
+void writing_defer_md5(struct writing *writing, uint64_t size);
 
 struct writing_end {
     const char *type;     /* Input: the Content-Type, or NULL. */
@@ -54,7 +66,7 @@ struct writing_end {
     const char *given_md5;
     const char *expected_digest; /* Input: the expected block digest in lower case, or NULL. */
     char digest[BLOCK_DIGEST_HEX + 1]; /* Output: the block digest of the data. */
-    char md5[MD5_HEX + 1];             /* Output: the MD5 of the data. */
+    char md5[MD5_HEX + 1];             /* Output: the MD5 of the data, or "" if it is pending. */
     bool replaced;                     /* Output: true if an existing object was replaced. */
     /* Output: identifies the new file for the verified cache. Its inode is 0 if the file could not
      * be identified, for example because another write has already replaced it. */
@@ -71,7 +83,8 @@ struct writing_end {
  * - ST_METADATA_TOO_LARGE if the stored headers do not fit.
  *
  * After an error, the temporary file is gone and any previous object is unchanged. The exception is
- * a failure to sync the directory after the rename, which leaves either the old or the new object.
+ * a failure to sync the directory after the rename, or to save the checksums of an object whose MD5
+ * is pending. That leaves either the old or the new object.
  */
 enum status writing_finish(struct writing *writing, struct writing_end *end) MUST_CHECK;
 

@@ -263,6 +263,8 @@ static enum status read_attributes(struct listing *l, int dir, const char *name,
     int fd = disk->open(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
     if (fd >= 0) {
         enum status st = store_read_attributes(l->sub, fd, l->op, &details->attributes);
+        if (!st)
+            st = store_read_digest(l->sub, fd, l->op, &details->attributes);
         (void)disk->close(fd);
         return st;
     }
@@ -288,6 +290,8 @@ static void add_meta(const struct details *details, struct buf *out)
         buf_adds(out, ", \"unreadable\":true");
     if (attributes->md5[0])
         buf_addf(out, ", \"md5\":\"%s\"", attributes->md5);
+    if (attributes->digest[0])
+        buf_addf(out, ", \"pending\":true, \"digest\":\"%s\"", attributes->digest);
     if (attributes->created)
         buf_addf(out, ", \"created\":%" PRIu64, attributes->created);
     if (attributes->no_epoch)

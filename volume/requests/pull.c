@@ -1,9 +1,10 @@
 /*
  * Handles pulls. In a pull, the volume server fetches the data for a new file itself, so the data
- * does not pass through the master. There are two kinds:
+ * does not pass through the master. There are three kinds:
  *
  * - PUT with `Larder-Copy-From: MD5 URL` fetches a replica from another volume server, and stores
- *   it if it has that MD5.
+ *   it if it has that MD5. Further headers select a range, or allow a source with another key.
+ * - PUT with `Larder-Copy-From: MD5 /PATH` copies an object on this volume server (local_copy.h).
  * - POST with `Larder-Joined` concatenates the parts of a multipart upload (join.h). The body lists
  *   the parts, which are on the same disk.
  *
@@ -18,15 +19,18 @@
  * A master that abandons a pull sends a DELETE. That cancels all pulls of the same path, so the
  * file cannot appear afterwards.
  */
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/access/secret.h"
 #include "common/base/log.h"
 #include "common/base/md5.h"
 #include "common/base/text.h"
+#include "common/format/features.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
@@ -36,6 +40,7 @@
 #include "volume/disk/disk_queue.h"
 #include "volume/masters/access_list.h"
 #include "volume/objects/join.h"
+#include "volume/objects/local_copy.h"
 #include "volume/objects/writing.h"
 #include "volume/requests/flow.h"
 #include "volume/requests/requests.h"
@@ -49,7 +54,7 @@ enum {
      * long queue. */
     THREADS = 12,
     WAITING = 64,
-    CHUNK_BYTES = 1024 * 1024,
+    CHUNK_BYTES = LOCAL_COPY_CHUNK,
     PARTS_BYTES = 16 * 1024 * 1024, /* Enough to list 10,000 parts with the longest names. */
     IDLE_CONNECTIONS = 4,           /* Idle connections that each fetcher keeps open. */
     /* The timeout for connecting, and for a source that sends nothing. The master uses the same
@@ -91,9 +96,13 @@ struct pull {
     struct flow flow;
     enum pull_state state;
     struct pull *next;
-    char expected[MD5_HEX + 1];
-    const char *url; /* The source URL, which points into the request header. NULL for a join. */
-    bool authorized; /* If false, pull_work() must still check that the sender is a master. */
+    char expected[MD5_HEX + 1]; /* The MD5 of the whole source, or "" if it is unknown. */
+    /* The source's URL or local path, which points into the request header. NULL for a join. */
+    const char *url;
+    bool own_headers; /* True if the stored headers come from the request, not from the source. */
+    bool has_range;
+    uint64_t first, last; /* The first and last byte of the range. */
+    bool authorized;      /* If false, pull_work() must still check that the sender is a master. */
     /* These members are used by the pull's thread. */
     struct fetcher *fetcher;
     struct writing *writing;
@@ -187,11 +196,26 @@ bool pull_cancel(const struct flow *flow)
 
 /* --- Checking the request --- */
 
+static bool header_is(const struct pull *pull, const char *name, const char *value)
+{
+    const char *found = http_request_header(pull->flow.req, name);
+    return found && !strcasecmp(found, value);
+}
+
+static void set_type(struct pull *pull, const char *type)
+{
+    (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
+}
+
+static enum status take_request_headers(struct pull *pull)
+{
+    set_type(pull, http_request_header(pull->flow.req, "Content-Type"));
+    return flow_headers(&pull->flow, &pull->headers);
+}
+
 static void parts_ended(void *arg, enum status st)
 {
     struct pull *pull = arg;
-    const char *type = http_request_header(pull->flow.req, "Content-Type");
-    (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
     /* Any client that may PUT may also join. Copies are restricted to masters because they make
      * this server connect to another address, but a join opens no connection. */
     pull->authorized = true;
@@ -199,7 +223,7 @@ static void parts_ended(void *arg, enum status st)
         (!st && (pull->flow.path->directory || !pull->flow.path->file[0])))
         st = ST_BAD_REQUEST;
     if (!st)
-        st = flow_headers(&pull->flow, &pull->headers);
+        st = take_request_headers(pull);
     if (!st)
         st = flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
     flow_run(&pull->flow, st, pull_work, pull_finish);
@@ -238,30 +262,52 @@ static const char *target_of(const char *url)
 
 /* Parses `Larder-Copy-From: MD5 URL`. All replicas of an object have the same file name. The source
  * and destination paths may therefore differ only in the part before the object's name, such as the
- * disk. */
+ * disk. That does not apply to a copy that gets its headers from the request, as a local one always
+ * does. */
 static enum status parse_copy_from(struct pull *pull)
 {
-    const char *header = http_request_header(pull->flow.req, "Larder-Copy-From");
+    const char *header = http_request_header(pull->flow.req, HEADER_COPY_FROM);
     char md5[MD5_HEX + 1] = "";
     struct key key;
-    size_t prefix, source_prefix;
+    size_t prefix, source_prefix = 0;
+    if (!strncmp(header, "- /", 3)) {
+        pull->url = header + 2;
+        pull->own_headers = true;
+        return ST_OK;
+    }
     if (strcspn(header, " ") != MD5_HEX || header[MD5_HEX] != ' ')
         return ST_BAD_REQUEST;
     memcpy(md5, header, MD5_HEX);
     pull->url = header + MD5_HEX + 1;
-    const char *target = target_of(pull->url);
+    bool local = pull->url[0] == '/';
+    pull->own_headers = local || header_is(pull, HEADER_COPY_HEADERS, "request");
+    const char *target = local ? pull->url : target_of(pull->url);
     if (!target || md5_parse(md5, pull->expected))
         return ST_BAD_REQUEST;
     struct path *source = malloc(sizeof *source);
     if (!source)
         return ST_NO_MEMORY;
     enum status st = path_parse(source, target, strlen(target));
-    if (!st &&
-        (path_key(pull->flow.path, &key, &prefix) || path_key(source, &key, &source_prefix) ||
+    if (!st && !local && path_key(source, &key, &source_prefix))
+        st = ST_BAD_REQUEST;
+    if (!st && !pull->own_headers &&
+        (path_key(pull->flow.path, &key, &prefix) ||
          strcmp(pull->flow.path->text + prefix, source->text + source_prefix) != 0))
         st = ST_BAD_REQUEST;
     free(source);
     return st;
+}
+
+/* Parses `Larder-Copy-Range: FIRST-LAST`. A range is not a replica, so it needs its own headers. */
+static enum status parse_range(struct pull *pull)
+{
+    const char *range = http_request_header(pull->flow.req, HEADER_COPY_RANGE);
+    if (!range)
+        return ST_OK;
+    const char *dash = strchr(range, '-');
+    pull->has_range = dash && decimal_parse_bytes(range, (size_t)(dash - range), &pull->first) &&
+                      decimal_parse(dash + 1, &pull->last) && pull->first <= pull->last;
+    return pull->has_range && pull->own_headers ? ST_OK : ST_BAD_REQUEST;
 }
 
 static enum status pull_check_headers(struct pull *pull)
@@ -277,36 +323,70 @@ static enum status pull_check_headers(struct pull *pull)
     if (http_request_has_body(req) || path->directory || path->file[0] == '\0')
         return ST_BAD_REQUEST;
     enum status st = parse_copy_from(pull);
+    if (!st)
+        st = parse_range(pull);
+    if (!st && pull->own_headers)
+        st = take_request_headers(pull);
     return st ? st : flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
 }
 
 /* --- On the pull's thread --- */
 
-/* Checks the source's response headers and creates the temporary file. */
-static enum status begin_object(struct pull *pull, const struct http_call *source)
+/* Creates the temporary file. An object that cannot fit is refused before its first byte is
+ * written. */
+static enum status begin_writing(struct pull *pull, uint64_t size)
 {
     unsigned long long max_size = pull->flow.service->config->max_value;
-    const char *type = http_call_header(source, "Content-Type");
-    if (http_call_status(source) != 200 ||
-        !decimal_parse(http_call_header(source, "Content-Length"), &pull->length))
-        return ST_PEER;
-    if (max_size && pull->length > max_size)
+    if (max_size && size > max_size)
         return ST_TOO_LARGE;
-    enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, pull->length);
-    http_call_each_header(source, stored_headers_collect, &pull->headers);
+    enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, size);
     if (!st)
-        st = buf_ok(&pull->headers) ? writing_begin(&pull->writing, &pull->flow.op) : ST_NO_MEMORY;
+        st = writing_begin(&pull->writing, &pull->flow.op);
     if (!st)
-        st = flow_check_space(&pull->flow, pull->length);
-    if (st)
-        return st;
-    (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
-    loop_timer_set(pull->fetcher->deadline, DEADLINE_MS + pull->length / BYTES_PER_MS);
+        st = flow_check_space(&pull->flow, size);
     /* Bypass the page cache. Copying the data into it would cost more CPU time than hashing the
      * data, and would evict data that clients need. The object is therefore not added to the
      * verified cache, which applies only to data in the page cache. */
-    writing_bypass_cache(pull->writing);
-    return ST_OK;
+    if (!st)
+        writing_bypass_cache(pull->writing);
+    return st;
+}
+
+/* A range cannot be compared with the MD5 here, so the source must have verified it. Older releases
+ * do that only for small objects. */
+static enum status check_range_response(const struct pull *pull, const struct http_call *source)
+{
+    const char *range = http_call_header(source, "Content-Range");
+    const char *etag = http_call_header(source, "ETag");
+    const char *slash = range ? strchr(range, '/') : NULL;
+    uint64_t size;
+    if (!slash || !decimal_parse(slash + 1, &size))
+        return ST_PEER;
+    if (pull->last >= size)
+        return ST_RANGE;
+    if (http_call_status(source) != 206 || pull->length != pull->last - pull->first + 1 ||
+        (size > CHECKSUMS_ABOVE && !http_call_header(source, "Larder-Verified")))
+        return ST_PEER;
+    bool pending = http_call_header(source, HEADER_DIGEST) != NULL;
+    return pending || (etag && strstr(etag, pull->expected)) ? ST_OK : ST_DIGEST;
+}
+
+/* Checks the source's response headers and creates the temporary file. */
+static enum status begin_object(struct pull *pull, const struct http_call *source)
+{
+    if (!decimal_parse(http_call_header(source, "Content-Length"), &pull->length) ||
+        (!pull->has_range && http_call_status(source) != 200))
+        return ST_PEER;
+    enum status st = pull->has_range ? check_range_response(pull, source) : ST_OK;
+    if (st)
+        return st;
+    if (!pull->own_headers) {
+        set_type(pull, http_call_header(source, "Content-Type"));
+        http_call_each_header(source, stored_headers_collect, &pull->headers);
+    }
+    pull->end.expected = pull->has_range ? NULL : pull->expected;
+    loop_timer_set(pull->fetcher->deadline, DEADLINE_MS + pull->length / BYTES_PER_MS);
+    return buf_ok(&pull->headers) ? begin_writing(pull, pull->length) : ST_NO_MEMORY;
 }
 
 static enum status write_chunk(struct pull *pull)
@@ -376,11 +456,15 @@ static struct fetcher *take_fetcher(struct pulls *pulls)
     return NULL;
 }
 
-/* Downloads the object into the temporary file. The MD5 is checked on this side, so the request
- * turns off verification at the source. */
+/* Downloads the object into the temporary file. The MD5 of a whole object is checked on this side,
+ * so the request then turns off verification at the source. */
 static void fetch(struct pull *pull)
 {
-    static const char *const headers[] = {"Larder-Internal: 1", "Larder-Check: none", NULL};
+    char range[64];
+    (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, pull->first,
+                   pull->last);
+    const char *const headers[] = {"Larder-Internal: 1",
+                                   pull->has_range ? range : "Larder-Check: none", NULL};
     const struct http_call_spec spec = {
         .method = "GET",
         .url = pull->url,
@@ -416,8 +500,8 @@ static void fetch(struct pull *pull)
 }
 
 /* Checks for free space and cancellation after each chunk, because other writers may fill the disk
- * during the join. */
-static enum status join_progress(void *arg, size_t added)
+ * in the meantime. */
+static enum status copy_progress(void *arg, size_t added)
 {
     struct pull *pull = arg;
     pull->length += added;
@@ -425,31 +509,82 @@ static enum status join_progress(void *arg, size_t added)
     return st ? st : advance(pull, PULL_RUNNING);
 }
 
-static void part_is_suspect(void *arg, const char *path)
+static void report_source(void *arg, const struct store_op *source)
 {
     const struct pull *pull = arg;
-    scrub_suspect(pull->flow.service->scrub, pull->flow.op.subvolume, path);
+    scrub_suspect(pull->flow.service->scrub, source->subvolume, source->file);
 }
 
-/* Joins the parts. An object that cannot fit is refused before its first byte is written. */
+static bool source_is_reported(void *arg, const struct store_op *source)
+{
+    const struct pull *pull = arg;
+    return scrub_is_suspect(pull->flow.service->scrub, source->subvolume, source->file);
+}
+
+static struct local_copy local_copy_for(struct pull *pull)
+{
+    return (struct local_copy){.backfills = pull->flow.service->backfills,
+                               .chunk = pull->chunk,
+                               .progress = copy_progress,
+                               .report = report_source,
+                               .is_reported = source_is_reported,
+                               .arg = pull};
+}
+
+/* Gives the new object the MD5 of its only source, instead of computing it. */
+static void inherit_md5(struct pull *pull, const char md5[MD5_HEX + 1])
+{
+    memcpy(pull->expected, md5, sizeof pull->expected);
+    pull->end.given_md5 = pull->expected;
+    writing_skip_md5(pull->writing);
+}
+
 static enum status join_local_parts(struct pull *pull)
 {
-    unsigned long long max_size = pull->flow.service->config->max_value;
-    const char *parts = buf_text(&pull->flow.body);
-    struct join join = {.op = &pull->flow.op,
-                        .chunk = pull->chunk,
-                        .chunk_bytes = CHUNK_BYTES,
-                        .progress = join_progress,
-                        .suspect = part_is_suspect,
-                        .arg = pull};
-    enum status st = join_measure(&join, parts);
-    if (!st)
-        st = max_size && join.size > max_size ? ST_TOO_LARGE
-                                              : flow_admit(&pull->flow, SUBVOLUME_WRITE, join.size);
-    if (!st)
-        st = writing_begin(&pull->writing, &pull->flow.op);
-    join.writing = pull->writing;
-    return st ? st : join_parts(&join, parts);
+    struct local_copy copy = local_copy_for(pull);
+    struct join join = {.op = &pull->flow.op, .copy = &copy, .list = buf_text(&pull->flow.body)};
+    enum status st = join_measure(&join);
+    if (st || (st = begin_writing(pull, join.size)))
+        return st;
+    copy.writing = pull->writing;
+    if (join.parts == 1)
+        inherit_md5(pull, join.md5);
+    else if (header_is(pull, HEADER_MD5, "later"))
+        writing_defer_md5(pull->writing, join.size);
+    return join_parts(&join);
+}
+
+static enum status copy_open_object(struct pull *pull, struct local_copy *copy,
+                                    const struct store_op *op, const struct store_object *source)
+{
+    if (pull->has_range && pull->last >= source->size)
+        return ST_RANGE;
+    uint64_t length = pull->has_range ? pull->last - pull->first + 1 : source->size;
+    enum status st = begin_writing(pull, length);
+    if (st)
+        return st;
+    copy->writing = pull->writing;
+    if (length == source->size && source->attributes.md5[0])
+        inherit_md5(pull, source->attributes.md5);
+    return local_copy_append(copy, op, source, pull->first, length);
+}
+
+static enum status copy_local_object(struct pull *pull)
+{
+    struct local_copy copy = local_copy_for(pull);
+    struct store_op op = pull->flow.op;
+    struct store_object source;
+    struct path path;
+    if (path_parse(&path, pull->url, strlen(pull->url)) || path.directory)
+        return ST_BAD_REQUEST;
+    op.subvolume = path.subvolume;
+    op.file = path.file;
+    enum status st = local_copy_open(&copy, &op, pull->expected, &source);
+    if (st)
+        return st;
+    st = copy_open_object(pull, &copy, &op, &source);
+    local_copy_close(&op, &source);
+    return st;
 }
 
 static void pull_work(void *arg)
@@ -465,10 +600,12 @@ static void pull_work(void *arg)
     }
     pull->chunk = aligned_alloc(WRITING_BLOCK, CHUNK_BYTES);
     *st = pull->chunk ? advance(pull, PULL_RUNNING) : ST_NO_MEMORY;
-    if (!*st && pull->url)
-        fetch(pull);
-    else if (!*st)
+    if (!*st && !pull->url)
         *st = join_local_parts(pull);
+    else if (!*st && pull->url[0] == '/')
+        *st = copy_local_object(pull);
+    else if (!*st)
+        fetch(pull);
     if (!*st && pull->filled)
         *st = write_chunk(pull);
     if (!*st)
@@ -479,7 +616,6 @@ static void pull_work(void *arg)
     }
     pull->end.type = pull->type[0] ? pull->type : NULL;
     pull->end.headers = pull->headers.len ? buf_text(&pull->headers) : NULL;
-    pull->end.expected = pull->url ? pull->expected : NULL;
     *st = writing_finish(pull->writing, &pull->end);
 }
 
@@ -504,7 +640,9 @@ static void pull_finish(void *arg)
         flow_refuse(req, pull->flow.result);
     } else {
         atomic_fetch_add(&service->counters.bytes_written, pull->length);
-        http_reply_header(req, "Content-MD5", pull->end.md5);
+        if (pull->end.md5[0])
+            http_reply_header(req, "Content-MD5", pull->end.md5);
+        http_reply_header(req, HEADER_DIGEST, pull->end.digest);
         http_reply(req, pull->end.replaced ? 204 : 201, NULL, 0);
     }
     (void)pthread_mutex_lock(&service->pulls->lock);

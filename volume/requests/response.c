@@ -10,6 +10,7 @@
 
 #include "common/access/secret.h"
 #include "common/base/buf.h"
+#include "common/format/features.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
@@ -74,6 +75,10 @@ void response_headers(const struct response_plan *plan, struct http_request *req
     http_reply_header(req, "Accept-Ranges", "bytes");
     if (attributes->md5[0] && plan->status == 200) /* The MD5 of a range is not known. */
         http_reply_header(req, "Content-MD5", attributes->md5);
+    if (attributes->digest[0]) {
+        http_reply_header(req, HEADER_MD5, "pending");
+        http_reply_header(req, HEADER_DIGEST, attributes->digest);
+    }
 }
 
 /*

@@ -12,7 +12,8 @@
  * Otherwise, an object that a PUT replaced in the middle of a pass would appear corrupt.
  *
  * The MD5 decides whether an object is intact. An intact large object always gets new block
- * checksums, which is cheaper than checking the old ones.
+ * checksums, which is cheaper than checking the old ones. If the MD5 is pending, the block digest
+ * decides instead, and an intact object gets its MD5.
  */
 #include "volume/scrub/examine.h"
 
@@ -28,6 +29,7 @@
 #include "volume/masters/lookup.h"
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/checksums.h"
+#include "volume/objects/late_md5.h"
 
 /* The checksums that one pass over an object computes. */
 struct pass {
@@ -144,6 +146,32 @@ static enum examine_result compare(struct examine *examine, struct md5 *md5,
     return EXAMINE_CORRUPT;
 }
 
+/* Compares an object whose MD5 is pending with its block digest, and stores the MD5 if they match.
+ * If the MD5 cannot be stored, the next round tries again. */
+static enum examine_result complete_pending(struct examine *examine, struct pass *pass,
+                                            const char *expected)
+{
+    unsigned char md5[MD5_SIZE];
+    char hex[MD5_HEX + 1], digest[BLOCK_DIGEST_HEX + 1];
+    checksums_digest(pass->sums, digest);
+    if (strcmp(digest, expected) != 0) {
+        (void)snprintf(examine->reason, sizeof examine->reason,
+                       "its block digest is %s but should be %s", digest, expected);
+        return EXAMINE_CORRUPT;
+    }
+    if (md5_finish(pass->md5, md5))
+        return EXAMINE_LATER;
+    md5_hex(md5, hex);
+    checksums_finish_pending(pass->sums);
+    pass->sums_file.durable = true;
+    (void)checksum_file_commit(&pass->sums_file, examine->op, checksums_output(pass->sums));
+    enum status st = late_md5_store(examine->op, digest, hex);
+    if (st)
+        log_event(LOG_WARN, "scrub", "path=\"%s\" error=\"cannot store the pending MD5: %s\"",
+                  examine->op->file, status_text(st));
+    return EXAMINE_GOOD;
+}
+
 /* Makes one pass: reads the whole object and compares it with its MD5. An empty object also takes
  * one step, which opens it. If the file is replaced or changes its size during the pass, the result
  * is EXAMINE_GONE, and the next round checks the file again. But a size that contradicts the size
@@ -187,6 +215,9 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
         return EXAMINE_LATER;
     if (described)
         object = description->object;
+    late_md5_recover_digest(examine->op, &object);
+    if (object.attributes.digest[0])
+        return complete_pending(examine, pass, object.attributes.digest);
     enum examine_result result = compare(examine, pass->md5, &object.attributes);
     if (result == EXAMINE_GOOD && described)
         store_restore_attributes(examine->op, &object);

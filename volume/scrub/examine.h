@@ -1,8 +1,8 @@
 /*
  * This module checks whether an object is intact, by reading all of it and comparing it with its
  * attributes. If the file has no MD5 attribute, a master is asked for the MD5. If the data matches
- * that MD5, the file's attributes are restored. An intact large object gets new block checksums.
- * Nothing else on the disk is changed.
+ * that MD5, the file's attributes are restored. An intact large object gets new block checksums,
+ * and its MD5 if that is pending. Nothing else on the disk is changed.
  *
  * examine_object() blocks. It may run on several threads at once if each has its own buffer.
  */

@@ -1,0 +1,202 @@
+/* Copies bytes between objects on this volume server (local_copy.h). */
+#include "volume/objects/local_copy.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "volume/disk/disk.h"
+#include "volume/disk/subvolume.h"
+#include "volume/disk/subvolumes.h"
+#include "volume/objects/block_reader.h"
+#include "volume/objects/check.h"
+#include "volume/objects/checksum_file.h"
+#include "volume/objects/late_md5.h"
+#include "volume/objects/writing.h"
+
+enum {
+    SHARE_BLOCKS = 64 * CHECKSUM_PAGE_BLOCKS, /* The blocks shared by one call, about 128 MiB. */
+    READ_AHEAD = 4 * LOCAL_COPY_CHUNK,
+    WAIT_NS = 20 * 1000 * 1000 /* The pause while another request computes missing checksums. */
+};
+
+/* The part of a source that is still to be appended. */
+struct range {
+    const struct local_copy *copy;
+    const struct store_op *op;
+    const struct store_object *source;
+    uint64_t next, end;
+};
+
+enum status local_copy_open(const struct local_copy *copy, const struct store_op *op,
+                            const char *md5, struct store_object *source)
+{
+    struct store_attributes *attributes = &source->attributes;
+    enum status st = store_open(op, source);
+    if (!st && (attributes->malformed ||
+                (md5[0] && attributes->md5[0] && strcmp(md5, attributes->md5) != 0))) {
+        local_copy_close(op, source);
+        st = ST_DIGEST;
+    }
+    if (st == ST_DIGEST || source->corrupt)
+        copy->report(copy->arg, op);
+    if (st)
+        return st;
+    if (md5[0]) {
+        memcpy(attributes->md5, md5, sizeof attributes->md5);
+        attributes->digest[0] = '\0';
+    }
+    late_md5_recover_digest(op, source);
+    return ST_OK;
+}
+
+void local_copy_close(const struct store_op *op, const struct store_object *source)
+{
+    (void)subvolume_disk(subvolumes_find(op->disks, op->subvolume))->close(source->fd);
+}
+
+static enum status status_of(const struct range *range, enum check_result result)
+{
+    if (result == CHECK_CORRUPT || result == CHECK_UNREADABLE)
+        range->copy->report(range->copy->arg, range->op);
+    return check_status(result);
+}
+
+/* Appends the next `len` bytes of the range, which have been read into `data`. */
+static enum status append(struct range *range, const char *data, size_t len)
+{
+    const struct local_copy *copy = range->copy;
+    enum status st = writing_copy(copy->writing, range->source->fd, range->next, data, len);
+    range->next += len;
+    return st ? st : copy->progress(copy->arg, len);
+}
+
+static size_t chunk_length(uint64_t start, uint64_t end)
+{
+    return end - start < LOCAL_COPY_CHUNK ? (size_t)(end - start) : LOCAL_COPY_CHUNK;
+}
+
+/* Makes the kernel read the next chunks while the current one is written. */
+static void read_ahead(const struct range *range)
+{
+    uint64_t left = range->end - range->next;
+    (void)posix_fadvise(range->source->fd, (off_t)range->next,
+                        (off_t)(left < READ_AHEAD ? left : READ_AHEAD), POSIX_FADV_WILLNEED);
+}
+
+static enum status copy_small(struct range *range)
+{
+    char *chunk = range->copy->chunk;
+    enum status st = status_of(range, check_small(range->op, range->source, chunk));
+    return st ? st : append(range, chunk + range->next, (size_t)(range->end - range->next));
+}
+
+/* Copies the range without verifying it, and adds its bytes to `md5` unless that is NULL. */
+static enum status copy_chunks(struct range *range, struct md5 *md5)
+{
+    char *chunk = range->copy->chunk;
+    enum status st = ST_OK;
+    while (!st && range->next < range->end) {
+        size_t len = chunk_length(range->next, range->end);
+        read_ahead(range);
+        st = status_of(range, check_read(range->op, range->source, range->next, chunk, len));
+        if (!st && md5)
+            md5_update(md5, chunk, len);
+        if (!st)
+            st = append(range, chunk, len);
+    }
+    return st;
+}
+
+/* Copies a whole source, and compares it with its MD5 at the end. */
+static enum status copy_by_md5(struct range *range)
+{
+    struct md5 *md5 = md5_new();
+    enum status st = md5 ? copy_chunks(range, md5) : ST_NO_MEMORY;
+    if (!st)
+        st = status_of(range, check_md5(range->op, range->source, md5));
+    md5_free(md5);
+    return st;
+}
+
+/* Reads, verifies and appends one chunk, or takes a step towards the missing checksums. */
+static enum status copy_blocks_step(struct range *range, struct block_reader *reader)
+{
+    const struct local_copy *copy = range->copy;
+    size_t skip = (size_t)(range->next % CHECKSUM_BLOCK);
+    uint64_t start = range->next - skip;
+    uint64_t end = (range->end + CHECKSUM_BLOCK - 1) / CHECKSUM_BLOCK * CHECKSUM_BLOCK;
+    size_t len = chunk_length(start, end < range->source->size ? end : range->source->size);
+    read_ahead(range);
+    enum check_result result = block_reader_read(reader, start, copy->chunk, len);
+    if (result == CHECK_GOOD)
+        return append(range, copy->chunk + skip, chunk_length(start, range->end) - skip);
+    if (result == CHECK_WAIT)
+        (void)nanosleep(&(struct timespec){.tv_nsec = WAIT_NS}, NULL);
+    if (result == CHECK_WAIT || result == CHECK_AGAIN)
+        return copy->progress(copy->arg, 0);
+    return status_of(range, result);
+}
+
+static enum status copy_by_blocks(struct range *range)
+{
+    struct block_reader *reader =
+        block_reader_new(range->copy->backfills, range->op, range->source);
+    enum status st = reader ? ST_OK : ST_NO_MEMORY;
+    while (!st && range->next < range->end)
+        st = copy_blocks_step(range, reader);
+    block_reader_free(reader);
+    return st;
+}
+
+/* Reads the pages with the checksums of the next `blocks` blocks into the chunk. Returns false
+ * unless all of them are intact. */
+static bool load_pages(const struct range *range, int checksums, size_t blocks)
+{
+    char *pages = range->copy->chunk;
+    uint64_t first = range->next / CHECKSUM_BLOCK / CHECKSUM_PAGE_BLOCKS;
+    size_t count = (blocks + CHECKSUM_PAGE_BLOCKS - 1) / CHECKSUM_PAGE_BLOCKS;
+    bool intact = pread(checksums, pages, count * CHECKSUM_PAGE, (off_t)(first * CHECKSUM_PAGE)) ==
+                  (ssize_t)(count * CHECKSUM_PAGE);
+    for (size_t i = 0; i < count && intact; i++)
+        intact = checksums_page_is_intact(pages + i * CHECKSUM_PAGE, first + i);
+    return intact;
+}
+
+/* Shares as many full blocks from the start of the source as possible, which may be none. */
+static enum status share_blocks(struct range *range, int checksums)
+{
+    const struct local_copy *copy = range->copy;
+    enum status st = ST_OK;
+    while (!st && range->end - range->next >= CHECKSUM_BLOCK) {
+        uint64_t left = (range->end - range->next) / CHECKSUM_BLOCK;
+        size_t blocks = left < SHARE_BLOCKS ? (size_t)left : SHARE_BLOCKS;
+        if (!load_pages(range, checksums, blocks) ||
+            !writing_share(copy->writing, range->source->fd, range->next, copy->chunk, blocks))
+            break;
+        range->next += blocks * CHECKSUM_BLOCK;
+        st = copy->progress(copy->arg, blocks * CHECKSUM_BLOCK);
+    }
+    return st;
+}
+
+enum status local_copy_append(const struct local_copy *copy, const struct store_op *op,
+                              const struct store_object *source, uint64_t offset, uint64_t length)
+{
+    struct range range = {copy, op, source, offset, offset + length};
+    const char *hash = store_content_hash(&source->attributes);
+    if (!hash[0]) /* Another program stored the file, so there is nothing to compare it with. */
+        return copy_chunks(&range, NULL);
+    if (source->size <= CHECKSUMS_ABOVE)
+        return copy_small(&range);
+    int checksums = checksum_file_open(op, hash, source->size);
+    if (checksums < 0)
+        return length == source->size && source->attributes.md5[0] ? copy_by_md5(&range)
+                                                                   : copy_by_blocks(&range);
+    enum status st = ST_OK;
+    if (offset == 0 && !copy->is_reported(copy->arg, op))
+        st = share_blocks(&range, checksums);
+    (void)close(checksums);
+    return st || range.next == range.end ? st : copy_by_blocks(&range);
+}
