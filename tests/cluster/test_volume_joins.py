@@ -1,0 +1,240 @@
+"""A volume server copies objects and joins parts by their block checksums, and adds an MD5 later."""
+import glob
+import json
+import os
+import random
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, ClusterTest, fetch, file_path, md5, poll
+from test_12_reads import flip_in_file
+
+MIB = 1024 * 1024
+BLOCK = 32 * 1024
+DATA = random.Random(11).randbytes(5 * MIB + 77)
+PARTS = (DATA[:3 * MIB], DATA[3 * MIB:5 * MIB - 5], DATA[5 * MIB - 5:])
+JOINED = "0123456789abcdef0123456789abcdef-3 upload"
+
+
+class VolumeTest(ClusterTest):
+    """Sends requests straight to a volume server, from the address of its master."""
+
+    def start_volume(self, cluster, directory=None):
+        return cluster.new_volume(options=["--master", "127.0.0.1:%d" % cluster.port, "--reserve", "1M"],
+                                  directory=directory)
+
+    def path(self, name):
+        return file_path("/%s/%s" % (self._testMethodName, name))
+
+    def ask(self, method, path, headers=None, body=None):
+        return fetch(method, self.volume.url + path, body, {"Larder-Internal": "1", **(headers or {})})
+
+    def put(self, name, data):
+        self.expect(self.ask("PUT", self.path(name), {"x-amz-meta-from": "source"}, data), 201)
+        return self.path(name)
+
+    def copy(self, source, checksum, to, **headers):
+        headers = {"Larder-Copy-" + name: value for name, value in headers.items()}
+        return self.ask("PUT", to, {"Larder-Copy-From": "%s %s" % (checksum, source),
+                                    "Content-Type": "text/plain", "x-amz-meta-to": "copy", **headers})
+
+    def put_parts(self, parts=PARTS):
+        return [(md5(data), self.put("part%d" % i, data)) for i, data in enumerate(parts)]
+
+    def join(self, parts, to, later=True):
+        headers = {"Larder-Joined": JOINED, **({"Larder-MD5": "later"} if later else {})}
+        return self.ask("POST", to, headers, "\n".join("%s %s" % part for part in parts).encode())
+
+    def pending(self):
+        """Returns the path and digest of a new object whose MD5 is pending."""
+        path = self.path("joined")
+        response = self.expect(self.join(self.put_parts(), path), 201)
+        self.assertIsNone(response.headers.get("content-md5"))
+        return path, response.headers["larder-digest"]
+
+    def compute(self, path):
+        return self.ask("POST", path, {"Larder-MD5": "compute"})
+
+    def expect_content(self, path, data):
+        response = self.expect(self.ask("GET", path), 200)
+        self.assertTrue(response.body == data, path)
+        return response
+
+    def recomputations(self):
+        return self.volume.log_text().count("verified against the")
+
+    def checksum_files(self):
+        return glob.glob(self.volume.dir + "/.larder/checksums/*/*")
+
+    def forget_checksums(self):
+        for name in self.checksum_files():
+            os.unlink(name)
+
+    def expect_quarantine(self, path):
+        poll("the file is in the quarantine", 20 * SLOW, lambda: not os.path.exists(self.volume.dir + path))
+
+
+class SharedVolumeTest(VolumeTest):
+    OPTIONS = {"volumes": 1}
+
+    def setUp(self):
+        if len(self.cluster.volumes) == 1:
+            self.start_volume(self.cluster)
+        self.volume = self.cluster.volumes[1]
+
+
+class CopyTest(SharedVolumeTest):
+    def test_a_copy_has_the_headers_of_the_request(self):
+        before = self.recomputations()
+        for size in (0, 1000, MIB, len(DATA)):
+            data = DATA[:size]
+            source = self.put("source%d" % size, data)
+            for disk, checksum in (("", md5(data)), ("/sv01", "-")):
+                to = disk + self.path("copy%d" % size)
+                response = self.expect(self.copy(source, checksum, to), 201)
+                self.assertEqual(response.headers["content-md5"], md5(data))
+                headers = self.expect_content(to, data).headers
+                self.assertEqual([headers.get(name) for name in ("content-type", "x-amz-meta-to",
+                                                                 "x-amz-meta-from", "content-md5")],
+                                 ["text/plain", "copy", None, md5(data)])
+                self.assertEqual(os.stat(self.volume.dir + to).st_nlink, 1)
+        self.assertEqual(self.recomputations(), before)
+
+    def test_ranges_from_this_and_another_server(self):
+        for data in (DATA, DATA[:BLOCK + 9]):
+            path, to, last = self.put("source%d" % len(data), data), self.path("copy"), len(data) - 1
+            for source in (path, self.volume.url + path):
+                for first, end in ((0, 0), (0, last), (1, last), (BLOCK, last - 1), (last, last)):
+                    response = self.copy(source, md5(data), to, Range="%d-%d" % (first, end),
+                                         Headers="request")
+                    self.expect(response, 201, 204)
+                    self.assertEqual(response.headers["content-md5"], md5(data[first:end + 1]))
+                    self.expect_content(to, data[first:end + 1])
+                for text, status in (("0-%d" % len(data), 416), ("9999999-9999999", 416), ("2-1", 400),
+                                     ("5", 400), ("-5", 400), ("1-2-3", 400)):
+                    self.expect(self.copy(source, md5(data), to, Range=text, Headers="request"), status)
+                self.expect(self.copy(source, md5(b"other"), to, Range="1-2", Headers="request"), 422)
+
+    def test_another_key_on_another_server(self):
+        url, to = self.volume.url + self.put("source", DATA), self.path("copy")
+        self.expect(self.copy(url, md5(DATA), to), 400)
+        self.expect(self.copy(url, md5(b"other"), to, Headers="request"), 422)
+        self.expect(self.copy(url, md5(DATA), to, Headers="request"), 201)
+        headers = self.expect_content(to, DATA).headers
+        self.assertEqual((headers["x-amz-meta-to"], headers.get("x-amz-meta-from")), ("copy", None))
+
+    def test_a_missing_or_different_source(self):
+        to = self.path("copy")
+        self.expect(self.copy(self.path("none"), md5(DATA), to), 404)
+        self.expect(self.copy(self.put("source", b"text"), md5(DATA), to), 422)
+        self.expect(self.copy("/.larder/id", "-", to), 400)
+        self.expect(self.ask("HEAD", to), 404)
+
+    def test_a_source_without_checksums(self):
+        source = self.put("source", DATA)
+        for headers, data in (({}, DATA), ({"Range": "7-%d" % (2 * MIB)}, DATA[7:2 * MIB + 1])):
+            self.forget_checksums()
+            self.expect(self.copy(source, md5(DATA), self.path("copy"), **headers), 201, 204)
+            self.expect_content(self.path("copy"), data)
+
+    def test_corruption_never_looks_intact(self):
+        for name, data in (("small", DATA[:999]), ("large", DATA), ("old", DATA)):
+            source, to = self.put(name, data), self.path(name + "-copy")
+            if name == "old":
+                self.forget_checksums()
+            flip_in_file(self.volume.dir + source, 500)
+            # A file system that shares blocks makes the copy without reading the source.
+            if self.expect(self.copy(source, md5(data), to), 422, 201).status == 422:
+                self.expect_quarantine(source)
+            self.expect(self.ask("GET", to), 404)
+
+
+class LateMd5Test(SharedVolumeTest):
+    def test_a_pending_object_is_read_listed_and_completed(self):
+        before = self.recomputations()
+        path, digest = self.pending()
+        headers = self.expect_content(path, DATA).headers
+        self.assertEqual([headers.get(name) for name in ("larder-md5", "larder-digest", "larder-verified",
+                                                         "content-md5")], ["pending", digest, "blocks", None])
+        listing = json.loads(self.expect(self.ask("GET", os.path.dirname(path) + "/?meta"), 200).body)
+        entry, = [entry for entry in listing if entry["name"] == os.path.basename(path)]
+        self.assertEqual((entry["pending"], entry["digest"], entry.get("md5")), (True, digest, None))
+        self.assertEqual(self.recomputations(), before)
+        with ThreadPoolExecutor(4) as pool:
+            for response in pool.map(self.compute, [path] * 4):
+                self.expect(response, 200)
+                self.assertEqual(response.headers["content-md5"], md5(DATA))
+                self.assertEqual(response.headers["larder-digest"], digest)
+        before = self.recomputations()
+        self.assertEqual(self.expect(self.compute(path), 200).headers["content-md5"], md5(DATA))
+        headers = self.expect_content(path, DATA).headers
+        self.assertEqual((headers["content-md5"], headers.get("larder-md5")), (md5(DATA), None))
+        self.assertEqual(self.recomputations(), before)
+        for i, data in enumerate(PARTS):
+            self.expect_content(self.path("part%d" % i), data)
+
+    def test_the_md5_of_another_replica_is_stored_without_hashing(self):
+        path, digest = self.pending()
+        before = self.recomputations()
+        for headers, status in (({"Larder-MD5": md5(DATA)}, 400),
+                                ({"Larder-MD5": "soon", "Larder-Digest": digest}, 400),
+                                ({"Larder-MD5": md5(DATA), "Larder-Digest": md5(DATA)}, 422),
+                                ({"Larder-MD5": md5(DATA), "Larder-Digest": digest}, 200),
+                                ({"Larder-MD5": md5(DATA).upper(), "Larder-Digest": digest}, 200),
+                                ({"Larder-MD5": md5(b"other"), "Larder-Digest": digest}, 422)):
+            self.expect(self.ask("POST", path, headers), status)
+        self.assertEqual(self.expect_content(path, DATA).headers["content-md5"], md5(DATA))
+        self.assertEqual(self.recomputations(), before)
+        self.expect(self.compute(self.path("none")), 404)
+
+    def test_joins_that_have_an_md5_at_once(self):
+        parts, to = self.put_parts(), self.path("joined")
+        digest = self.expect(self.join(parts, to), 201).headers["larder-digest"]
+        for chosen, later, data in ((parts[:1], True, PARTS[0]), (parts[2:] * 2, True, PARTS[2] * 2),
+                                    (parts, False, DATA)):
+            headers = self.expect(self.join(chosen, to, later), 204).headers
+            self.assertEqual(headers["content-md5"], md5(data))
+            self.expect_content(to, data)
+        self.assertEqual(headers["larder-digest"], digest)
+
+    def test_a_copy_of_a_pending_object_has_an_md5(self):
+        path, _ = self.pending()
+        for checksum in ("-", md5(DATA)):
+            response = self.expect(self.copy(path, checksum, self.path("copy")), 201, 204)
+            self.assertEqual(response.headers["content-md5"], md5(DATA))
+
+    def test_a_corrupt_part_is_refused(self):
+        parts = self.put_parts()
+        flip_in_file(self.volume.dir + parts[1][1], len(PARTS[1]) - 1)
+        self.expect(self.join(parts, self.path("joined")), 422)
+        self.expect_quarantine(parts[1][1])
+
+    def test_a_corrupt_object_gets_no_md5(self):
+        path, _ = self.pending()
+        flip_in_file(self.volume.dir + path, 4 * MIB)
+        self.expect(self.compute(path), 422)
+        self.expect_quarantine(path)
+
+    def test_lost_checksums_are_recomputed(self):
+        path, _ = self.pending()
+        self.forget_checksums()
+        self.expect_content(path, DATA)
+        self.forget_checksums()
+        flip_in_file(self.volume.dir + path, 4 * MIB)
+        self.expect(self.ask("GET", path, {"Range": "bytes=0-9"}), 404)
+        self.expect_quarantine(path)
+
+    def test_an_object_without_attributes_is_still_verified(self):
+        path, _ = self.pending()
+        for name in os.listxattr(self.volume.dir + path):
+            os.removexattr(self.volume.dir + path, name)
+        self.expect_content(path, DATA)
+        self.expect(self.compute(path), 409)
+        flip_in_file(self.volume.dir + path, 5)
+        self.expect(self.ask("GET", path), 404)
+
+    def test_the_scrub_completes_the_md5(self):
+        path, _ = self.pending()
+        self.expect(self.ask("POST", "/admin/scrub"), 200, 202)
+        poll("the object has its MD5", 20 * SLOW,
+             lambda: self.ask("HEAD", path).headers.get("content-md5") == md5(DATA))
+        self.expect_content(path, DATA)

@@ -1,0 +1,63 @@
+"""Joins and copies share blocks on XFS, and a pending MD5 survives a power loss on ext4 and XFS."""
+import os
+
+import means  # noqa: F401  first: it says where the harness is
+from harness import md5
+from power import Disk, disks_for
+from test_12_reads import flip_in_file
+from test_volume_joins import DATA, MIB, VolumeTest
+
+
+class SharedBlocksTest(VolumeTest):
+    def start_on(self, kind):
+        disks = disks_for(self, kind)
+        self.disk = disks.disks["volume"] = Disk(disks.folder, "volume", kind)
+        self.volume = self.start_volume(self.new_cluster(volumes=1), directory=self.disk.path + "/data")
+
+    def lose_power(self):
+        self.disk.cut()
+        self.volume.kill()
+        self.disk.mount_again()
+        self.volume.start()
+
+    def bytes_read(self):
+        with open("/proc/%d/io" % self.volume.pid) as file:
+            return int(file.readline().split()[1])
+
+    def test_blocks_are_shared_and_corruption_stays_detectable(self):
+        self.start_on("xfs")
+        part, last = DATA[:4 * MIB], DATA[:2 * MIB + 7]
+        parts = self.put_parts((part, last))
+        joined, copy, data = self.path("joined"), self.path("copy"), part * 16 + last
+        free, read = os.statvfs(self.disk.path).f_bfree, self.bytes_read()
+        self.expect(self.join(parts[:1] * 16 + parts[1:], joined), 201)
+        self.assertLess(self.bytes_read() - read, MIB)
+        self.assertEqual(self.expect(self.compute(joined), 200).headers["content-md5"], md5(data))
+        read = self.bytes_read()
+        self.expect(self.copy(joined, md5(data), copy), 201)
+        self.assertLess(self.bytes_read() - read, MIB)
+        self.assertLess(free - os.statvfs(self.disk.path).f_bfree, 1000)
+        self.lose_power()
+        self.expect_content(copy, data)
+        self.expect(self.copy(joined, md5(data), copy, Range="%d-%d" % (MIB, 5 * MIB + 2)), 204)
+        self.expect_content(copy, data[MIB:5 * MIB + 3])
+        flip_in_file(self.volume.dir + joined, 5)
+        self.expect(self.copy(joined, md5(data), copy), 204)
+        self.expect(self.ask("GET", copy), 404)
+        self.expect_content(parts[0][1], part)
+
+    def check_durability(self, kind):
+        self.start_on(kind)
+        path, digest = self.pending()
+        self.lose_power()
+        self.assertEqual(self.expect_content(path, DATA).headers["larder-digest"], digest)
+        self.expect(self.ask("POST", path, {"Larder-MD5": md5(DATA), "Larder-Digest": digest}), 200)
+        self.lose_power()
+        self.assertEqual(self.expect_content(path, DATA).headers["content-md5"], md5(DATA))
+        self.assertEqual(self.recomputations(), 0)
+
+    def test_checksums_and_md5_are_durable_on_ext4(self):
+        self.check_durability("ext4")
+
+    def test_checksums_and_md5_are_durable_on_xfs(self):
+        self.check_durability("xfs")
