@@ -38,6 +38,7 @@
 #include "volume/objects/block_reader.h"
 #include "volume/objects/check.h"
 #include "volume/objects/checksums.h"
+#include "volume/objects/late_md5.h"
 #include "volume/objects/memory_budget.h"
 #include "volume/objects/verified_cache.h"
 #include "volume/requests/flow.h"
@@ -331,6 +332,7 @@ static void check_size(struct get *get)
 static void get_plan(void *arg)
 {
     struct get *get = arg;
+    late_md5_recover_digest(&get->flow.op, &get->object);
     plan_response(&get->plan, get->flow.req, &get->object);
     if (get->lookup.found && !get->plan.sends)
         check_size(get);
