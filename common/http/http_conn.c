@@ -40,7 +40,9 @@ enum {
     /* One read from a body is limited to this budget divided by the number of connections; see
      * read_limit(). A connection must keep the bytes that it has read but its sink has not
      * accepted, so smaller reads save memory when there are many connections. */
-    TOTAL_READ_MAX = 16 * 1024 * 1024
+    TOTAL_READ_MAX = 16 * 1024 * 1024,
+    /* A read into a sink's own memory leaves nothing to keep, so it may be larger. */
+    SINK_READ_MAX = 256 * 1024
 };
 
 static_assert((int)HTTP_READ_MAX >= (int)HTTP_TLS_RECEIVE_MAX,
@@ -203,14 +205,34 @@ static size_t read_limit(const struct http_conn *conn)
     return share < READ_MIN ? READ_MIN : share > HTTP_READ_MAX ? HTTP_READ_MAX : (size_t)share;
 }
 
-/* Reads once into the server's buffer, and returns the number of bytes. A TLS read returns whole
- * records, so it may exceed a nonzero read_limit(). */
-static size_t receive(struct http_conn *conn)
+/* Returns the sink's own memory for the next read and sets `*limit`, or returns NULL if the read
+ * has to go through the server's buffer. */
+static char *sink_space(const struct http_conn *conn, size_t *limit)
+{
+    const struct http_request *req = &conn->request;
+    if (conn->phase != HTTP_PHASE_REQUEST || !req->space || conn->tls || req->head.chunked ||
+        !req->left)
+        return NULL;
+    size_t len = 0;
+    char *space = req->space(req->sink_arg, &len);
+    if (len > SINK_READ_MAX)
+        len = SINK_READ_MAX;
+    if (space)
+        *limit = len < req->left ? len : (size_t)req->left;
+    return space;
+}
+
+/* Reads once, and returns the number of bytes. They are in the server's buffer, unless `*bytes` is
+ * changed. A TLS read returns whole records, so it may exceed a nonzero read_limit(). */
+static size_t receive(struct http_conn *conn, char **bytes)
 {
     size_t limit = read_limit(conn);
+    char *space = limit ? sink_space(conn, &limit) : NULL;
+    if (space)
+        *bytes = space;
     ssize_t got = !limit      ? -1
-                  : conn->tls ? http_tls_receive(conn->tls, conn->server->bytes)
-                              : recv(conn->socket, conn->server->bytes, limit, 0);
+                  : conn->tls ? http_tls_receive(conn->tls, *bytes)
+                              : recv(conn->socket, *bytes, limit, 0);
     if (got == 0)
         conn->eof = true;
     else if (got < 0 && limit && errno != EAGAIN && errno != EINTR)
@@ -244,15 +266,16 @@ static void on_readable(void *arg, bool readable UNUSED, bool writable UNUSED)
         return;
     }
     bool head = conn->phase == HTTP_PHASE_HEAD;
-    size_t got = conn->phase == HTTP_PHASE_HANDSHAKE ? 0 : receive(conn);
+    char *bytes = conn->server->bytes;
+    size_t got = conn->phase == HTTP_PHASE_HANDSHAKE ? 0 : receive(conn, &bytes);
     if (head) {
         if (got)
-            save_input(conn, conn->server->bytes, got);
+            save_input(conn, bytes, got);
         http_conn_wake(conn);
         return;
     }
     if (got) {
-        conn->input = conn->server->bytes;
+        conn->input = bytes;
         conn->len = got;
     }
     run(conn);
@@ -559,9 +582,10 @@ void http_conn_drain(struct http_conn *conn)
         http_conn_close(conn);
     if (conn->phase != HTTP_PHASE_HEAD)
         return;
-    size_t got = receive(conn);
+    char *bytes = conn->server->bytes;
+    size_t got = receive(conn, &bytes);
     if (got)
-        save_input(conn, conn->server->bytes, got);
+        save_input(conn, bytes, got);
     run(conn);
     if (conn->phase == HTTP_PHASE_HEAD && !conn->len)
         http_conn_close(conn);

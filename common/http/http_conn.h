@@ -85,8 +85,9 @@ struct http_request {
     uint64_t dropped;        /* The bytes of the body that were discarded after the response. */
     const struct http_body_sink *sink;
     void *sink_arg;
-    bool awaits_continue; /* The client is waiting for 100 Continue. */
-    unsigned pause_ms;    /* The idle timeout for the body. */
+    char *(*space)(void *arg, size_t *len); /* See http_request_offer_space(). It may be NULL. */
+    bool awaits_continue;                   /* The client is waiting for 100 Continue. */
+    unsigned pause_ms;                      /* The idle timeout for the body. */
 
     struct buf headers; /* The response headers, as lines. */
     bool started;       /* The head of the response has been written. */
@@ -122,8 +123,8 @@ struct http_conn {
     bool reserve; /* Accepted beyond max_connections; see is_over_limit(). */
 
     /* The unconsumed input. It points into `backlog`, with two exceptions. While a body is being
-     * passed directly to the sink, it points into the server's read buffer. In an embedded request,
-     * it points into the caller's bytes. */
+     * passed directly to the sink, it points into the server's read buffer or the sink's own
+     * memory. In an embedded request, it points into the caller's bytes. */
     const char *input;
     size_t len;         /* The length of `input`. */
     size_t scanned;     /* How much of `input` has been searched for the end of the head. */

@@ -123,6 +123,7 @@ void http_request_read_body(struct http_request *req, const struct http_body_sin
 {
     req->sink = sink;
     req->sink_arg = arg;
+    req->space = NULL;
     req->body = HTTP_BODY_READING;
     /* Once the response has started, the client would mistake a 100 Continue for part of it. */
     if (req->awaits_continue && !req->started && req->conn->socket >= 0)
@@ -130,6 +131,11 @@ void http_request_read_body(struct http_request *req, const struct http_body_sin
     req->awaits_continue = false;
     req->conn->since = loop_coarse_ms();
     http_conn_wake(req->conn);
+}
+
+void http_request_offer_space(struct http_request *req, char *(*space)(void *arg, size_t *len))
+{
+    req->space = space;
 }
 
 void http_request_allow_pause(struct http_request *req, unsigned ms)

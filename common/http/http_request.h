@@ -95,6 +95,12 @@ struct http_body_sink {
 /* Starts reading the body, and sends 100 Continue if the client is waiting for it. Call it at most
  * once per request. `sink` must outlive the request. If there is no body, only `end` is called. */
 void http_request_read_body(struct http_request *req, const struct http_body_sink *sink, void *arg);
+/* Lets the server receive the body straight into the sink's memory, which saves a copy. Call this
+ * after http_request_read_body(). Before it reads from the socket, the server may call `space`,
+ * which returns the address at which the sink wants the next bytes and sets `*len` to a size above
+ * 0, or returns NULL. The bytes then arrive in `data` as usual, but at that address. The memory
+ * must stay valid until the loop's current callback returns, and `space` must not respond. */
+void http_request_offer_space(struct http_request *req, char *(*space)(void *arg, size_t *len));
 /* Raises the idle timeout of the body to `ms`, if that is longer than the server's limit. A volume
  * server uses this when the master relays a client's upload, because the master enforces the
  * timeout itself. */

@@ -83,6 +83,7 @@ struct put {
 
 static enum status put_check_headers(struct put *put);
 static size_t put_received(void *arg, const char *data, size_t len);
+static char *put_space(void *arg, size_t *len);
 static void put_body_ended(void *arg, enum status st);
 static void put_write_next(struct put *put, bool last);
 static void put_write(void *arg); /* on the pool */
@@ -119,6 +120,8 @@ void put_start(struct service *service, struct http_request *req, struct path *p
     if (http_request_header(req, "Larder-Internal"))
         http_request_allow_pause(req, CONFIG_PAUSE_MAX_MS);
     http_request_read_body(req, &sink, put);
+    if (put->length > SMALL)
+        http_request_offer_space(req, put_space);
 }
 
 /* Returns true if the body uses S3's aws-chunked encoding. Storing such a body as it is would
@@ -231,12 +234,33 @@ static size_t put_collect(struct put *put, const char *data, size_t len)
             more = len - taken;
         if (more > put->max_size - put->received)
             more = (size_t)(put->max_size - put->received);
-        memcpy(put->filling.data + put->filling.len, data + taken, more);
+        char *to = put->filling.data + put->filling.len;
+        if (to != data + taken) /* The bytes are already there if put_space() was used. */
+            memcpy(to, data + taken, more);
         put->filling.len += more;
         put->received += more;
         taken += more;
     }
     return taken;
+}
+
+/* Returns the free part of the chunk, so that an object of known length is received in place. */
+static char *put_space(void *arg, size_t *len)
+{
+    struct put *put = arg;
+    const struct chunk *chunk = &put->filling;
+    uint64_t missing = (uint64_t)put->length - put->received;
+    if (put->failure || !missing)
+        return NULL;
+    if (chunk->data && chunk->len == chunk->size) {
+        if (put->working)
+            return NULL;
+        put_write_next(put, false);
+    }
+    if (!ensure_chunk(put))
+        return NULL;
+    *len = chunk->size - chunk->len < missing ? chunk->size - chunk->len : (size_t)missing;
+    return chunk->data + chunk->len;
 }
 
 static size_t put_received(void *arg, const char *data, size_t len)
