@@ -13,6 +13,7 @@ static const struct {
     {FEATURE_TRAILERS, "trailers"},
     {FEATURE_COPIES, "copies"},
     {FEATURE_LATE_MD5, "late-md5"},
+    {FEATURE_BATCHED_HEAD, "batched-head"},
 };
 enum { NAMES = sizeof names / sizeof *names };
 

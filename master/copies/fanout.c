@@ -122,6 +122,13 @@ static void on_timer(void *arg)
         finish(fanout);
 }
 
+static bool may_be_batched(struct worker *worker, const char *method, const char *place)
+{
+    if (strcmp(method, "HEAD") == 0)
+        return volumes_support(worker->master->volumes, place, FEATURE_BATCHED_HEAD);
+    return strcmp(method, "DELETE") == 0;
+}
+
 static enum status launch(struct fanout_call *slot, const char *method, const struct key *key,
                           const struct fanout_item *item, unsigned timeout_ms)
 {
@@ -129,7 +136,7 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
     const char *const headers[] = {item->header, NULL};
     const struct http_call_spec spec = {.method = method,
                                         .headers = headers,
-                                        .small = strcmp(method, "DELETE") == 0,
+                                        .small = may_be_batched(worker, method, item->place),
                                         .done = call_done,
                                         .arg = slot,
                                         .timeout_ms = timeout_ms};

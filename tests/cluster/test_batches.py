@@ -42,6 +42,14 @@ class VolumeTest(ClusterTest):
         self.assertEqual(statuses(deleted), [204, 204, 404])
         self.assertEqual(self.store.files(volume), ["a/3"])
 
+    def test_a_head_has_a_length_but_no_body(self):
+        volume = self.new_volume()
+        self.expect(fetch("PUT", volume.url + "/a", bytes(40000)), 201)
+        found, absent = batches.send(volume, [request("HEAD", "/a"), request("HEAD", "/b")])
+        self.assertEqual((found.status, found.headers["content-length"], found.headers["content-md5"]),
+                         (200, "40000", md5(bytes(40000))))
+        self.assertEqual((found.body, absent.status, absent.body), (b"", 404, b""))
+
     def test_a_bad_request_fails_alone(self):
         volume = self.new_volume("--max-value", "2M")
         for name, size in ("medium", 40000), ("large", 2000000):
@@ -186,6 +194,20 @@ class MasterTest(ClusterTest):
             self.assertEqual((response.body, response.headers["content-type"],
                               response.headers["content-disposition"]),
                              (objects.content(key), "text/odd", key))
+
+    def test_a_drain_checks_and_reads_replicas_in_batches(self):
+        store = self.new_cluster(volumes=2, replicas=1, subvolumes=1,
+                                 master_options=["--threads", "1", "--grace", "1h"])
+        objects, source = Objects(self, store), store.volumes[0]
+        keys = objects.new_keys() + objects.new_keys()
+        together(objects.put, keys)
+        moved, before = len(store.files(source)), batched_requests([source])
+        self.expect(fetch("POST", store.url + "/admin/drain", source.url.encode()), 200)
+        poll("the volume is drained", 60 * SLOW,
+             lambda: not store.admin("/admin/volume-keys?volume=" + source.address)["keys"])
+        # The source has received one HEAD and one GET per key. The DELETEs wait for --grace.
+        self.assertGreater(batched_requests([source]) - before, moved)
+        together(objects.get, keys)
 
     def test_one_client_causes_no_batches(self):
         store = self.new_cluster()
