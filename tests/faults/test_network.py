@@ -37,7 +37,7 @@ class FlipTest(FaultTest):
         for number, _ in means.until_enough(range(5 * rounds), rounds,
                                             lambda: proxy.flipped > rounds // 5):
             proxy.flips = rng.random() < 0.5
-            # Of the longest the volumes tell the MD5, until they have not agreed once.
+            # The two larger sizes are sent with a trailer, and are checked by their block digest.
             client.put("/f/%d" % (number % 20), rng.choice((300, 4000, 100000, 1500000)))
             proxy.flips = False
             client.get("/f/%d" % (number % 20))
