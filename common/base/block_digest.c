@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <xxhash.h>
 /* This header redirects the XXH3 calls to versions that use AVX2 or AVX-512 if the CPU has them. */
 #if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
@@ -79,10 +80,26 @@ void block_digest_add(struct block_digest *digest, const void *data, size_t len)
     }
 }
 
+static void format(XXH128_hash_t hash, char hex[BLOCK_DIGEST_HEX + 1])
+{
+    (void)snprintf(hex, BLOCK_DIGEST_HEX + 1, "%016" PRIx64 "%016" PRIx64, hash.high64, hash.low64);
+}
+
 void block_digest_finish(struct block_digest *digest, char hex[BLOCK_DIGEST_HEX + 1])
 {
     if (digest->filled)
         end_block(digest);
-    XXH128_hash_t hash = XXH3_128bits_digest(digest->sums);
-    (void)snprintf(hex, BLOCK_DIGEST_HEX + 1, "%016" PRIx64 "%016" PRIx64, hash.high64, hash.low64);
+    format(XXH3_128bits_digest(digest->sums), hex);
+}
+
+void block_digest_hash64(const void *data, size_t len, uint64_t seed, char sum[BLOCK_DIGEST_SUM])
+{
+    XXH64_canonical_t bytes;
+    XXH64_canonicalFromHash(&bytes, XXH3_64bits_withSeed(data, len, seed));
+    memcpy(sum, &bytes, BLOCK_DIGEST_SUM);
+}
+
+void block_digest_hash128(const void *data, size_t len, char hex[BLOCK_DIGEST_HEX + 1])
+{
+    format(XXH3_128bits(data, len), hex);
 }

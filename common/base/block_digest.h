@@ -9,6 +9,7 @@
 #define LARDER_COMMON_BLOCK_DIGEST_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 
@@ -36,5 +37,10 @@ void block_digest_add_sum(struct block_digest *digest, const char sum[BLOCK_DIGE
 /* Ends the last block and writes the digest in lower case. Nothing may be added afterwards, but the
  * call may be repeated. */
 void block_digest_finish(struct block_digest *digest, char hex[BLOCK_DIGEST_HEX + 1]);
+
+/* These functions hash one buffer with XXH3. With a seed of 0, the first gives a block's checksum.
+ */
+void block_digest_hash64(const void *data, size_t len, uint64_t seed, char sum[BLOCK_DIGEST_SUM]);
+void block_digest_hash128(const void *data, size_t len, char hex[BLOCK_DIGEST_HEX + 1]);
 
 #endif

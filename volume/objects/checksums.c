@@ -8,11 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
-/* This header redirects the XXH3 calls to versions that use AVX2 or AVX-512 if the CPU has them. */
-#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
-#include <xxh_x86dispatch.h>
-#endif
 
 #include "common/base/buf.h"
 
@@ -28,18 +23,11 @@ struct checksums {
     struct buf output;
 };
 
-static void store_sum(char *to, XXH64_hash_t sum)
+static bool sum_equals(const char *stored, const void *data, size_t len, uint64_t seed)
 {
-    XXH64_canonical_t bytes;
-    XXH64_canonicalFromHash(&bytes, sum);
-    memcpy(to, &bytes, SUM);
-}
-
-static bool sum_equals(const char *stored, XXH64_hash_t sum)
-{
-    char bytes[SUM];
-    store_sum(bytes, sum);
-    return memcmp(stored, bytes, SUM) == 0;
+    char sum[SUM];
+    block_digest_hash64(data, len, seed, sum);
+    return memcmp(stored, sum, SUM) == 0;
 }
 
 /* Adds the page's own checksum and appends the page to the output. The page number is the seed of
@@ -47,7 +35,7 @@ static bool sum_equals(const char *stored, XXH64_hash_t sum)
 static void end_page(struct checksums *sums)
 {
     uint64_t number = (sums->blocks - 1) / CHECKSUM_PAGE_BLOCKS;
-    store_sum(sums->page + PAGE_SUMS, XXH3_64bits_withSeed(sums->page, PAGE_SUMS, number));
+    block_digest_hash64(sums->page, PAGE_SUMS, number, sums->page + PAGE_SUMS);
     buf_add(&sums->output, sums->page, CHECKSUM_PAGE);
     memset(sums->page, 0, CHECKSUM_PAGE);
 }
@@ -147,17 +135,16 @@ void checksums_parse_pending(const char *text, char digest[BLOCK_DIGEST_HEX + 1]
 
 bool checksums_page_is_intact(const char page[CHECKSUM_PAGE], uint64_t number)
 {
-    return sum_equals(page + PAGE_SUMS, XXH3_64bits_withSeed(page, PAGE_SUMS, number));
+    return sum_equals(page + PAGE_SUMS, page, PAGE_SUMS, number);
 }
 
 bool checksums_block_matches(const char page[CHECKSUM_PAGE], uint64_t block, const void *data,
                              size_t len)
 {
-    return sum_equals(page + block % CHECKSUM_PAGE_BLOCKS * SUM, XXH3_64bits(data, len));
+    return sum_equals(page + block % CHECKSUM_PAGE_BLOCKS * SUM, data, len, 0);
 }
 
 void checksums_name(const char *path, char name[CHECKSUM_NAME])
 {
-    XXH128_hash_t hash = XXH3_128bits(path, strlen(path));
-    (void)snprintf(name, CHECKSUM_NAME, "%016" PRIx64 "%016" PRIx64, hash.high64, hash.low64);
+    block_digest_hash128(path, strlen(path), name);
 }
