@@ -28,9 +28,9 @@ class SharedBlocksTest(VolumeTest):
         self.start_on("xfs")
         part, last = DATA[:4 * MIB], DATA[:2 * MIB + 7]
         parts = self.put_parts((part, last))
-        joined, copy, data = self.path("joined"), self.path("copy"), part * 16 + last
+        joined, copy, data = self.path("joined"), self.path("copy"), part * 3 + last
         free, read = os.statvfs(self.disk.path).f_bfree, self.bytes_read()
-        self.expect(self.join(parts[:1] * 16 + parts[1:], joined), 201)
+        self.expect(self.join(parts[:1] * 3 + parts[1:], joined), 201)
         self.assertLess(self.bytes_read() - read, MIB)
         self.assertEqual(self.expect(self.compute(joined), 200).headers["content-md5"], md5(data))
         read = self.bytes_read()

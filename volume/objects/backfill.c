@@ -160,8 +160,11 @@ static enum check_result finish(struct backfill *backfill, const struct store_op
         pending ? finish_pending(backfill, op, object) : check_md5(op, object, backfill->md5);
     if (result != CHECK_GOOD)
         return result;
-    if (!pending)
+    if (!pending) {
+        /* A copy may know the MD5 from its master while other users still see it as pending. */
+        memcpy(backfill->late_md5, object->attributes.md5, sizeof backfill->late_md5);
         checksums_finish(backfill->sums, object->attributes.md5);
+    }
     if (!buf_ok(backfill_checksums(backfill)))
         return CHECK_FAILED;
     backfill->saved = checksum_file_commit(&draft, op, backfill_checksums(backfill));

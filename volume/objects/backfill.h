@@ -35,7 +35,7 @@ enum check_result backfill_step(struct backfill *backfill, const struct store_op
 
 /* Returns the encoded checksums. Call this only after backfill_step() has returned CHECK_GOOD. */
 const struct buf *backfill_checksums(const struct backfill *backfill);
-/* Returns the MD5 that was computed for an object whose MD5 is pending. Call this only after
+/* Returns the MD5 of the verified object. Call this only after
  * backfill_step() has returned CHECK_GOOD. */
 const char *backfill_md5(const struct backfill *backfill);
 
