@@ -365,8 +365,8 @@ static enum status remove_in(struct subvolume *sub, const struct parents *p,
 /* The state of one deletion between its unlink and the sync of its directory. */
 struct deletion {
     struct subvolume *sub;
-    int root; /* The disk's root directory, or -1. */
     struct parents parents;
+    int root;         /* The disk's root directory, or -1. */
     bool has_parents; /* True while `parents` is open. */
 };
 
