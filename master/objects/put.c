@@ -338,13 +338,24 @@ static void put_intent_saved(void *arg, enum status st)
     start_writing(put, st);
 }
 
+/* Returns true if the copy has a single replica, but the original has several. That replica may
+ * share unverified blocks with a corrupt one, and a move would then delete the intact ones. */
+static bool is_lone_copy(const struct put *put)
+{
+    size_t stored = 0;
+    for (size_t i = 0; i < put->candidate_count; i++)
+        stored += replicate_result(put->rep, i) == REPLICA_STORED;
+    return stored == 1 && put->op.original->rec.place_count > 1;
+}
+
 /* Continues after the volumes have tried to copy the object. If one of them could not, all replicas
  * are written again through the master, under the same intent. */
 static void put_copied(void *arg, enum status st)
 {
     struct put *put = arg;
     bool wrong = !st && put->op.md5[0] && strcmp(put->op.md5, replicate_md5(put->rep)) != 0;
-    bool again = st != ST_NOT_LEADER && (wrong || volume_copy_abandoned(put->copy));
+    bool again = st != ST_NOT_LEADER &&
+                 (wrong || volume_copy_abandoned(put->copy) || (!st && is_lone_copy(put)));
     for (size_t i = 0; i < put->candidate_count && again; i++)
         put->asked[i] = volume_copy_asked(put->copy, i);
     volume_copy_free(put->copy);

@@ -204,10 +204,12 @@ class ShardTest(Door, CopyTest):
 
 
 class ReflinkTest(CopyTest):
-    def test_a_copy_shares_blocks_but_not_its_inode(self):
+    def start_on_xfs(self, *master_options, **options):
+        """Starts a store whose first volume can share blocks."""
         if not can_mount() or not shutil.which("mkfs.xfs"):
             self.skipTest("needs root, mkfs.xfs and loop devices")
-        c = self.new_cluster(**with_door(volumes=1, start=False, volume_options=["--reserve", "1M"]))
+        options.update(start=False, volume_options=["--reserve", "1M"])
+        c = self.new_cluster(**with_door(*master_options, **options))
         volume, image = c.volumes[0], c.path("image")
         os.makedirs(volume.dir, exist_ok=True)
         subprocess.run(["truncate", "-s", "320M", image], check=True)
@@ -215,10 +217,25 @@ class ReflinkTest(CopyTest):
         if subprocess.run(["mount", "-o", "loop", image, volume.dir], check=False).returncode:
             self.skipTest("cannot mount XFS")
         self.addCleanup(subprocess.run, ["umount", "-l", volume.dir], check=False)
-        volume.start()
+        for volume in c.volumes:
+            volume.start()
         c.start_master()
         self.enter(c.master)
-        data = DATA * 4
+        return c
+
+    def test_the_only_replica_of_a_copy_is_verified(self):
+        """A move would otherwise replace an intact replica with a corrupt one."""
+        c = self.start_on_xfs("--min-replicas", "1", volumes=2, replicas=2)
+        source, copy = self.source(), self.b + "/copy"
+        shared, = [path for path in files_of(c, source) if path.startswith(c.volumes[0].dir + "/")]
+        flip_in_file(shared, 2 * MIB)
+        c.volumes[1].kill()
+        self.assertGreaterEqual(self.s3.copy(source, copy).status, 500)
+        self.expect(self.s3.get(copy), 404)
+
+    def test_a_copy_shares_blocks_but_not_its_inode(self):
+        c = self.start_on_xfs(volumes=1)
+        volume, data = c.volumes[0], DATA * 4
         source, copy = self.source(data), self.b + "/copy"
         free = shutil.disk_usage(volume.dir).free
         self.ok(self.s3.copy(source, copy))
