@@ -202,6 +202,10 @@ class LateMd5Test(SharedVolumeTest):
             response = self.expect(self.copy(path, checksum, self.path("copy")), 201, 204)
             self.assertEqual(response.headers["content-md5"], md5(DATA))
 
+    def test_a_range_is_not_fetched_from_a_source_that_may_be_another_object(self):
+        url = self.volume.url + self.pending()[0]
+        self.expect(self.copy(url, md5(b"other"), self.path("copy"), Range="1-2", Headers="request"), 502)
+
     def test_a_corrupt_part_is_refused(self):
         parts = self.put_parts()
         flip_in_file(self.volume.dir + parts[1][1], len(PARTS[1]) - 1)

@@ -367,8 +367,9 @@ static enum status check_range_response(const struct pull *pull, const struct ht
     if (http_call_status(source) != 206 || pull->length != pull->last - pull->first + 1 ||
         (size > CHECKSUMS_ABOVE && !http_call_header(source, "Larder-Verified")))
         return ST_PEER;
-    bool pending = http_call_header(source, HEADER_DIGEST) != NULL;
-    return pending || (etag && strstr(etag, pull->expected)) ? ST_OK : ST_DIGEST;
+    if (http_call_header(source, HEADER_DIGEST)) /* Without an MD5, it may be another object. */
+        return ST_PEER;
+    return etag && strstr(etag, pull->expected) ? ST_OK : ST_DIGEST;
 }
 
 /* Checks the source's response headers and creates the temporary file. */
