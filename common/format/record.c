@@ -171,8 +171,9 @@ bool record_has_due(const struct record *rec, uint64_t now)
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (rec->garbage.list[i].due <= now)
             return true;
-    bool only_repair = !rec->has_tombstone && !rec->holder_count && !rec->maybe_count &&
-                       (rec->under_replicated || rec->suspect || record_bad_bits(rec));
+    bool only_repair =
+        !rec->has_tombstone && !rec->holder_count && !rec->maybe_count &&
+        (rec->under_replicated || rec->suspect || record_bad_bits(rec) || rec->md5_pending);
     return rec->garbage.count == 0 && !only_repair;
 }
 
@@ -290,6 +291,7 @@ enum status record_mark_deleted(struct record *rec)
     record_move(rec, KEY_DELETED);
     rec->generation = 0;
     rec->md5[0] = 0;
+    rec->md5_pending = 0;
     rec->under_replicated = rec->suspect = false;
     rec->since = 0;
     for (size_t i = 0; i < rec->garbage.count; i++)

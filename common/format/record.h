@@ -9,8 +9,8 @@
  *     L1 STATE GENERATION NAMING MD5 place,place,...
  *
  * - The entry "!w" KEY, such as "!w/a.jpg", describes the key's "work": garbage to remove, a
- *   tombstone, or replicas to repair. It exists only while there is work, so the janitor can find
- *   all work by scanning the prefix "!w".
+ *   tombstone, replicas to repair, or an MD5 to compute. It exists only while there is work, so the
+ * janitor can find all work by scanning the prefix "!w".
  *
  * A "place" is a replica location: a volume server and one of its disks. A "generation" is the
  * number of a version. A "tombstone" records that all generations up to a given one are deleted.
@@ -35,6 +35,9 @@
 
 /* The most replicas of one version. A record with more is corrupt. */
 enum { RECORD_REPLICAS_MAX = 64 };
+
+/* The MD5 of an object that is smaller than this is never pending. */
+enum { LATE_MD5_SIZE_MIN = 8 * 1024 * 1024 };
 
 /* A key normally goes through these states in order, and then becomes absent again; record_move()
  * has all transitions. A PENDING key has no readable version, but files may exist. An UNLINKED key
@@ -111,6 +114,9 @@ struct record {
     bool suspect; /* A replica may be missing or corrupt, so all must be checked. */
     /* When the key became under-replicated or suspect, in Unix milliseconds, or 0 if unknown. */
     uint64_t since;
+    /* If not 0, the time in Unix milliseconds at which the object was stored without its MD5. The
+     * MD5 must still be computed or, if `md5` is set, be passed on to some replicas. */
+    uint64_t md5_pending;
     /* In a master cluster, the term in which the record was read. A change to the record can be
      * committed only in that same term. Not stored. */
     uint64_t term;
@@ -199,7 +205,7 @@ enum status record_add_late_garbage(struct record *rec, uint64_t generation, enu
  * entry needs to have been decoded.
  *
  * - If the record has garbage, the result is true if any of the garbage is due.
- * - If it has no garbage and its only work is a repair, the result is false.
+ * - If it has no garbage and its only work is a repair or an MD5, the result is false.
  * - Otherwise the result is true. What remains to be removed is then a tombstone and its files, or
  *   an empty work entry.
  */
@@ -229,6 +235,12 @@ bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
  * valid only as long as the fingerprint stays the same. Returns ST_OK, ST_NO_MEMORY or
  * ST_INTERNAL. */
 enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1]) MUST_CHECK;
+
+/* Returns true if the object's MD5 is not known yet, but will be. */
+static inline bool record_awaits_md5(const struct record *rec)
+{
+    return rec->md5_pending && rec->place_count && !rec->md5[0];
+}
 
 /* Returns true if the current version has a replica at `place`. */
 bool record_has_place(const struct record *rec, const char *place);

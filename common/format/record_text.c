@@ -199,6 +199,8 @@ static enum status decode_work_line(struct record *rec, char *rest, uint64_t *du
         valid = decimal_parse(rest, &rec->bad.corrupt);
     } else if (strcmp(word, "since") == 0) {
         valid = decimal_parse(rest, &rec->since);
+    } else if (strcmp(word, "md5-pending") == 0) {
+        valid = decimal_parse(rest, &rec->md5_pending);
     }
     return valid ? ST_OK : ST_CORRUPT;
 }
@@ -210,7 +212,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
     bool pending = rec->state == KEY_PENDING;
     bool repair = rec->under_replicated || rec->suspect;
     if (!pending && !rec->has_tombstone && !repair && !rec->garbage.count && !rec->holder_count &&
-        !rec->maybe_count && !record_bad_bits(rec))
+        !rec->maybe_count && !record_bad_bits(rec) && !rec->md5_pending)
         return false;
     buf_adds(out, "W1\n");
     if (rec->has_tombstone)
@@ -227,6 +229,8 @@ bool record_encode_work(const struct record *rec, struct buf *out)
         buf_addf(out, "corrupt %llu\n", (unsigned long long)rec->bad.corrupt);
     if (repair && rec->since)
         buf_addf(out, "since %llu\n", (unsigned long long)rec->since);
+    if (rec->md5_pending)
+        buf_addf(out, "md5-pending %llu\n", (unsigned long long)rec->md5_pending);
     uint64_t due = 0;
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *copy = &rec->garbage.list[i];

@@ -19,6 +19,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/repair/late_md5.h"
 #include "master/repair/replica_counts.h"
 #include "master/shards/pager.h"
 #include "master/shards/route.h"
@@ -133,6 +134,8 @@ static void add_record(const struct master *master, struct buf *out, const struc
     add_available(master, out, rec);
     if (rec->under_replicated)
         buf_adds(out, ",\"few\":true");
+    if (rec->md5_pending)
+        buf_addf(out, ",\"md5_pending\":%" PRIu64, rec->md5_pending);
     if (rec->suspect)
         buf_adds(out, ",\"suspect\":true");
     add_bad_replicas(out, "missing", rec, rec->bad.missing);
@@ -173,7 +176,7 @@ static bool collect_work(void *arg, const char *bytes, size_t len, const struct 
 {
     bool only_report = record_bad_bits(rec) && !rec->under_replicated && !rec->suspect &&
                        !rec->has_tombstone && !rec->garbage.count && !rec->holder_count &&
-                       !rec->maybe_count;
+                       !rec->maybe_count && !rec->md5_pending;
     return only_report || collect_key(arg, bytes, len, rec);
 }
 
@@ -317,7 +320,7 @@ static void keys_send(void *arg, enum status st, const char *why)
 
 /* Sends the record of one key. Like a GET, this runs on the event loop, because it needs only two
  * index lookups. */
-void keys_record(struct worker *worker, struct http_request *req, const struct key *key)
+static void send_record(struct worker *worker, struct http_request *req, const struct key *key)
 {
     struct record rec;
     struct buf text = BUF_INIT;
@@ -337,4 +340,30 @@ void keys_record(struct worker *worker, struct http_request *req, const struct k
     }
     buf_free(&text);
     record_free(&rec);
+}
+
+/* A request for one record, which may have to wait for the object's MD5. */
+struct record_request {
+    struct worker *worker;
+    struct http_request *req;
+    struct key key;
+};
+
+/* The record is sent even without its MD5, because it is needed to find out what is wrong. */
+static void md5_awaited(void *arg, enum status st UNUSED)
+{
+    struct record_request *request = arg;
+    send_record(request->worker, request->req, &request->key);
+    free(request);
+}
+
+void keys_record(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    struct record_request *request = malloc(sizeof *request);
+    if (!request) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *request = (struct record_request){worker, req, *key};
+    late_md5_wait_eager(worker, key, md5_awaited, request);
 }

@@ -122,7 +122,8 @@ void copy_object_start(struct worker *worker, struct http_request *req, const st
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *copy = (struct copy_request){.worker = worker, .req = req, .key = *key};
+    *copy = (struct copy_request){
+        .worker = worker, .req = req, .key = *key, .original.needs_md5 = true};
     const char *md5 = http_request_header(req, "Content-MD5");
     if (!input_key(req, "from", &copy->original.key))
         copy_object_stored(copy, ST_BAD_REQUEST, "from= must be the key of the object to copy",

@@ -4,7 +4,8 @@
  * This normally takes one index lookup and no request to a volume server, because the health checks
  * have already established which ones are up. In two cases, the master first asks the volume
  * servers to confirm that they have the object (objects/confirm.h): if the index was restored, and
- * if every available replica may be missing or wrong (see doubtful_replicas()).
+ * if every available replica may be missing or wrong (see doubtful_replicas()). A request
+ * for an object whose MD5 is pending waits for that MD5 (repair/late_md5.h).
  */
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +26,7 @@
 #include "master/objects/confirm.h"
 #include "master/objects/stored.h"
 #include "master/repair/flag.h"
+#include "master/repair/late_md5.h"
 #include "master/shards/map/shards.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
@@ -232,18 +234,23 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
 }
 
 static void confirm_first(struct worker *worker, struct http_request *req, const struct key *key);
+static void await_md5(struct worker *worker, struct http_request *req, const struct key *key);
 
 /* Looks up the key and responds, or starts a confirmation first. If a confirmation has just ended,
  * `checked` is the record that it examined and `replicas` has a bit for each confirmed replica.
- * Otherwise they are NULL and UINT64_MAX. */
+ * Otherwise they are NULL and UINT64_MAX. If `may_wait` is set, a pending MD5 is awaited. */
 static void serve(struct worker *worker, struct http_request *req, const struct key *key,
-                  const struct record *checked, uint64_t replicas)
+                  const struct record *checked, uint64_t replicas, bool may_wait)
 {
     struct found found;
     struct index *index = worker->master->index;
     enum status st = index_get_view(index, key, &worker->scratch[0], &found.view, &found.ticket);
     if (st == ST_NOT_FOUND || (!st && found.view.state != KEY_LIVE)) {
         reply_missing(worker, req, key);
+        return;
+    }
+    if (!st && !found.view.md5[0] && may_wait && index_may_be_suspect(index, key)) {
+        await_md5(worker, req, key);
         return;
     }
     if (!st) {
@@ -271,7 +278,7 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         reply_found(worker, req, key, &found);
 }
 
-/* A request that waits for the volumes to confirm its object. */
+/* A request that waits for the volumes to confirm its object, or to compute its MD5. */
 struct pending_get {
     struct worker *worker;
     struct http_request *req;
@@ -295,11 +302,11 @@ static void confirmed(void *arg, enum status st, uint64_t replicas)
     struct pending_get *get = arg;
     if (!index_restored(get->worker->master->index) &&
         (st == ST_LAGGING || (st == ST_UNAVAILABLE && has_changed(get))))
-        serve(get->worker, get->req, &get->key, NULL, UINT64_MAX);
+        serve(get->worker, get->req, &get->key, NULL, UINT64_MAX, false);
     else if (st)
         get_refuse(get->worker, get->req, st);
     else
-        serve(get->worker, get->req, &get->key, &get->rec, replicas);
+        serve(get->worker, get->req, &get->key, &get->rec, replicas, false);
     record_free(&get->rec);
     free(get);
 }
@@ -325,10 +332,33 @@ static void confirm_first(struct worker *worker, struct http_request *req, const
         confirmed(get, st, 0);
 }
 
+static void md5_awaited(void *arg, enum status st)
+{
+    struct pending_get *get = arg;
+    if (st)
+        http_reply_status(get->req, st, st == ST_BUSY ? LATE_MD5_TIMEOUT : NULL);
+    else if (index_restored(get->worker->master->index))
+        confirm_first(get->worker, get->req, &get->key);
+    else
+        serve(get->worker, get->req, &get->key, NULL, UINT64_MAX, false);
+    free(get);
+}
+
+static void await_md5(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    struct pending_get *get = malloc(sizeof *get);
+    if (!get) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *get = (struct pending_get){.worker = worker, .req = req, .key = *key};
+    late_md5_wait_eager(worker, key, md5_awaited, get);
+}
+
 void get_start(struct worker *worker, struct http_request *req, const struct key *key)
 {
     if (index_restored(worker->master->index))
         confirm_first(worker, req, key);
     else
-        serve(worker, req, key, NULL, UINT64_MAX);
+        serve(worker, req, key, NULL, UINT64_MAX, true);
 }

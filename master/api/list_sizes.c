@@ -89,6 +89,7 @@ static void start(struct worker *worker, struct http_request *req, bool rows)
     }
     list->req = req;
     list->rows = rows;
+    list->page.needs_md5 = !rows;
     list->page.local = rows || http_request_has(req, "own");
     enum status st =
         rows ? parse_shard_query(req, &list->page) : input_prefix(req, &list->page.prefix);

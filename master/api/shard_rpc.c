@@ -68,6 +68,9 @@ static void found(void *arg, enum status st)
     if (st == ST_NOT_FOUND && !rpc->worker->master->index_accepted &&
         !strncmp(key->bytes, KEY_UPLOADS, strlen(KEY_UPLOADS)))
         st = ST_SHARD_UNAVAILABLE;
+    if (!st && http_request_header(rpc->req, SHARD_RPC_NEEDS_MD5) &&
+        stored_awaits_md5(rpc->worker->master, &rpc->object))
+        st = ST_BUSY;
     if (!st)
         st = stored_encode(&rpc->object, &rpc->text);
     rpc_end(rpc, st, st ? NULL : rpc->text.data, NULL);

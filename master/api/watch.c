@@ -16,6 +16,9 @@
  * Even for a slow client, the watch buffers only one piece, because the unread events stay in the
  * ring. If the ring drops them, the client receives a "behind" event, and the watch ends.
  *
+ * An event for an object whose MD5 is pending (repair/late_md5.h) is held back until it has that
+ * MD5. The events after it wait too, so that their order is kept.
+ *
  * In a store with shards, a watch without ?own is handed to shards/merged_watch.c. That module
  * reads a feed from each shard: a stream of the shard's events, encoded as rows (merged_watch.h).
  * This file also serves those feeds, at GET /admin/events.
@@ -35,6 +38,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/changes.h"
+#include "master/repair/late_md5.h"
 #include "master/shards/merge.h"
 #include "master/shards/merged_watch.h"
 
@@ -60,6 +64,13 @@ struct watch {
      * set for a heartbeat. */
     bool yields;
     bool last; /* True if the response ends after the current piece. */
+    /* The last event that was held back because its MD5 may be pending. */
+    struct {
+        uint64_t sequence;
+        struct key key;
+        bool waiting; /* The watch is stopped in front of the event. */
+        uint64_t since_ms, heartbeat_ms;
+    } held;
 };
 
 static void watch_pump(struct watch *watch);
@@ -221,9 +232,44 @@ static void add_event(struct buf *out, const struct changes_item *item, bool num
         buf_addf(out, ",\"md5\":\"%s\"", item->md5);
 }
 
+/* Stops the watch in front of an event whose MD5 may be pending, and returns true if it did. No
+ * event is held back twice. */
+static bool hold(struct watch *watch, const struct changes_item *item)
+{
+    if (*item->md5 || !item->has_size || item->size < LATE_MD5_SIZE_MIN ||
+        item->sequence == watch->held.sequence ||
+        key_from_bytes(&watch->held.key, item->key, item->key_len))
+        return false;
+    watch->held.sequence = item->sequence;
+    watch->held.waiting = true;
+    watch->held.since_ms = watch->held.heartbeat_ms = loop_now_ms();
+    return true;
+}
+
+/* Returns true if the held event must wait longer. The watch is then pumped again later. */
+static bool keep_holding(struct watch *watch)
+{
+    uint64_t now = loop_now_ms();
+    watch->held.waiting = watch->held.waiting && now - watch->held.since_ms < LATE_MD5_WAIT_MS &&
+                          late_md5_demand(watch->worker->master, &watch->held.key);
+    if (!watch->held.waiting)
+        return false;
+    if (now - watch->held.heartbeat_ms >= WATCH_HEARTBEAT_MS) {
+        watch->held.heartbeat_ms = now;
+        add_comment(watch, "heartbeat");
+        send_text(watch);
+    } else {
+        watch->yields = true;
+        loop_timer_set(watch->timer, LATE_MD5_POLL_MS);
+    }
+    return true;
+}
+
 static bool add_item(void *arg, const struct changes_item *item)
 {
     struct watch *watch = arg;
+    if (hold(watch, item))
+        return false;
     if (item->event == CHANGES_MARK) {
         if (watch->kind == WATCH_FEED)
             add_row(watch, item->key, item->key_len, "");
@@ -255,12 +301,18 @@ static void watch_pump(struct watch *watch)
     struct changes *changes = watch->worker->master->changes;
     bool more;
     buf_clear(&watch->text);
+    if (keep_holding(watch))
+        return;
     uint64_t seen = watch->watcher.seen;
     bool feeds = watch->kind == WATCH_FEED;
     /* Check this before reading. A shard that has left adds no more events to the ring, so the read
      * below is then certain to see its last event. */
     bool left = feeds && has_left(watch->worker->master->shards);
     enum status st = changes_read(changes, &watch->watcher, add_item, watch, &more);
+    if (watch->held.waiting) {
+        watch->watcher.seen = watch->held.sequence - 1;
+        more = true;
+    }
     /*
      * If a shard has just joined the store, this watch must become a merged watch. This check must
      * follow the read, because an earlier check would miss a shard that joins in between.
@@ -288,7 +340,7 @@ static void watch_pump(struct watch *watch)
         send_text(watch);
     } else if (watch->text.len || !buf_ok(&watch->text)) {
         send_text(watch);
-    } else if (changes_stopped(changes)) {
+    } else if (changes_stopped(changes) && !watch->held.waiting) {
         watch_finish(watch, true);
     } else {
         watch->yields = more || !changes_wait(changes, &watch->watcher);

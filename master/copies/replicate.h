@@ -57,6 +57,9 @@ struct replicate_spec {
      * and this string lists them (larder-protocol(7), 'Parts'). The caller then supplies no bytes,
      * and calls only replicate_end(). The string must stay valid until replicate_free(). */
     const char *parts;
+    /* The volumes may join `parts` without computing the MD5, and their block digests are compared
+     * instead. All candidates must have FEATURE_LATE_MD5. */
+    bool late_md5;
     /* If this is not NULL, each candidate copies the object from an existing replica. As with
      * `parts`, the caller calls only replicate_end(). This function starts a candidate's request
      * with the headers and the callback in `spec`, or returns NULL if the candidate has failed.

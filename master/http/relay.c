@@ -163,7 +163,10 @@ void relay_start_eager(struct worker *worker, struct http_request *req, const st
         endpoint->done(arg, ST_NO_MEMORY);
         return;
     }
-    *relay = (struct relay){
-        .worker = worker, .req = req, .endpoint = endpoint, .arg = arg, .object.key = *key};
+    *relay = (struct relay){.worker = worker,
+                            .req = req,
+                            .endpoint = endpoint,
+                            .arg = arg,
+                            .object = {.key = *key, .needs_md5 = endpoint->needs_md5}};
     stored_find_eager(worker, &relay->object, relay_found, relay);
 }

@@ -26,6 +26,7 @@ struct relay_endpoint {
     /* Called once at the end. ST_OK means that a response was sent. With any other status, the
      * endpoint must send the error response. */
     void (*done)(void *arg, enum status st);
+    bool needs_md5; /* The response shows the object's MD5, and waits for it if it is pending. */
     bool asks_for_password; /* This is passed to sandbox_response(). */
 };
 

@@ -45,7 +45,8 @@ struct changes {
     bool stopped;
 };
 
-static const char *const texts[] = {"put", "overwrite", "delete", "unlink", "mark", "reset"};
+static const char *const texts[] = {"put",  "overwrite", "delete", "unlink",
+                                    "mark", "hashed",    "reset"};
 
 const char *changes_event_text(enum changes_event event)
 {
@@ -122,7 +123,7 @@ void changes_free(struct changes *changes)
 void changes_encode(struct buf *out, enum changes_event event, uint64_t size, const char *md5)
 {
     buf_adds(out, texts[event]);
-    if (event == CHANGES_PUT || event == CHANGES_OVERWRITE)
+    if (event == CHANGES_PUT || event == CHANGES_OVERWRITE || event == CHANGES_MD5)
         buf_addf(out, " %" PRIu64 "%s%s", size, *md5 ? " " : "", md5);
 }
 
@@ -150,12 +151,39 @@ static bool decode(struct event *event, const char *value, size_t len)
 
 /* --- Applying changes --- */
 
+static bool is_about(const struct event *event, const char *key, size_t key_len)
+{
+    return event->item.key_len == key_len && memcmp(event->key, key, key_len) == 0;
+}
+
+/* Adds a late MD5 to the key's latest event. This happens before the MD5 is visible in the index,
+ * so a watcher that finds it there also finds it in the event. */
+static void add_md5(struct changes *changes, const char *key, size_t key_len, const char *md5)
+{
+    struct event *latest = NULL;
+    for (struct event *event = changes->staged; event; event = event->next)
+        if (is_about(event, key, key_len))
+            latest = event;
+    (void)pthread_mutex_lock(&changes->lock);
+    for (size_t i = changes->count; i && !latest; i--)
+        if (is_about(event_at(changes, i - 1), key, key_len))
+            latest = event_at(changes, i - 1);
+    if (latest && latest->item.has_size && !latest->md5[0])
+        memcpy(latest->md5, md5, sizeof latest->md5);
+    (void)pthread_mutex_unlock(&changes->lock);
+}
+
 void changes_stage(struct changes *changes, const char *key, size_t key_len, const char *value,
                    size_t value_len)
 {
     struct event *event = key_len > KEY_CAPACITY ? NULL : calloc(1, sizeof *event + key_len);
     if (!event || !decode(event, value, value_len)) {
         changes->staged_lost = true;
+        free(event);
+        return;
+    }
+    if (event->item.event == CHANGES_MD5) {
+        add_md5(changes, key, key_len, event->md5);
         free(event);
         return;
     }

@@ -29,6 +29,9 @@ enum changes_event {
     /* Keys have moved between shards. Every watcher receives this event, whose key is a text that
      * shards/merged_watch.h describes. */
     CHANGES_MARK,
+    /* An MD5 was computed after its object was stored. It is added to the key's latest event, and
+     * watchers receive no event of this kind. */
+    CHANGES_MD5,
     CHANGES_RESET /* More has changed than events can describe, so watchers must start over. */
 };
 

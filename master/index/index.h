@@ -91,8 +91,8 @@ void index_cache_view(struct index *index, const struct key *key, const struct r
 enum status index_get_all(struct index *index, const struct key *key,
                           struct record *rec) MUST_CHECK;
 /* A key is "suspect" if one of its replicas may be missing or corrupt. Returns false only if the
- * key is certainly not suspect and has no replica that is marked as bad. The caller then need not
- * read the key's work. True may be a false positive. */
+ * key is certainly not suspect, has no replica that is marked as bad, and has no pending MD5. The
+ * caller then need not read the key's work. True may be a false positive. */
 bool index_may_be_suspect(const struct index *index, const struct key *key);
 /* Scans the work, and forgets the keys that are no longer suspect. Blocks. */
 void index_recheck_suspects(struct index *index);

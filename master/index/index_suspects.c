@@ -1,8 +1,9 @@
 /*
- * This file tracks two kinds of keys:
+ * This file tracks three kinds of keys:
  *
  * - "Suspect" keys, all of whose replicas must be checked, because one may be missing or corrupt.
  * - Keys with a replica that is already marked as missing or corrupt.
+ * - Keys whose MD5 is pending.
  *
  * That information is stored in a key's work, which an ordinary GET should not have to read. A
  * bitmap therefore has a bit set for the hash of each affected key. If a key's bit is clear, its
@@ -15,11 +16,13 @@
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
 
-/* Returns true if the work marks the key as suspect or a replica as bad. This runs for every write,
- * so it searches for the lines of record_encode_work() instead of parsing the text. */
+/* Returns true if the work marks the key as suspect, a replica as bad or the MD5 as pending. This
+ * runs for every write, so it searches for the lines of record_encode_work() instead of parsing the
+ * text. */
 static bool shows_suspect(const char *work, size_t len)
 {
-    static const char *const lines[] = {"\nsuspect\n", "\nmissing ", "\ncorrupt "};
+    static const char *const lines[] = {"\nsuspect\n", "\nmissing ", "\ncorrupt ",
+                                        "\nmd5-pending "};
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
         if (memmem(work, len, lines[i], strlen(lines[i])))
             return true;

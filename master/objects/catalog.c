@@ -19,6 +19,7 @@
 
 #include "master/context.h"
 #include "master/index/index_cursor.h"
+#include "master/repair/late_md5.h"
 
 enum { LOOKUPS_AT_ONCE = 32 };
 
@@ -225,6 +226,42 @@ static void object_found(void *arg, size_t i, const struct stored *object)
     describe(&page->entries[i], &object->meta, object->rec.md5);
 }
 
+static bool find_md5(void *arg, size_t i)
+{
+    struct catalog *page = arg;
+    const struct catalog_entry *entry = &page->entries[i];
+    struct key key;
+    return entry->kind == CATALOG_OBJECT && !entry->md5[0] && entry->size >= LATE_MD5_SIZE_MIN &&
+           !key_from_bytes(&key, entry->key, entry->len) && window_find(&page->lookups, i, &key);
+}
+
+static void md5s_done(void *arg, enum status st)
+{
+    struct catalog *page = arg;
+    if (st == ST_BUSY)
+        buf_adds(&page->why, LATE_MD5_TIMEOUT);
+    page->done(page->arg, st);
+}
+
+/* Ends the request, after looking up the objects whose MD5 may be pending, on whichever shard. */
+static void page_complete(void *arg, enum status st)
+{
+    struct catalog *page = arg;
+    if (st || !page->needs_md5) {
+        page->done(page->arg, st);
+        return;
+    }
+    page->lookups = (struct window){.worker = page->pager.merge.worker,
+                                    .count = page->count,
+                                    .width = LOOKUPS_AT_ONCE,
+                                    .needs_md5 = true,
+                                    .start = find_md5,
+                                    .found = object_found,
+                                    .done = md5s_done,
+                                    .arg = page};
+    window_start(&page->lookups);
+}
+
 static void lookups_done(void *arg, enum status st)
 {
     struct catalog *page = arg;
@@ -244,7 +281,7 @@ static void lookups_done(void *arg, enum status st)
                              "server reported it. Check "
                              "'larder status', or delete the key");
     }
-    page->done(page->arg, st);
+    page_complete(page, st);
 }
 
 static void page_read(void *arg, enum status st, const char *why)
@@ -264,7 +301,7 @@ static void page_read(void *arg, enum status st, const char *why)
     struct worker *worker = page->pager.merge.worker;
     if (st || page->names_only || page->pager.merged)
         page->lookups =
-            (struct window){.worker = worker, .done = page->done, .arg = page->arg, .st = st};
+            (struct window){.worker = worker, .done = page_complete, .arg = page, .st = st};
     else
         page->lookups = (struct window){.worker = worker,
                                         .count = page->count,

@@ -45,6 +45,7 @@ struct catalog {
     size_t tail;
     size_t limit;    /* The maximum number of entries. */
     bool names_only; /* Omits sizes, times and ETags. */
+    bool needs_md5;  /* Waits for the MD5s that are pending. */
     bool internal;   /* Includes internal keys (KEY_INTERNAL). */
     bool local;      /* Lists only the keys of the local shard. */
     /* These members hold the result. Entries are sorted bytewise. */

@@ -30,6 +30,7 @@
 #include "master/copies/fanout.h"
 #include "master/index/keylock.h"
 #include "master/objects/health.h"
+#include "master/repair/late_md5.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
@@ -133,6 +134,28 @@ static void edit_wrong_shard(struct edit *edit)
         edit_end(edit, ST_WRONG_SHARD, status_text(ST_WRONG_SHARD));
 }
 
+static bool is_any(const char *tags);
+
+/* Returns true if the edit should wait for the object's pending MD5. A native client may give the
+ * MD5 as an ETag, and a rebalance verifies new replicas with it. */
+static bool needs_md5(const struct edit *edit)
+{
+    const struct edit_operation *op = &edit->op;
+    bool has_tags =
+        (op->match && !is_any(op->match)) || (op->none_match && !is_any(op->none_match));
+    return record_awaits_md5(&edit->rec) && (op->rebalance || (op->exclusive && has_tags));
+}
+
+static void md5_awaited(void *arg, enum status st)
+{
+    struct edit *edit = arg;
+    edit->awaited_md5 = true;
+    if (st)
+        edit_end(edit, st, st == ST_BUSY ? LATE_MD5_TIMEOUT : NULL);
+    else
+        edit_restart(edit);
+}
+
 static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
@@ -151,6 +174,17 @@ static void edit_lock(struct edit *edit)
     enum status st = edit->locked ? ST_OK : ST_CONFLICT;
     if (!st)
         st = index_get_all(master->index, &edit->key, &edit->rec);
+    if (!st && needs_md5(edit) && !edit->awaited_md5) {
+        edit_yield(edit);
+        late_md5_wait_eager(edit->worker, &edit->key, md5_awaited, edit);
+        return;
+    }
+    if (!st && needs_md5(edit) && !edit->op.rebalance) {
+        edit_end(edit, ST_UNAVAILABLE,
+                 "the condition needs the object's MD5, which cannot be computed now. Try again "
+                 "later; 'larder status' shows the cause");
+        return;
+    }
     if (!st)
         st = edit->flow->check(edit);
     if (st == ST_NOT_FOUND)

@@ -64,7 +64,8 @@ struct edit {
     struct record rec; /* the key's record, which the flow modifies and commits */
     /* The remaining members are private to edit.c. */
     const struct edit_flow *flow;
-    bool locked; /* This edit holds the key's lock. */
+    bool locked;      /* This edit holds the key's lock. */
+    bool awaited_md5; /* The edit has already waited for a pending MD5. */
     struct loop_message message;
     struct loop_timer *timer;
     uint64_t wait_start_ms; /* the loop_now_ms() at which the edit began to wait */

@@ -259,6 +259,17 @@ static struct http_call *put_copy_call(void *arg, size_t candidate, int failed_h
     return volume_copy_call(((struct put *)arg)->copy, candidate, failed_http, path, spec);
 }
 
+/* A PUT that replaces a hidden object needs the MD5 at once, to verify its second copy. */
+static bool may_defer_md5(const struct put *put)
+{
+    const struct master *master = put->edit.worker->master;
+    bool may = put->op.late_md5 && put->op.parts && put->length >= LATE_MD5_SIZE_MIN &&
+               master->config->md5sum && put->edit.rec.state != KEY_UNLINKED;
+    for (size_t i = 0; i < put->candidate_count && may; i++)
+        may = volumes_support(master->volumes, put->candidates[i], FEATURE_LATE_MD5);
+    return may;
+}
+
 static enum status start_replicas(struct put *put)
 {
     const struct config *config = put->edit.worker->master->config;
@@ -286,6 +297,7 @@ static enum status start_replicas(struct put *put)
         .expected_md5 = put->op.md5[0] && !put->copy ? put->op.md5 : NULL,
         .checked_late = put->reader || (put->op.source && !may_complete_early),
         .parts = put->op.parts,
+        .late_md5 = may_defer_md5(put),
         .copy = put->copy ? put_copy_call : NULL,
         .resume = put_resume,
         .done = put->copy ? put_copied : put_replicated,
@@ -769,6 +781,7 @@ static enum status update_record(struct put *put)
     rec->since = rec->under_replicated ? loop_wall_ms() : 0;
     const char *md5 = put->rep ? replicate_md5(put->rep) : put->staged->rec.md5;
     (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->op.skip_md5 ? "" : md5);
+    rec->md5_pending = put->op.late_md5 && !rec->md5[0] ? loop_wall_ms() : 0;
     return st;
 }
 

@@ -52,6 +52,7 @@ struct put_operation {
      * have all of the parts. */
     const char *parts;
     const struct record *parts_at;
+    bool late_md5; /* The MD5 of the joined parts may be left for later (repair/late_md5.h). */
 };
 
 /* Sets the type and the stored headers of `put` to those of the object `original`. Both then point

@@ -23,6 +23,7 @@
 #include "master/index/record_cache.h"
 #include "master/objects/confirm.h"
 #include "master/objects/shard_client.h"
+#include "master/repair/late_md5.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/reach.h"
 #include "master/volumes/volumes.h"
@@ -43,6 +44,7 @@ void stored_free(struct stored *object)
 {
     record_free(&object->rec);
     buf_free(&object->text);
+    object->meta.headers = NULL;
 }
 
 /* Turns an error into ST_WRONG_SHARD if the key moved to another shard during the lookup. */
@@ -127,12 +129,29 @@ struct http_call *stored_call(struct worker *worker, const struct stored *object
     return call;
 }
 
-/* A larder volume's ETag is an MD5. An nginx ETag contains a '-', and cannot be compared. */
+/* Compares the multipart uploads that created the object and the file in the response. That
+ * identifies an object whose MD5 is pending. `has_md5` says whether the response has an MD5. */
+static bool matches_upload(const struct stored *object, const struct http_call *call, bool has_md5)
+{
+    size_t len = 0;
+    if (!object->meta.headers)
+        return true;
+    const char *ours = stored_headers_find(object->meta.headers, STORED_MULTIPART, &len);
+    const char *theirs = http_call_header(call, STORED_MULTIPART);
+    if (!theirs) /* A server that reports no MD5 may not store headers either. */
+        return !ours || !has_md5;
+    return ours && strlen(theirs) == len && !memcmp(ours, theirs, len);
+}
+
+/* A larder volume's ETag is an MD5, unless that is pending. Any other ETag contains a '-', and
+ * cannot be compared. */
 bool stored_matches_response(const struct stored *object, const struct http_call *call)
 {
     const char *tag = http_call_header(call, "ETag");
     bool is_md5 = tag && strlen(tag) == MD5_HEX + 2 && !strchr(tag, '-');
-    return !is_md5 || !object->rec.md5[0] || !strncmp(tag + 1, object->rec.md5, MD5_HEX);
+    if (is_md5 && object->rec.md5[0])
+        return !strncmp(tag + 1, object->rec.md5, MD5_HEX);
+    return matches_upload(object, call, is_md5);
 }
 
 static void finish(struct lookup *lookup, enum status st)
@@ -182,7 +201,9 @@ static void shard_responded(void *arg, enum status st, const char *text)
 
 static void query_shard(struct lookup *lookup, const struct key *key)
 {
-    if (shard_client_request(lookup->worker, "GET", key, "", shard_responded, lookup))
+    const char *lines =
+        lookup->object && lookup->object->needs_md5 ? SHARD_RPC_NEEDS_MD5 ": 1\n" : "";
+    if (shard_client_request(lookup->worker, "GET", key, lines, shard_responded, lookup))
         finish(lookup, ST_NO_MEMORY);
 }
 
@@ -308,8 +329,61 @@ void stored_check_eager(struct worker *worker, const struct key *key,
     find(worker, key, NULL, found, arg);
 }
 
+/* --- Waiting for a pending MD5 --- */
+
+/* A lookup that is repeated while the object's MD5 is pending. */
+struct md5_lookup {
+    struct worker *worker;
+    struct stored *object;
+    struct loop_timer *timer;
+    uint64_t started_ms;
+    void (*found)(void *arg, enum status st);
+    void *arg;
+};
+
+bool stored_awaits_md5(struct master *master, const struct stored *object)
+{
+    /* The second check notices an MD5 that has arrived since the lookup. */
+    return !object->rec.md5[0] && object->meta.size >= LATE_MD5_SIZE_MIN &&
+           shards_is_here(master->shards, &object->key) &&
+           (late_md5_demand(master, &object->key) || stored_may_be_outdated(master, object));
+}
+
+static void find_md5(void *arg);
+
+/* ST_BUSY comes from another shard that is computing the MD5. */
+static void md5_looked_up(void *arg, enum status st)
+{
+    struct md5_lookup *lookup = arg;
+    if (!st && stored_awaits_md5(lookup->worker->master, lookup->object))
+        st = ST_BUSY;
+    if (st == ST_BUSY && loop_now_ms() - lookup->started_ms < LATE_MD5_WAIT_MS &&
+        (lookup->timer ||
+         (lookup->timer = loop_timer_new(lookup->worker->loop, find_md5, lookup)))) {
+        loop_timer_set(lookup->timer, LATE_MD5_POLL_MS);
+        return;
+    }
+    lookup->found(lookup->arg, st);
+    loop_timer_free(lookup->timer);
+    free(lookup);
+}
+
+static void find_md5(void *arg)
+{
+    struct md5_lookup *lookup = arg;
+    find(lookup->worker, &lookup->object->key, lookup->object, md5_looked_up, lookup);
+}
+
 void stored_find_eager(struct worker *worker, struct stored *object,
                        void (*found)(void *arg, enum status st), void *arg)
 {
-    find(worker, &object->key, object, found, arg);
+    struct md5_lookup *lookup = object->needs_md5 ? malloc(sizeof *lookup) : NULL;
+    if (lookup) {
+        *lookup = (struct md5_lookup){worker, object, NULL, loop_now_ms(), found, arg};
+        find_md5(lookup);
+    } else if (object->needs_md5) {
+        found(arg, ST_NO_MEMORY);
+    } else {
+        find(worker, &object->key, object, found, arg);
+    }
 }

@@ -24,9 +24,12 @@ struct worker;
     "no intact replica is available: its volumes are down, or its replicas are missing or "        \
     "corrupt. Try again later; 'larder status' shows the cause"
 
-/* Before the first lookup, set `key` and zero the other members. */
+/* Before the first lookup, set `key` and possibly `needs_md5`, and zero the other members. */
 struct stored {
     struct key key;
+    /* Makes stored_find_eager() wait for a pending MD5 (repair/late_md5.h). It then ends with
+     * ST_BUSY if the MD5 takes too long. */
+    bool needs_md5;
     struct record rec;
     struct meta meta;
     struct buf text; /* the storage that `meta` points into */
@@ -49,6 +52,10 @@ void stored_check_eager(struct worker *worker, const struct key *key,
  * fetched from the volumes, and the status is ST_UNAVAILABLE if none of them provides it. */
 void stored_find_eager(struct worker *worker, struct stored *object,
                        void (*found)(void *arg, enum status st), void *arg);
+
+/* Returns true if an object of this shard must be looked up again to get its MD5, and makes sure
+ * that the MD5 is being computed. */
+bool stored_awaits_md5(struct master *master, const struct stored *object);
 
 /* Appends the form in which the object is described to another shard: one line with the record,
  * followed by the metadata. */

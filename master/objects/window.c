@@ -67,7 +67,7 @@ bool window_find(struct window *window, size_t i, const struct key *key)
         window->st = ST_NO_MEMORY;
         return false;
     }
-    *lookup = (struct lookup){window, i, {.key = *key}};
+    *lookup = (struct lookup){window, i, {.key = *key, .needs_md5 = window->needs_md5}};
     stored_find_eager(window->worker, &lookup->object, looked_up, lookup);
     return true;
 }

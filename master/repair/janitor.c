@@ -28,6 +28,7 @@
 #include "master/index/index.h"
 #include "master/repair/audit.h"
 #include "master/repair/key_walk.h"
+#include "master/repair/late_md5.h"
 #include "master/repair/repair_key.h"
 #include "master/repair/sweep.h"
 #include "master/volumes/volumes.h"
@@ -50,10 +51,16 @@ enum {
     /* Garbage can be removed this long after a volume comes back; see volumes_settled(). */
     SETTLED_MS = 3100,
     NEW_LEADER_MS = 10000, /* How long a new leader waits before its first round. */
+
+    /* A pending MD5 is computed once clients have sent no request for MD5_QUIET_MS, or once it has
+     * been pending for MD5_DELAY_MAX_MS. */
+    MD5_QUIET_MS = 1000,
+    MD5_DELAY_MAX_MS = 15000,
 };
 
-/* What a key needs: only removal of its garbage, or repair as well. */
-enum { CLEAR = KEY_WALK_FIRST, REPAIR };
+/* What a key needs: only removal of its garbage, repair as well, or only its MD5. The last value is
+ * for a key that needs its MD5 and a repair. */
+enum { CLEAR = KEY_WALK_FIRST, REPAIR, HASH, HASH_AND_REPAIR };
 
 /* The numbers of keys on which work succeeded and failed. */
 struct outcomes {
@@ -68,6 +75,7 @@ struct round {
     bool repairs_reported; /* Also repair the replicas that `larder verify` has reported. */
     uint64_t unrepairable; /* Keys for which place_copies_is_hopeless() was true. */
     uint64_t wall_ms;      /* The wall-clock time that decides which garbage is due. */
+    bool quiet;            /* Clients have sent no request for MD5_QUIET_MS. */
     unsigned first, pass;  /* The first and the current pass; see pass_of(). */
     /* The thread pool updates the remaining members while it reads a page. */
     uint64_t keys;      /* Keys with work, including garbage that is not due yet. */
@@ -97,6 +105,7 @@ struct janitor {
     struct sweep *sweep;
     struct audit *audit;
     uint64_t requests;        /* master_requests() at the last watch_tick(). */
+    uint64_t requested_ms;    /* When `requests` last changed, from loop_now_ms(). */
     uint64_t loss_count;      /* volumes_loss_count() at the last watch_tick(). */
     size_t writable;          /* The number of writable volumes at the last watch_tick(). */
     uint64_t settled_at_ms;   /* When to run an extra round after the volumes changed, or 0. */
@@ -119,6 +128,15 @@ static unsigned pass_of(const struct janitor *janitor, const struct record *work
     return pass > janitor->round.first ? pass : janitor->round.first;
 }
 
+/* An object may be a little younger than the round. If it seems much younger, the clock has gone
+ * backwards, and the MD5 is due. */
+static bool is_md5_due(const struct round *round, const struct record *work)
+{
+    int64_t age_ms = (int64_t)(round->wall_ms - work->md5_pending);
+    return work->md5_pending && (age_ms >= (round->quiet ? MD5_QUIET_MS : MD5_DELAY_MAX_MS) ||
+                                 age_ms < -MD5_DELAY_MAX_MS);
+}
+
 /* Returns what the key needs in this pass. Every pass reads all keys, so a key is added to the
  * round's counts only in the pass that handles it. It is counted even if its work is not due
  * yet. */
@@ -138,12 +156,15 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
         }
         /* A bad replica that `larder verify` has reported does not count as work until an operator
          * requests a repair. */
-        round->keys += needs_repair || work.garbage.count || record_has_due(&work, round->wall_ms);
+        round->keys += needs_repair || work.garbage.count || work.md5_pending ||
+                       record_has_due(&work, round->wall_ms);
         round->to_repair += needs_repair;
         if (needs_repair && work.since && (!round->oldest_ms || work.since < round->oldest_ms))
             round->oldest_ms = work.since;
         if (needs_repair && round->repairs)
-            reason = REPAIR;
+            reason = work.md5_pending ? HASH_AND_REPAIR : REPAIR;
+        else if (is_md5_due(round, &work))
+            reason = HASH;
         else if (record_has_due(&work, round->wall_ms))
             reason = CLEAR;
     }
@@ -186,8 +207,13 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
     struct janitor *janitor = arg;
     struct master *master = janitor->worker->master;
     struct worker *worker = &master->workers[janitor->next_worker++ % master->worker_count];
-    bool begun = repair_key_start(worker, janitor->worker->loop, key, reason == REPAIR,
-                                  reason == REPAIR ? key_repaired : key_cleared, janitor);
+    bool repair = reason == REPAIR || reason == HASH_AND_REPAIR;
+    /* The round does not wait for an MD5. The key's other work is left for a later round, so that
+     * new replicas can be verified with the MD5. If there can be no MD5 now, the work goes on. */
+    if (reason >= HASH && late_md5_schedule(master->late_md5, key, repair))
+        return false;
+    bool begun = repair_key_start(worker, janitor->worker->loop, key, repair,
+                                  repair ? key_repaired : key_cleared, janitor);
     janitor->round.cleared.failed += !begun;
     return begun;
 }
@@ -256,6 +282,7 @@ static void begin_round(void *arg)
     bool repairs = now >= janitor->repair_due_ms;
     bool by_urgency = repairs && round->to_repair;
     *round = (struct round){.began_ms = now, .wall_ms = loop_wall_ms(), .repairs = repairs};
+    round->quiet = now - janitor->requested_ms >= MD5_QUIET_MS;
     round->repairs_reported = atomic_exchange(&janitor->repairs_reported, false);
     round->first = round->pass = by_urgency ? 1 : master->config->replicas;
     janitor->pausing = janitor->round_requested = false;
@@ -392,6 +419,8 @@ static void watch_tick(void *arg)
     janitor->writable = writable;
     uint64_t requests = master_requests(master);
     master->client_rate = (requests - janitor->requests) * 1000 / WATCH_MS;
+    if (requests != janitor->requests)
+        janitor->requested_ms = now;
     janitor->requests = requests;
     bool busy = master->client_rate >= BUSY_RATE;
     janitor->walk.concurrency =

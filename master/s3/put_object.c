@@ -415,6 +415,8 @@ static void find_original(struct writing *writing, const char *source)
     const char *version = strstr(source, "?versionId=");
     size_t bucket_len = 0;
     writing->is_copy = true;
+    writing->original.needs_md5 = true; /* The ETag of a copy is its MD5. */
+    s3_may_take_long(s3);
     if (*source != '/' && strncasecmp(source, "%2F", 3) != 0)
         buf_addc(&path, '/');
     buf_add(&path, source, version ? (size_t)(version - source) : strlen(source));

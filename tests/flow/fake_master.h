@@ -6,6 +6,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/repair/late_md5.h"
 #include "tests/flow/fake_base.h"
 
 static struct config fake_config;
@@ -17,6 +18,24 @@ static struct key fake_key;
 bool index_epoch(struct index *index UNUSED, struct epoch *turn UNUSED)
 {
     return false;
+}
+
+/* No MD5 is pending in these tests. */
+bool late_md5_schedule(struct late_md5 *late UNUSED, const struct key *key UNUSED,
+                       bool urgent UNUSED)
+{
+    return false;
+}
+
+bool late_md5_demand(struct master *master UNUSED, const struct key *key UNUSED)
+{
+    return false;
+}
+
+void late_md5_wait_eager(struct worker *worker UNUSED, const struct key *key UNUSED,
+                         void (*done)(void *arg, enum status st), void *arg)
+{
+    done(arg, ST_OK);
 }
 
 /* Three copies, two of which suffice; three seconds of grace. */

@@ -127,6 +127,7 @@ static enum status parse_info(const struct json *json, struct info *info)
     if (md5 && md5_parse(md5, record->md5))
         record->md5[0] = 0;
     record->under_replicated = json_bool(json_member(json, "few"), false);
+    record->md5_pending = json_unsigned(json, "md5_pending");
     record->suspect = json_bool(json_member(json, "suspect"), false);
     info->under_replicated = json_int(json_member(json, "available"), -1) >= 0;
     info->available = json_unsigned(json, "available");
@@ -253,6 +254,20 @@ static enum status fetch_page(struct keylist *list)
     return ST_OK;
 }
 
+/* Replaces a record whose MD5 is pending by fetching it alone, which waits for the MD5. After a
+ * failure, the record stays as it was listed. */
+static void await_md5(struct client *client, struct info *info)
+{
+    struct info fresh = {0};
+    enum status st;
+    if (info_fetch_quietly(client, &info->key, &fresh, &st)) {
+        info_free(info);
+        *info = fresh;
+    } else {
+        info_free(&fresh);
+    }
+}
+
 /* A page can be empty without being the last, so this may have to fetch several. */
 enum status keylist_next(struct keylist *list, struct info *info)
 {
@@ -269,6 +284,9 @@ enum status keylist_next(struct keylist *list, struct info *info)
     enum status st = parse_info(record, info);
     if (st)
         client_explain(list->client, st, "parse a record in the list of keys", NULL);
+    else if (record_awaits_md5(&info->record) &&
+             !*list->query) /* A restored index cannot change. */
+        await_md5(list->client, info);
     return st;
 }
 

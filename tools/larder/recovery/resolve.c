@@ -286,6 +286,18 @@ static struct version choose_version(const struct resolver *resolver, const stru
     return newest;
 }
 
+/* Returns the time since which a replica of the version has been waiting for its MD5, or 0 if none
+ * is. A volume server records the size of a joined object at once, and its MD5 later. */
+static uint64_t md5_pending_since(const struct version *version)
+{
+    for (size_t i = 0; i < version->count; i++) {
+        const struct scan_file *file = &version->files[i];
+        if (file->has_expected && file->expected >= LATE_MD5_SIZE_MIN && !file->md5[0])
+            return file->created ? file->created : 1;
+    }
+    return 0;
+}
+
 /* Sets the record's state, generation, naming scheme and MD5 from the version, and returns the
  * replica that all others must match. The key is unlinked if even one replica is marked as
  * unlinked, because a volume that was down during the UNLINK lacks the mark. */
@@ -320,6 +332,8 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
         resolution->reread &= is_newer(&version->files[i], resolver->options.index_ms);
     const char *md5 = chosen->md5[0] || !known ? chosen->md5 : known->md5;
     memcpy(record->md5, md5, strlen(md5) + 1);
+    record->md5_pending =
+        known && known->md5_pending ? known->md5_pending : md5_pending_since(version);
     return chosen;
 }
 
@@ -499,7 +513,8 @@ static bool same_places(const struct record *a, const struct record *b)
 static bool has_work(const struct record *record)
 {
     return record->garbage.count || record->holder_count || record->maybe_count ||
-           record->has_tombstone || record->under_replicated || record->suspect;
+           record->has_tombstone || record->under_replicated || record->suspect ||
+           record->md5_pending;
 }
 
 /* Returns the most significant difference between the earlier record and the new one. The naming

@@ -1,0 +1,511 @@
+/*
+ * Computes pending MD5s (late_md5.h). There is one job per key, which takes these steps:
+ *
+ * 1. job_begin() reads the record. A follower only asks the leader, and ends there.
+ * 2. ask_next() goes through the replicas. The first intact one computes the MD5 from its verified
+ *    blocks, and the others are given that MD5 (larder-protocol(7), 'Features').
+ * 3. job_lock() locks the key, and commits the MD5 if the key still has the same object.
+ *
+ * The key is not locked before the last step, so clients can overwrite or delete it meanwhile. If a
+ * replica cannot be reached, the MD5 is committed but stays marked as pending, and the janitor
+ * repeats the job until every replica has it.
+ */
+#include "master/repair/late_md5.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "common/base/log.h"
+#include "common/format/features.h"
+#include "common/http/http_client.h"
+#include "master/config.h"
+#include "master/repair/census.h"
+#include "master/repair/janitor.h"
+#include "master/repair/locked_record.h"
+#include "master/volumes/reach.h"
+#include "master/volumes/volumes.h"
+
+enum {
+    JOBS_MAX = 64,
+    /* The janitor adds a job only while fewer than this many are running. */
+    BACKGROUND_MAX = 2,
+    URGENT_MAX = 8,
+    /* After a failure, requests and the janitor start no job for the key for this long. */
+    DEMAND_RETRY_MS = 500,
+    JANITOR_RETRY_MS = 5000,
+
+    WATCH_MS = 100,
+    START_MS = 10000, /* How long a job waits for a master that has just started. */
+    LOCK_TRIES = 1000,
+    LOCK_PAUSE_MS = 10,
+    SET_MS = 5000,
+    /* A volume gets COMPUTE_MS, plus a millisecond for every BYTES_PER_MS, to compute an MD5. */
+    COMPUTE_MS = 30000,
+    BYTES_PER_MS = 1024,
+    COMPUTE_MAX_MS = 24 * 3600 * 1000
+};
+
+/* A key that has a job, or whose last job failed. */
+struct slot {
+    struct key key;
+    bool running;
+    uint64_t failed_ms; /* When the job failed, from loop_now_ms(), or 0. */
+};
+
+struct late_md5 {
+    struct worker *worker;
+    bool (*find_leader)(struct master *master, struct buf *address);
+    _Atomic bool stopped;
+    _Atomic unsigned running;
+    pthread_mutex_t lock; /* Protects `slots`, and changes of `stopped`. */
+    struct slot slots[JOBS_MAX];
+};
+
+struct job {
+    struct late_md5 *late;
+    struct slot *slot;
+    struct locked_record entry;
+    struct record rec; /* The record as it was when the job began. */
+    struct loop_message message;
+    struct loop_timer *watch;
+    uint64_t started_ms;
+    unsigned compute_ms;
+    struct http_call *call;
+    size_t first, asked; /* The replica to begin with, and the number that are finished. */
+    bool sets;           /* The request in progress passes the MD5 on. */
+    char md5[MD5_HEX + 1];
+    char digest[MD5_HEX + 1]; /* The block digest of the replica that supplied `md5`, or "". */
+    /* These have a bit for each replica of `rec`. */
+    struct bad_replicas bad;
+    uint64_t unreached;
+    bool found_bad; /* The commit marks a replica as bad. */
+};
+
+static void ask_next(struct job *job);
+
+static struct master *master_of(const struct job *job)
+{
+    return job->late->worker->master;
+}
+
+static void job_end(struct job *job, bool failed)
+{
+    struct late_md5 *late = job->late;
+    locked_record_close(&job->entry);
+    (void)pthread_mutex_lock(&late->lock);
+    job->slot->running = false;
+    job->slot->failed_ms = failed ? loop_now_ms() : 0;
+    late->running--;
+    (void)pthread_mutex_unlock(&late->lock);
+    if (!late->stopped)
+        janitor_wake(late->worker->master->janitor);
+    loop_timer_free(job->watch);
+    record_free(&job->rec);
+    free(job);
+}
+
+/* A key that is deleted and stored again can have the same generation, but not the same time. */
+static bool is_same_object(const struct job *job, const struct record *rec)
+{
+    return rec->place_count && rec->generation == job->rec.generation &&
+           rec->md5_pending == job->rec.md5_pending;
+}
+
+/* --- Committing the result --- */
+
+static void job_committed(void *arg, enum status st)
+{
+    struct job *job = arg;
+    if (job->found_bad)
+        census_invalidate(master_of(job)->census);
+    job_end(job, st || job->entry.rec.md5_pending);
+}
+
+/* Applies what the volumes have said to the current record, whose replicas may have moved. Returns
+ * true if the record has changed. */
+static bool update_record(struct job *job)
+{
+    struct record *rec = &job->entry.rec;
+    const struct bad_replicas before = rec->bad;
+    bool unreached = false;
+    for (size_t i = 0; i < job->rec.place_count; i++) {
+        uint64_t bit = record_place_bit(rec, job->rec.places[i]);
+        rec->bad.missing |= job->bad.missing >> i & 1 ? bit & ~rec->bad.corrupt : 0;
+        rec->bad.corrupt |= job->bad.corrupt >> i & 1 ? bit & ~rec->bad.missing : 0;
+        unreached = unreached || (bit && job->unreached >> i & 1);
+    }
+    job->found_bad = !bad_replicas_equal(before, rec->bad);
+    if (job->found_bad) {
+        rec->suspect = true;
+        rec->since = rec->since ? rec->since : loop_wall_ms();
+    }
+    bool computed = job->md5[0] && !rec->md5[0];
+    if (computed)
+        memcpy(rec->md5, job->md5, sizeof rec->md5);
+    /* If every replica is there but none can compute an MD5, the object stays without one. */
+    if (!unreached && (rec->md5[0] || !(job->bad.missing | job->bad.corrupt)))
+        rec->md5_pending = 0;
+    return job->found_bad || computed || !rec->md5_pending;
+}
+
+/* The metadata entry names the MD5 of its object, so it is committed together with the record. */
+static void job_commit(struct job *job)
+{
+    struct locked_record *entry = &job->entry;
+    struct index *index = master_of(job)->index;
+    struct buf text = BUF_INIT;
+    struct meta meta;
+    bool computed = job->md5[0] && !entry->rec.md5[0];
+    enum status st = index_get_meta(index, &entry->key, &entry->rec, &text, &meta);
+    if ((st && st != ST_NOT_FOUND) || !update_record(job)) {
+        job_end(job, true);
+    } else {
+        index_change_begin(&entry->change, entry->worker->loop, job_committed, job);
+        index_change_record(&entry->change, &entry->key, &entry->rec);
+        if (computed && !st) {
+            index_change_meta(&entry->change, &entry->key, &entry->rec, &meta);
+            index_change_event(&entry->change, CHANGES_MD5, &entry->key, meta.size, job->md5);
+        }
+        index_commit(index, &entry->change);
+    }
+    buf_free(&text);
+}
+
+static void job_lock(void *arg)
+{
+    struct job *job = arg;
+    enum status st = locked_record_open(&job->entry);
+    job->message.fn = job_lock;
+    if (!job->entry.locked) {
+        if (job->late->stopped ||
+            !locked_record_retry(&job->entry, &job->message, LOCK_TRIES, LOCK_PAUSE_MS))
+            job_end(job, true);
+    } else if (st || !is_same_object(job, &job->entry.rec)) {
+        job_end(job, st != ST_OK);
+    } else {
+        job_commit(job);
+    }
+}
+
+/* --- Asking the volumes --- */
+
+static size_t current_replica(const struct job *job)
+{
+    return (job->first + job->asked) % job->rec.place_count;
+}
+
+static bool ask(struct job *job, bool sets);
+
+static void responded(void *arg, struct http_call *call, enum status st)
+{
+    struct job *job = arg;
+    size_t i = current_replica(job);
+    int http = st ? 0 : http_call_status(call);
+    const char *reported = http == 200 ? http_call_header(call, "Content-MD5") : NULL;
+    char md5[MD5_HEX + 1];
+    bool has_md5 = reported && !md5_parse(reported, md5);
+    job->call = NULL;
+    /* A volume that does not know this master accepts no MD5 from it, and computes its own. */
+    if (http == 403 && job->sets && ask(job, false))
+        return;
+    if (has_md5 && !job->md5[0])
+        memcpy(job->md5, md5, sizeof md5);
+    bool good = has_md5 && !strcmp(md5, job->md5);
+    const char *digest = good ? http_call_header(call, HEADER_DIGEST) : NULL;
+    if (digest && strlen(digest) == MD5_HEX)
+        memcpy(job->digest, digest, sizeof job->digest);
+    if (http == 404)
+        job->bad.missing |= UINT64_C(1) << i;
+    else if (http == 422 || (has_md5 && !good))
+        job->bad.corrupt |= UINT64_C(1) << i;
+    else if (!good && http != 409) /* With a 409, the file has lost its attributes. */
+        job->unreached |= UINT64_C(1) << i;
+    if (!good)
+        log_event(LOG_WARN, "md5", "place=%s http=%d error=\"%s\"", job->rec.places[i], http,
+                  st ? status_text(st) : "the replica did not confirm the object's MD5");
+    job->asked++;
+    ask_next(job);
+}
+
+/* Sends the current replica the MD5, or asks it to compute that. Returns false on failure. */
+static bool ask(struct job *job, bool sets)
+{
+    char md5[64], digest[64];
+    (void)snprintf(md5, sizeof md5, HEADER_MD5 ": %s", sets ? job->md5 : "compute");
+    (void)snprintf(digest, sizeof digest, HEADER_DIGEST ": %s", job->digest);
+    const char *const headers[] = {md5, sets ? digest : NULL, NULL};
+    const struct http_call_spec spec = {.method = "POST",
+                                        .headers = headers,
+                                        .done = responded,
+                                        .arg = job,
+                                        .timeout_ms = sets ? SET_MS : job->compute_ms};
+    struct buf path = BUF_INIT;
+    job->sets = sets;
+    if (!name_path(&path, &job->entry.key, job->rec.generation, job->rec.naming))
+        job->call = reach_call(job->entry.worker, job->rec.places[current_replica(job)],
+                               buf_text(&path), &spec);
+    buf_free(&path);
+    return job->call != NULL;
+}
+
+/* A replica on a volume without the feature is skipped, because it cannot be pending there. */
+static void ask_next(struct job *job)
+{
+    struct volumes *volumes = master_of(job)->volumes;
+    for (; job->asked < job->rec.place_count; job->asked++) {
+        const char *place = job->rec.places[current_replica(job)];
+        bool readable = volume_readable(volumes_state(volumes, place));
+        if (readable && !volumes_support(volumes, place, FEATURE_LATE_MD5))
+            continue;
+        if (readable && ask(job, job->digest[0]))
+            return;
+        job->unreached |= UINT64_C(1) << current_replica(job);
+    }
+    loop_timer_clear(job->watch);
+    job_lock(job);
+}
+
+/* --- Asking the leader --- */
+
+static void leader_responded(void *arg, struct http_call *call, enum status st)
+{
+    size_t len;
+    job_end(arg, st || http_call_status(call) != 200 ||
+                     strstr(http_call_body(call, &len), "\"md5\":\"\""));
+}
+
+/* A request for the record makes the leader compute the MD5, which then arrives through the log. */
+static void ask_leader(struct job *job, const struct buf *leader)
+{
+    const struct http_call_spec spec = {
+        .method = "GET", .done = leader_responded, .arg = job, .timeout_ms = LATE_MD5_WAIT_MS};
+    struct buf path = BUF_INIT;
+    key_encode(&path, job->entry.key.bytes, job->entry.key.len);
+    buf_adds(&path, "?record");
+    if (buf_ok(&path) && buf_ok(leader))
+        job->call = reach_address(job->entry.worker, buf_text(leader), buf_text(&path),
+                                  REACH_ANONYMOUS, &spec);
+    buf_free(&path);
+    if (!job->call)
+        job_end(job, true);
+}
+
+/* --- Starting and watching a job --- */
+
+static unsigned compute_timeout(struct job *job)
+{
+    struct buf text = BUF_INIT;
+    struct meta meta;
+    bool sized = !index_get_meta(master_of(job)->index, &job->entry.key, &job->rec, &text, &meta);
+    buf_free(&text);
+    return sized ? (unsigned)MIN(COMPUTE_MS + meta.size / BYTES_PER_MS, (uint64_t)COMPUTE_MAX_MS)
+                 : COMPUTE_MAX_MS;
+}
+
+/* Starts the first request, unless the master must first check its volumes or find a leader. */
+static void start_asking(struct job *job)
+{
+    struct master *master = master_of(job);
+    struct buf leader = BUF_INIT;
+    bool may_write = master_may_write(master);
+    bool may_wait = loop_now_ms() - job->started_ms < START_MS;
+    if (!may_write && job->late->find_leader(master, &leader)) {
+        ask_leader(job, &leader);
+    } else if (may_write &&
+               !(may_wait && volumes_settling(master->volumes, master->config->replicas))) {
+        job->compute_ms = compute_timeout(job);
+        job->first = worker_random(job->entry.worker, job->rec.place_count);
+        memcpy(job->md5, job->rec.md5, sizeof job->md5);
+        ask_next(job);
+    } else if (!may_wait) {
+        job_end(job, true);
+    }
+    buf_free(&leader);
+}
+
+/* Runs until the job locks its key. Ends a job that is no longer needed, and gives up on a volume
+ * that has gone down. */
+static void job_watch(void *arg)
+{
+    struct job *job = arg;
+    struct master *master = master_of(job);
+    struct record rec;
+    enum status st = index_get_all(master->index, &job->entry.key, &rec);
+    bool obsolete = st || job->late->stopped || !is_same_object(job, &rec);
+    record_free(&rec);
+    loop_timer_set(job->watch, WATCH_MS);
+    if (obsolete) {
+        if (job->call)
+            http_call_cancel(job->call);
+        job_end(job, st != ST_OK);
+    } else if (!job->call) {
+        start_asking(job);
+    } else if (job->compute_ms &&
+               volumes_unresponsive(master->volumes, job->rec.places[current_replica(job)])) {
+        http_call_cancel(job->call);
+        responded(job, NULL, ST_UNAVAILABLE);
+    }
+}
+
+static void job_begin(void *arg)
+{
+    struct job *job = arg;
+    job->started_ms = loop_now_ms();
+    job->watch = loop_timer_new(job->entry.worker->loop, job_watch, job);
+    if (!job->watch || index_get_all(master_of(job)->index, &job->entry.key, &job->rec))
+        job_end(job, true);
+    else if (!job->rec.md5_pending)
+        job_end(job, false);
+    else if (!job->rec.place_count) /* Another program has deleted the object. */
+        job_end(job, true);
+    else
+        job_watch(job);
+}
+
+/* --- The table of jobs --- */
+
+static bool has_failed(const struct slot *slot, uint64_t within_ms)
+{
+    return slot->failed_ms && loop_now_ms() - slot->failed_ms < within_ms;
+}
+
+/* Returns the key's slot, or else one that can be reused, or else NULL. */
+static struct slot *find_slot(struct late_md5 *late, const struct key *key, uint64_t retry_ms)
+{
+    struct slot *unused = NULL;
+    for (struct slot *slot = late->slots; slot < late->slots + JOBS_MAX; slot++) {
+        if (!strcmp(slot->key.bytes, key->bytes))
+            return slot;
+        if (!slot->running && !has_failed(slot, retry_ms) &&
+            (!unused || slot->failed_ms < unused->failed_ms))
+            unused = slot;
+    }
+    return unused;
+}
+
+static bool add_job(struct late_md5 *late, struct slot *slot, const struct key *key)
+{
+    struct job *job = malloc(sizeof *job);
+    if (!job)
+        return false;
+    *job = (struct job){.late = late,
+                        .slot = slot,
+                        .entry = {.worker = late->worker, .key = *key},
+                        .message = {.fn = job_begin, .arg = job}};
+    *slot = (struct slot){.key = *key, .running = true};
+    late->running++;
+    loop_post(late->worker->loop, &job->message);
+    return true;
+}
+
+/* Starts a job if fewer than `limit` are running. Returns true if the key has a job now, or can get
+ * one when another has ended. */
+static bool request_job(struct late_md5 *late, const struct key *key, unsigned limit,
+                        uint64_t retry_ms)
+{
+    (void)pthread_mutex_lock(&late->lock);
+    struct slot *slot = find_slot(late, key, retry_ms);
+    bool coming;
+    if (late->stopped || (slot && has_failed(slot, retry_ms)))
+        coming = false;
+    else if (!slot)
+        coming = late->running > 0;
+    else
+        coming = slot->running || late->running >= limit || add_job(late, slot, key);
+    (void)pthread_mutex_unlock(&late->lock);
+    return coming;
+}
+
+bool late_md5_schedule(struct late_md5 *late, const struct key *key, bool urgent)
+{
+    return request_job(late, key, urgent ? URGENT_MAX : BACKGROUND_MAX, JANITOR_RETRY_MS);
+}
+
+bool late_md5_demand(struct master *master, const struct key *key)
+{
+    struct record rec;
+    if (!index_may_be_suspect(master->index, key) || index_restored(master->index))
+        return false;
+    bool pending = !index_get_all(master->index, key, &rec) && record_awaits_md5(&rec);
+    record_free(&rec);
+    return pending && request_job(master->late_md5, key, JOBS_MAX, DEMAND_RETRY_MS);
+}
+
+/* --- Waiting --- */
+
+struct wait {
+    struct master *master;
+    struct key key;
+    struct loop_timer *timer;
+    uint64_t started_ms;
+    void (*done)(void *arg, enum status st);
+    void *arg;
+};
+
+static void poll_md5(void *arg)
+{
+    struct wait *wait = arg;
+    bool pending = late_md5_demand(wait->master, &wait->key);
+    if (pending && loop_now_ms() - wait->started_ms < LATE_MD5_WAIT_MS) {
+        loop_timer_set(wait->timer, LATE_MD5_POLL_MS);
+        return;
+    }
+    wait->done(wait->arg, pending ? ST_BUSY : ST_OK);
+    loop_timer_free(wait->timer);
+    free(wait);
+}
+
+void late_md5_wait_eager(struct worker *worker, const struct key *key,
+                         void (*done)(void *arg, enum status st), void *arg)
+{
+    if (!late_md5_demand(worker->master, key)) {
+        done(arg, ST_OK);
+        return;
+    }
+    struct wait *wait = malloc(sizeof *wait);
+    struct loop_timer *timer = wait ? loop_timer_new(worker->loop, poll_md5, wait) : NULL;
+    if (!timer) {
+        free(wait);
+        done(arg, ST_NO_MEMORY);
+        return;
+    }
+    *wait = (struct wait){worker->master, *key, timer, loop_now_ms(), done, arg};
+    loop_timer_set(timer, LATE_MD5_POLL_MS);
+}
+
+/* --- Starting and stopping --- */
+
+struct late_md5 *late_md5_new(struct worker *worker,
+                              bool (*find_leader)(struct master *master, struct buf *address))
+{
+    struct late_md5 *late = calloc(1, sizeof *late);
+    if (!late || pthread_mutex_init(&late->lock, NULL)) {
+        free(late);
+        return NULL;
+    }
+    late->worker = worker;
+    late->find_leader = find_leader;
+    return late;
+}
+
+void late_md5_stop(void *job)
+{
+    struct late_md5 *late = job;
+    (void)pthread_mutex_lock(&late->lock);
+    late->stopped = true;
+    (void)pthread_mutex_unlock(&late->lock);
+}
+
+bool late_md5_idle(const void *job)
+{
+    return !((const struct late_md5 *)job)->running;
+}
+
+void late_md5_free(void *job)
+{
+    struct late_md5 *late = job;
+    (void)pthread_mutex_destroy(&late->lock);
+    free(late);
+}
