@@ -52,7 +52,7 @@ static void finished(void *arg, enum status st)
 void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
 {
     static const struct relay_endpoint endpoint = {
-        .add_headers = add_headers, .done = finished, .asks_for_password = true};
+        .add_headers = add_headers, .done = finished, .asks_for_password = true, .needs_md5 = true};
     struct relayed_get *get = malloc(sizeof *get);
     if (!get) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
