@@ -10,7 +10,8 @@
  *    stored with it.
  * 5. locate() runs on the thread pool. It finds the replica locations that have every part, and
  *    computes the object's checksum.
- * 6. located() starts a PUT in which the volume servers at those locations join the parts.
+ * 6. located() starts a PUT in which the volume servers at those locations join the parts. The
+ *    MD5 of a large object is computed later (repair/late_md5.h), because S3 does not show it.
  * 7. joined() checks the result. If too few volume servers could join the parts, it repeats the PUT
  *    with the data streamed through the master. That happens with WebDAV volumes, or if parts have
  *    moved.
@@ -278,6 +279,7 @@ static void joined(void *arg, enum status st, const char *why, const char *md5)
         log_event(LOG_INFO, "s3", "request=%s event=parts-through-master",
                   http_request_id(complete->s3->req));
         complete->put.parts = NULL;
+        complete->put.late_md5 = false;
         s3_edit(complete->s3, &complete->s3->key, &complete->put, stored, complete);
     }
 }
@@ -378,6 +380,7 @@ static void located(void *arg)
     put->headers = complete->headers.data;
     put->parts = complete->list.data;
     put->parts_at = &complete->locations;
+    put->late_md5 = true;
     put->source = reader_new(&spec);
     s3_may_take_long(s3);
     if (complete->st || st || !put->source || !buf_ok(&complete->headers))
