@@ -250,13 +250,15 @@ static bool ask(struct job *job, bool sets)
     return job->call != NULL;
 }
 
-/* A replica on a volume without the feature is skipped, because it cannot be pending there. */
+/* A replica on a volume without the feature is skipped, because it cannot be pending there. The
+ * features of a volume that has not been checked yet are not known, so it is asked later. */
 static void ask_next(struct job *job)
 {
     struct volumes *volumes = master_of(job)->volumes;
     for (; job->asked < job->rec.place_count; job->asked++) {
         const char *place = job->rec.places[current_replica(job)];
-        bool readable = volume_readable(volumes_state(volumes, place));
+        enum volume_state state = volumes_state(volumes, place);
+        bool readable = state != VOLUME_UNKNOWN && volume_readable(state);
         if (readable && !volumes_support(volumes, place, FEATURE_LATE_MD5))
             continue;
         if (readable && ask(job, job->digest[0]))
