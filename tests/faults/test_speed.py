@@ -101,7 +101,8 @@ class SpeedTest(FaultTest):
             # is this that is measured.
             took = time.monotonic() - began
             self.assertLess(took, 300, "%d keys are left" % left)
-            time.sleep(min(max(took * left / (first - left + 1) / 2, 0.05), 0.5))
+            # The estimate is far too long until keys have moved, so no pause exceeds the time so far.
+            time.sleep(max(min(took * left / (first - left + 1) / 2, took, 0.5), 0.02))
             left = self.keys_of(store, volume)
         return time.monotonic() - began
 
