@@ -23,6 +23,7 @@
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/format/record.h"
+#include "common/http/http_batch_format.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
@@ -37,6 +38,7 @@ enum {
     CONCURRENCY = 32,      /* Keys in progress at a time, per event loop. */
     CONCURRENCY_MAX = 128, /* The limit on keys in progress for all loops together. */
     CONCURRENCY_BUSY = 4,  /* The limit while clients are busy, since they need the same disks. */
+    SMALL_PER_SLOT = 8,    /* This many repairs of small objects count as one key in progress. */
     BUSY_RATE = 40,        /* Clients count as busy at this many requests per second. */
 
     PAUSE_MS = 500,        /* The normal pause between rounds. */
@@ -100,6 +102,8 @@ struct janitor {
     uint64_t repair_pause_ms; /* The delay before failed repairs are retried. */
     uint64_t repair_due_ms;
     size_t next_worker;
+    bool busy;            /* Clients sent BUSY_RATE or more requests at the last watch_tick(). */
+    size_t small_repairs; /* The repairs of small objects that are in progress. */
     struct index_change probe; /* An empty change that tests whether the index is writable again. */
     bool probing;
     struct sweep *sweep;
@@ -174,6 +178,28 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
 
 /* --- working on keys, on the event loop --- */
 
+/* The requests for small objects are batched, and get cheaper the more of them are in progress.
+ * Large objects must not be started at that rate, because each needs buffers and a thread. */
+static void set_concurrency(struct janitor *janitor)
+{
+    size_t slots = MIN(CONCURRENCY * janitor->worker->master->worker_count, CONCURRENCY_MAX);
+    size_t discount = janitor->small_repairs * (SMALL_PER_SLOT - 1) / SMALL_PER_SLOT;
+    janitor->walk.concurrency = janitor->busy ? CONCURRENCY_BUSY : slots + discount;
+}
+
+static bool is_small(struct index *index, const struct key *key)
+{
+    struct record rec = {0};
+    struct buf text = BUF_INIT;
+    struct meta meta;
+    bool small = !index_get_all(index, key, &rec) &&
+                 !index_get_meta(index, key, &rec, &text, &meta) &&
+                 meta.size <= HTTP_BATCH_OBJECT_MAX;
+    buf_free(&text);
+    record_free(&rec);
+    return small;
+}
+
 static void count_outcome(struct janitor *janitor, struct outcomes *outcomes,
                           enum repair_key_result end)
 {
@@ -201,6 +227,14 @@ static void key_repaired(void *arg, enum repair_key_result end)
     count_outcome(janitor, &janitor->round.repaired, end);
 }
 
+static void small_key_repaired(void *arg, enum repair_key_result end)
+{
+    struct janitor *janitor = arg;
+    janitor->small_repairs--;
+    set_concurrency(janitor);
+    key_repaired(janitor, end);
+}
+
 /* Starts the work for a key. Keys are assigned to the event loops in rotation. */
 static bool begin_key(void *arg, const struct key *key, unsigned reason)
 {
@@ -212,8 +246,16 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
      * new replicas can be verified with the MD5. If there can be no MD5 now, the work goes on. */
     if (reason >= HASH && late_md5_schedule(master->late_md5, key, repair))
         return false;
+    bool small = repair && !janitor->busy && is_small(master->index, key);
     bool begun = repair_key_start(worker, janitor->worker->loop, key, repair,
-                                  repair ? key_repaired : key_cleared, janitor);
+                                  small    ? small_key_repaired
+                                  : repair ? key_repaired
+                                           : key_cleared,
+                                  janitor);
+    if (begun && small) {
+        janitor->small_repairs++;
+        set_concurrency(janitor);
+    }
     janitor->round.cleared.failed += !begun;
     return begun;
 }
@@ -422,9 +464,8 @@ static void watch_tick(void *arg)
     if (requests != janitor->requests)
         janitor->requested_ms = now;
     janitor->requests = requests;
-    bool busy = master->client_rate >= BUSY_RATE;
-    janitor->walk.concurrency =
-        busy ? CONCURRENCY_BUSY : MIN(CONCURRENCY * master->worker_count, CONCURRENCY_MAX);
+    janitor->busy = master->client_rate >= BUSY_RATE;
+    set_concurrency(janitor);
     key_walk_advance(&janitor->walk);
     loop_timer_set(janitor->watch, WATCH_MS);
 }

@@ -151,10 +151,20 @@ enum status index_health(struct index *index UNUSED)
     return fake_health;
 }
 
+static uint64_t object_size; /* The size of every object, or 0 if the records are corrupt. */
+
 enum status index_get_all(struct index *index UNUSED, const struct key *key UNUSED,
                           struct record *rec UNUSED)
 {
-    return ST_CORRUPT;
+    return object_size ? ST_OK : ST_CORRUPT;
+}
+
+enum status index_get_meta(struct index *index UNUSED, const struct key *key UNUSED,
+                           const struct record *rec UNUSED, struct buf *text UNUSED,
+                           struct meta *meta)
+{
+    meta->size = object_size;
+    return ST_OK;
 }
 
 void index_change_begin(struct index_change *change, struct loop *loop UNUSED,
@@ -200,6 +210,7 @@ static void setup(void)
     memset(&fake_sweep, 0, sizeof fake_sweep);
     memset(&fake_audit, 0, sizeof fake_audit);
     fake_health = ST_OK;
+    object_size = 0;
     fake_probe = NULL;
     fake_worker.requests = 0;
     fake_master.worker_count = 1;
@@ -226,6 +237,19 @@ static void teardown(void)
         time_passes(1);                                                                            \
         ck_assert_ptr_nonnull(fake_pool.job);                                                      \
     } while (0)
+
+START_TEST(only_small_objects_are_repaired_in_greater_numbers)
+{
+    bool small = _i;
+    object_size = small ? 16384 : 16385;
+    keys_are(PAGE, SUSPECT);
+    time_passes(500);
+    pool_runs();
+    ck_assert_uint_eq(repairs.under_way, small ? 8 * (AT_ONCE - 1) + 1 : AT_ONCE);
+    round_ends(REPAIR_KEY_DONE);
+    ck_assert_uint_eq(repairs.started, PAGE);
+}
+END_TEST
 
 static void check_counters(uint64_t waiting, uint64_t settled)
 {
@@ -475,6 +499,7 @@ int main(void)
                                    {pauses_grow_while_nothing_can_be_settled, 1},
                                    {repairs_have_a_pause_of_their_own, 1},
                                    {the_most_urgent_come_first, 1},
+                                   {only_small_objects_are_repaired_in_greater_numbers, 2},
                                    {a_wake_up_ends_the_pause, 3},
                                    {so_does_a_volume, 2},
                                    {garbage_that_is_not_due_stays, 1},
