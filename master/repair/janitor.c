@@ -97,13 +97,13 @@ struct janitor {
     bool pausing;         /* No round is in progress. */
     bool round_requested; /* Another round was requested after this one began. */
     bool stopped;
+    bool busy;           /* Clients sent BUSY_RATE or more requests at the last watch_tick(). */
     uint64_t pause_ms;   /* The pause between rounds, which grows while they make no progress. */
     uint64_t soonest_ms; /* The earliest time for a requested round, from loop_now_ms(). */
     uint64_t repair_pause_ms; /* The delay before failed repairs are retried. */
     uint64_t repair_due_ms;
     size_t next_worker;
-    bool busy;            /* Clients sent BUSY_RATE or more requests at the last watch_tick(). */
-    size_t small_repairs; /* The repairs of small objects that are in progress. */
+    size_t small_repairs;      /* The repairs of small objects that are in progress. */
     struct index_change probe; /* An empty change that tests whether the index is writable again. */
     bool probing;
     struct sweep *sweep;
