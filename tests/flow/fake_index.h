@@ -149,7 +149,8 @@ void index_change_meta(struct index_change *change UNUSED, const struct key *key
 void index_change_event(struct index_change *change UNUSED, enum changes_event event,
                         const struct key *key UNUSED, uint64_t size, const char *md5)
 {
-    static const char *const words[] = {"put", "overwrite", "delete", "unlink", "mark", "reset"};
+    static const char *const words[] = {"put",  "overwrite", "delete", "unlink",
+                                        "mark", "hashed",    "reset"};
     (void)md5;
     snprintf(fake_index.event, sizeof fake_index.event, "%s:%llu", words[event],
              (unsigned long long)size);
