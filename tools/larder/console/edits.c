@@ -226,10 +226,10 @@ static void confirm_folder(struct visit *visit, struct deletion *deletion)
         deletion->objects += json_count(objects);
         for (size_t i = 0; i < json_count(objects); i++)
             deletion->bytes += json_unsigned(json_item(objects, i), "size");
-        deletion->more = *survey_text(list, "next");
+        deletion->more = *string_member(list, "next");
         if (!deletion->more || pages == COUNT_PAGES)
             break;
-        struct json *next = list_folder(visit, survey_text(list, "next"));
+        struct json *next = list_folder(visit, string_member(list, "next"));
         if (list != first)
             json_free(list);
         list = next;
@@ -264,13 +264,13 @@ static bool delete_round(struct visit *visit, struct deletion *deletion)
     const char *failed = list ? NULL : visit->path.data;
     size_t i = 0;
     for (; !failed && i < json_count(objects) && (!i || loop_now_ms() < until); i++) {
-        const char *path = survey_text(json_item(objects, i), "key");
+        const char *path = string_member(json_item(objects, i), "key");
         if (store_request(&visit->session, "DELETE", path, NULL))
             deletion->objects++;
         else if (visit->session.status != 404)
             failed = path;
     }
-    deletion->more = i < json_count(objects) || *survey_text(list, "next");
+    deletion->more = i < json_count(objects) || *string_member(list, "next");
     if (failed) {
         struct buf doing = BUF_INIT;
         buf_addf(&doing, "delete %s (objects deleted before this failure: %" PRIu64 ")", failed,

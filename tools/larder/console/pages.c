@@ -104,7 +104,7 @@ static void add_survival(struct buf *out, const struct json *survives)
     const struct json *notes = json_member(survives, "notes");
     if (!survives)
         return;
-    html(out, "<p id=survives><b>Survives: $t.</b><br>", survey_text(survives, "text"));
+    html(out, "<p id=survives><b>Survives: $t.</b><br>", string_member(survives, "text"));
     for (size_t i = 0; json_text(json_item(notes, i)); i++)
         html(out, "$t ", json_text(json_item(notes, i)));
     html(out, "</p>");
@@ -119,7 +119,7 @@ static void add_health(struct page *page, const struct json *status)
     const struct json *problems = json_member(status, "problems");
     const struct json *census = json_member(status, "census");
     const struct json *survives = json_member(status, "survives");
-    const char *refuses = survey_text(json_item(problems, 0), "refuses");
+    const char *refuses = string_member(json_item(problems, 0), "refuses");
     uint64_t replicas = json_unsigned(status, "replicas");
     char title[80];
     if (strcmp(refuses, "nothing") == 0) {
@@ -156,9 +156,9 @@ static void add_health(struct page *page, const struct json *status)
              replicas);
     }
     for (size_t i = 0; i < json_count(problems); i++) {
-        const char *advice = survey_text(json_item(problems, i), "advice");
+        const char *advice = string_member(json_item(problems, i), "advice");
         html(out, *advice ? "<p><b>$s.</b><br>$s.</p>" : "<p><b>$s.</b></p>",
-             survey_text(json_item(problems, i), "problem"), advice);
+             string_member(json_item(problems, i), "problem"), advice);
     }
     add_survival(out, survives);
     html(out, "</section>\n");
@@ -295,7 +295,7 @@ static void add_drain(struct page *page, const char *name, struct drain_count co
 /* Appends the name, zone, state and free space of a volume or disk. */
 static void add_state(struct buf *out, const char *name, const struct json *object)
 {
-    const char *zone = survey_text(object, "zone");
+    const char *zone = string_member(object, "zone");
     const char *tone = "bad";
     if (survey_is(object, "up"))
         tone = "good";
@@ -304,7 +304,7 @@ static void add_state(struct buf *out, const char *name, const struct json *obje
     else if (survey_is(object, "full") || survey_is(object, "read-only"))
         tone = "care";
     html(out, *zone ? "<b>$t <small class=zone>zone $t</small></b>" : "<b>$t</b>", name, zone);
-    html(out, " <span class='state $t'>$t</span> ", tone, survey_text(object, "state"));
+    html(out, " <span class='state $t'>$t</span> ", tone, string_member(object, "state"));
     add_space(out, object);
 }
 
@@ -317,7 +317,7 @@ static void add_disk(void *arg, const char *name, const struct json *disk)
 static void add_volume(struct page *page, const struct json *volume)
 {
     struct buf *out = &page->out;
-    const char *name = survey_text(volume, "name"), *why = survey_text(volume, "why");
+    const char *name = string_member(volume, "name"), *why = string_member(volume, "why");
     html(out, "<details id='volume:$u'><summary>", name);
     add_state(out, name, volume);
     html(out, "</summary><ul aria-label=Disks>");
@@ -327,7 +327,7 @@ static void add_volume(struct page *page, const struct json *volume)
     html(out,
          "</ul><div class=work><p>A $t volume at $t; $n error$p. $s"
          "<small>A drain moves all its replicas to other volumes.</small></p>",
-         survey_text(volume, "kind"), survey_text(volume, "address"),
+         string_member(volume, "kind"), string_member(volume, "address"),
          json_unsigned(volume, "errors"), why);
     if (!survey_is(volume, "draining"))
         add_button(page, "drain", name, "Drain");
@@ -348,7 +348,7 @@ static void add_shards(struct buf *out, const struct json *shards, const struct 
         if (json_member(shard, "keys"))
             html(out, "<small>$n key$p</small>", json_unsigned(shard, "keys"));
         html(out, "</p><span class='state $t'>$t</span></div>\n", tone,
-             survey_text(shard, "state"));
+             string_member(shard, "state"));
     }
     if (move) {
         struct buf text = BUF_INIT;
@@ -369,7 +369,7 @@ void page_overview(struct page *page, const struct survey *survey)
     for (const struct survey_volume *entry = survey->volumes;
          entry < survey->volumes + survey->count; entry++)
         if (survey_is(entry->volume, "draining"))
-            add_drain(page, survey_text(entry->volume, "name"), entry->drain);
+            add_drain(page, string_member(entry->volume, "name"), entry->drain);
     add_repair(page, survey->status);
     add_scrub(page, survey);
     const struct json *shards = json_member(survey->status, "shards");
@@ -381,5 +381,5 @@ void page_overview(struct page *page, const struct survey *survey)
     if (!survey->count)
         html(out, "<p class=empty>The store has no volumes yet.</p>");
     html(out, "</div></section><footer>larder $t at $t</footer></main>\n",
-         survey_text(survey->status, "version"), page->master);
+         string_member(survey->status, "version"), page->master);
 }

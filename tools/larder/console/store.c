@@ -177,7 +177,7 @@ bool store_permissions(struct session *session, const char *prefix, struct permi
     struct json *account = buf_ok(&path) ? store_json(session, path.data) : NULL;
     buf_free(&path);
     *may = (struct permissions){.known = account != NULL,
-                                .authenticated = *survey_text(account, "name"),
+                                .authenticated = *string_member(account, "name"),
                                 .admin = json_bool(json_member(account, "admin"), true),
                                 .list = json_bool(json_member(account, "list"), true),
                                 .download = json_bool(json_member(account, "download"), true),
@@ -192,22 +192,16 @@ void permissions_free(struct permissions *may)
     json_free(may->account);
 }
 
-const char *survey_text(const struct json *object, const char *name)
-{
-    const char *text = json_text(json_member(object, name));
-    return text ? text : "";
-}
-
 bool survey_is(const struct json *volume, const char *state)
 {
-    return strcmp(survey_text(volume, "state"), state) == 0;
+    return strcmp(string_member(volume, "state"), state) == 0;
 }
 
 /* --- Scrubs, which only the volume servers track --- */
 
 static bool can_scrub(const struct json *volume)
 {
-    return strcmp(survey_text(volume, "kind"), "larder") == 0 && !survey_is(volume, "down") &&
+    return strcmp(string_member(volume, "kind"), "larder") == 0 && !survey_is(volume, "down") &&
            !survey_is(volume, "lost") && !survey_is(volume, "foreign");
 }
 
@@ -222,7 +216,7 @@ static struct json *request_scrub(const struct session *session, struct http_fet
     char url[VOLUME_NAME_MAX + 32];
     size_t len;
     (void)snprintf(url, sizeof url, "%s%s/admin/scrub", url_scheme(),
-                   survey_text(volume, "address"));
+                   string_member(volume, "address"));
     const struct http_call_spec spec = {
         .method = method, .url = url, .name_timeout_ms = ms, .timeout_ms = ms};
     http_signing_override(NULL, NULL);
@@ -248,7 +242,7 @@ bool store_scrub(struct session *session)
         const char *why = http_fetch_why(fetcher);
         if (!scrub)
             buf_addf(&session->why, "%s on %s: %s", session->why.len ? ";" : "",
-                     survey_text(volume, "name"),
+                     string_member(volume, "name"),
                      *why ? why : status_reason(http_fetch_status(fetcher)));
         json_free(scrub);
     }
@@ -287,7 +281,7 @@ static struct drain_count poll_drain(const struct session *session, const struct
 {
     struct store *store = session->store;
     struct drain_count count = {.left = -1};
-    const char *name = survey_text(volume, "name");
+    const char *name = string_member(volume, "name");
     bool draining = survey_is(volume, "draining");
     (void)pthread_mutex_lock(&store->lock);
     struct drain *drain = store->drains;

@@ -91,8 +91,6 @@ struct survey {
 bool store_survey(struct session *session, struct survey *survey) MUST_CHECK;
 void survey_free(struct survey *survey);
 
-/* Returns a string member of `object`, or "" if there is none. */
-const char *survey_text(const struct json *object, const char *name);
 bool survey_is(const struct json *volume, const char *state);
 
 #endif
