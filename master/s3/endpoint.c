@@ -160,6 +160,18 @@ static void warn_of_encryption(const struct s3 *s3)
                   http_request_id(s3->req));
 }
 
+/* Parses the bucket and the key, and chooses the operation. Returns false if the request was
+ * refused. */
+static bool choose_operation(struct s3 *s3)
+{
+    enum s3_error error = read_target(s3);
+    if (error) {
+        s3_refuse(s3, error, NULL);
+        return false;
+    }
+    return s3_dispatch(s3);
+}
+
 static void endpoint_open(struct s3 *s3)
 {
     char version[8];
@@ -174,12 +186,7 @@ static void endpoint_open(struct s3 *s3)
     }
     if (!authenticate(s3) || !merge_query_headers(s3))
         return;
-    enum s3_error error = read_target(s3);
-    if (error) {
-        s3_refuse(s3, error, NULL);
-        return;
-    }
-    if (!s3_dispatch(s3))
+    if (!choose_operation(s3))
         return;
     long version_len =
         key_query(s3->head->query, s3->head->query_len, "versionId", version, sizeof version);
@@ -256,12 +263,7 @@ void s3_handle_buckets(struct worker *worker, struct http_request *req)
     struct s3 *s3 = s3_new(worker, req);
     if (!s3 || (!secret_has_signed(s3->sent) && !authenticate(s3)) || !remove_buckets_prefix(s3))
         return;
-    enum s3_error error = read_target(s3);
-    if (error) {
-        s3_refuse(s3, error, NULL);
-        return;
-    }
-    if (!s3_dispatch(s3))
+    if (!choose_operation(s3))
         return;
     void (*start)(struct s3 *) = s3->operation->start;
     if (start != s3_list_buckets && start != s3_create_bucket && start != s3_delete_bucket)
