@@ -72,7 +72,7 @@ static bool read_path(const char *path, struct buf *content)
 /* --- Copies on the other disks --- */
 
 /* Restores a missing file from its newest copy, if there is one. An unreadable copy is an error,
- * because the file would otherwise be created anew, and would then replace all its copies. */
+ * because the file would otherwise be created again, and would then replace all its copies. */
 static bool restore(const struct machine *machine, enum file file)
 {
     const struct disk *source = NULL;
