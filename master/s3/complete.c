@@ -76,6 +76,7 @@ struct complete {
     /* The ETag and the upload ID, with which the object's STORED_MULTIPART header begins. */
     char identity[META_ETAG + UPLOAD_ID];
     struct stored upload;
+    struct stored existing; /* The object at the key. It is looked up if the upload is gone. */
     /* The request's checksum. choose_checksum() fills in the algorithm and type. */
     struct checksum_request request;
     bool type_unknown; /* True if the request's checksum may be either composite or full-object. */
@@ -103,6 +104,7 @@ static void complete_clear(void *state)
     struct complete *complete = state;
     reader_free(complete->put.source);
     stored_free(&complete->upload);
+    stored_free(&complete->existing);
     stored_free(&complete->part);
     record_free(&complete->locations);
     buf_free(&complete->parts);
@@ -189,6 +191,14 @@ static void respond_to_retry(struct complete *complete, const struct meta *meta)
         s3_edit(complete->s3, &complete->upload.key, NULL, marker_deleted, complete);
 }
 
+/* Returns whether `object` was made from this upload, with the same parts. */
+static bool is_result(const struct complete *complete, const struct stored *object)
+{
+    size_t len = 0;
+    const char *joined = stored_headers_find(object->meta.headers, STORED_MULTIPART, &len);
+    return joined && !strncmp(joined, complete->identity, strlen(complete->identity));
+}
+
 /*
  * Returns true if it has taken over the request, after which the caller must no longer use
  * `complete`. It does so in two cases:
@@ -200,11 +210,8 @@ static bool was_completed(struct complete *complete)
 {
     struct s3 *s3 = complete->s3;
     struct stored object = {.key = s3->key};
-    size_t len = 0;
     enum status st = stored_read(s3->worker->master, &object);
-    const char *joined =
-        st ? NULL : stored_headers_find(object.meta.headers, STORED_MULTIPART, &len);
-    bool same = joined && !strncmp(joined, complete->identity, strlen(complete->identity));
+    bool same = !st && is_result(complete, &object);
     if (same)
         respond_to_retry(complete, &object.meta);
     else if (st == ST_WRONG_SHARD)
@@ -535,6 +542,18 @@ static const char *choose_checksum(struct complete *complete)
     return NULL;
 }
 
+/* The upload is gone, so the request may repeat one that succeeded. Unlike was_completed(), the
+ * lookup has asked the volumes for the object's metadata if the index lacks it, as after a rebuild.
+ */
+static void existing_found(void *arg, enum status st)
+{
+    struct complete *complete = arg;
+    if (!st && is_result(complete, &complete->existing))
+        respond_to_retry(complete, &complete->existing.meta);
+    else
+        refuse(complete, !st || st == ST_NOT_FOUND ? S3_NoSuchUpload : s3_error_of(st), NULL);
+}
+
 static void upload_found(void *arg, enum status st)
 {
     struct complete *complete = arg;
@@ -546,8 +565,11 @@ static void upload_found(void *arg, enum status st)
                                         .found = part_found,
                                         .done = parts_fetched,
                                         .arg = complete};
-    if (st)
-        refuse(complete, st == ST_NOT_FOUND ? S3_NoSuchUpload : s3_error_of(st), NULL);
+    complete->existing.key = complete->s3->key;
+    if (st == ST_NOT_FOUND)
+        stored_find_eager(complete->s3->worker, &complete->existing, existing_found, complete);
+    else if (st)
+        refuse(complete, s3_error_of(st), NULL);
     else if (why)
         refuse(complete, S3_InvalidRequest, why);
     else

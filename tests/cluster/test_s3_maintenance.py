@@ -15,13 +15,16 @@ class UpkeepTest(S3Test, BackupTest):
         self.ok(self.s3.put("/unused"))
         for name, value in VALUES.items():
             if name == "joined":
-                self.put_in_parts(self.b + "/joined", [value], FIELDS)
+                self.completed = self.upload(self.b + "/joined", [value], FIELDS)
+                self.ok(self.s3.complete(self.b + "/joined", self.completed, [value]))
             else:
                 self.ok(self.s3.put(self.b + "/" + name, value, FIELDS))
         self.open = self.upload(self.b + "/" + "o" * 1024, [b"open"], FIELDS)
 
     def check_bucket(self, c):
         s3, key = self.s3, self.b + "/" + "o" * 1024
+        # A repeated Complete comes first, while a rebuilt index still has no metadata.
+        self.ok(s3.complete(self.b + "/joined", self.completed, [b"joined"]))
         self.assertEqual(texts(s3.get("/"), "Buckets/Bucket/Name"), [self.b[1:], "unused"])
         page = self.ok(s3.get(self.b))
         self.assertEqual(texts(page, "Contents/Size"), [str(len(v)) for v in VALUES.values()])
