@@ -1,0 +1,108 @@
+"""A pending MD5 is completed on every replica after a shard move, a change of leader or a drain."""
+import os
+import unittest
+
+from harness import SLOW, free_port, md5, poll
+from masters import Masters, MastersTest, have_etcd
+from s3 import door_of, files_of, with_door
+from shards import ShardsTest, owner
+from test_late_md5 import MD5, LateTest
+
+
+class EventTest(LateTest):
+    def stored_md5s(self, c, key):
+        """Returns the MD5 attribute of each of the key's files, or None for a file that has none."""
+        name = "user.larder.md5"
+        return [os.getxattr(path, name).decode() if name in os.listxattr(path) else None
+                for path in files_of(c, key)]
+
+    def assert_pending_everywhere(self, c, key, replicas=2):
+        self.assert_pending(c, key)
+        self.assertEqual(self.stored_md5s(c, key), [None] * replicas)
+
+    def assert_intact(self, c, key, replicas=2):
+        """Checks the record and the responses, and then reads the files without larder's help."""
+        self.assert_finished(c, key, replicas)
+        self.assertEqual(self.stored_md5s(c, key), [MD5] * replicas)
+        for path in files_of(c, key):
+            with open(path, "rb") as file:
+                self.assertEqual(md5(file.read()), MD5, path)
+
+
+class ShardMoveTest(EventTest, ShardsTest):
+    def test_a_shard_joins_and_leaves(self):
+        c = self.new_store(**with_door(volumes=2))
+        self.enter(c.master)
+        second = c.new_shard([])
+        busy = [self.keep_busy(master) for master in (c.master, second)]
+        names = [name for name in map("k{:02}".format, range(99)) if owner(self.b + "/" + name, [1, 2]) == 2]
+        requested, returning = keys = [self.pending(c, name) for name in names[:2]]
+        second.start()
+        c.wait_settled()
+        for key in keys:
+            self.assertIn(key, c.own_keys(second))
+            self.assertNotIn(key, c.own_keys(c.master))
+            self.assert_pending_everywhere(c, key)
+        # The new shard computes one MD5 for a request. The first shard's janitor computes the other.
+        self.assertEqual(c.at(c.master, "HEAD", requested, query="relay").headers["content-md5"], MD5)
+        c.remove(second)
+        self.assertIn(returning, c.own_keys(c.master))
+        self.assert_pending_everywhere(c, returning)
+        for event in busy:
+            event.set()
+        for key in keys:
+            self.assert_intact(c, key)
+        self.tool(c, "verify", "--deep")
+
+
+class MastersWithS3(Masters):
+    def add_master(self, options=None, volumes=None):
+        return super().add_master([*self.master_options, "--s3", str(free_port())], volumes)
+
+
+@unittest.skipUnless(have_etcd(), "needs etcd")
+class LeaderChangeTest(EventTest, MastersTest):
+    cluster_class = MastersWithS3
+
+    def test_the_leader_is_killed(self):
+        c = self.new_masters(masters=2, volumes=2, subvolumes=2)
+        old, new = c.writer(), c.followers()[0]
+        self.enter(old)
+        self.keep_busy(old)
+        self.keep_busy(new)
+        c.url = old.url
+        key = self.pending(c)
+        old.kill()
+        self.assertEqual(self.stored_md5s(c, key), [None, None])
+        self.assertIs(c.writer(), new)
+        c.url, self.s3 = new.url, door_of(new)
+        old.start()
+        c.wait_master_ready()
+        # The janitor of a new leader waits for ten seconds, so a request starts the computation here.
+        self.assertEqual(c.get_at(old, key, follow=False).headers["content-md5"], MD5)
+        self.assert_intact(c, key)
+        self.wait_same(c)
+        self.tool(c, "verify", "--deep")
+
+
+class DrainTest(EventTest):
+    def drain(self, replicas):
+        c = self.store(volumes=replicas + 1, replicas=replicas)
+        self.keep_busy(c.master)
+        key = self.pending(c)
+        volume = c.volume_of(self.work(c, key)["volumes"][0])
+        self.assert_pending_everywhere(c, key, replicas)
+        self.tool(c, "drain", "--no-wait", volume.address)
+        poll("the volume has no files", 20 * SLOW, lambda: not c.files(volume))
+        self.assert_intact(c, key, replicas)
+        self.tool(c, "verify", "--deep")
+
+    def test_one_of_two_replicas_moves(self):
+        self.drain(2)
+
+    def test_the_only_replica_moves(self):
+        self.drain(1)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,45 @@
+"""The master loses power while the MD5 of a multipart upload is pending."""
+import random
+import unittest
+
+import means  # The import makes the harness available, so it comes first.
+from harness import start_together
+from power import disks_for
+from s3 import with_door
+from test_late_md5 import MD5, PARTS
+from test_late_md5_events import EventTest
+
+
+class MasterPowerTest(EventTest):
+    def lose_power(self, kind):
+        disks, rng = disks_for(self, kind), random.Random(means.seed())
+        c = self.new_cluster(**with_door(volumes=2, start=False))
+        c.master.argv[c.master.argv.index("--db") + 1] = disks.place("index")
+        start_together(c.volumes)
+        c.start_master()
+        self.enter(c.master)
+        busy = self.keep_busy(c.master)
+        key = self.b + "/k"
+        # The power fails right after the response, before a later commit can sync the index.
+        self.put_in_parts(key, PARTS)
+        disks.power_off([c.master], rng)
+        busy.set()
+        self.assertEqual(self.stored_md5s(c, key), [None, None])
+        c.start_master()
+        self.assert_intact(c, key)
+        # The MD5 that clients have seen survives a power loss as well.
+        disks.power_off([c.master], rng)
+        c.start_master()
+        self.assertNotIn("md5_pending", self.work(c, key))
+        self.assertEqual(c.record(key)["md5"], MD5)
+        self.tool(c, "verify", "--deep")
+
+    def test_ext4(self):
+        self.lose_power("ext4")
+
+    def test_xfs(self):
+        self.lose_power("xfs")
+
+
+if __name__ == "__main__":
+    unittest.main()
