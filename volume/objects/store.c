@@ -22,7 +22,6 @@
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
-#include "common/base/text.h"
 #include "volume/disk/compact_attribute.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/owner.h"
@@ -30,6 +29,7 @@
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/fence.h"
+#include "volume/objects/attribute_fields.h"
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/verified_cache.h"
 
@@ -76,34 +76,12 @@ static enum status read_attribute(struct subvolume *sub, int fd, const struct st
     return subvolume_error(sub, op->request, "read attributes", op->file, errno);
 }
 
-/* Parses a numeric attribute. Numbers above INT64_MAX are rejected, because JSON parsers would
- * refuse a whole listing that contained one. */
-static bool read_decimal(const char *text, uint64_t *number)
-{
-    return decimal_parse(text, number) && *number <= INT64_MAX;
-}
-
 bool store_is_header_value(const char *text)
 {
     for (; *text; text++)
         if (((unsigned char)*text < 0x20 && *text != '\t') || *text == 0x7f)
             return false;
     return true;
-}
-
-/* Parses the MD5, size and creation time. A separate attribute may be absent, but the compact one
- * is malformed unless it has both the MD5 and the size. */
-static void parse_fields(struct compact_fields fields, bool compact,
-                         struct store_attributes *attributes)
-{
-    if (strlen(fields.md5) != MD5_HEX || md5_parse(fields.md5, attributes->md5))
-        attributes->md5[0] = '\0';
-    attributes->has_size = read_decimal(fields.size, &attributes->size);
-    attributes->malformed = ((compact || fields.md5[0]) && !attributes->md5[0]) ||
-                            ((compact || fields.size[0]) && !attributes->has_size);
-    if (!read_decimal(fields.created, &attributes->created))
-        attributes->created = 0;
-    attributes->no_epoch = fields.created[0] == '0';
 }
 
 static enum status read_separate_attributes(struct subvolume *sub, int fd,
@@ -116,7 +94,7 @@ static enum status read_separate_attributes(struct subvolume *sub, int fd,
         (st = read_attribute(sub, fd, op, "user.larder.size", size, sizeof size)) ||
         (st = read_attribute(sub, fd, op, "user.larder.created", created, sizeof created)))
         return st;
-    parse_fields((struct compact_fields){md5, size, created}, false, attributes);
+    attribute_fields_parse((struct compact_fields){md5, size, created}, false, attributes);
     return ST_OK;
 }
 
@@ -132,7 +110,7 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
     attributes->unlinked = unlinked[0] == '1';
     if (!compact[0])
         return read_separate_attributes(sub, fd, op, attributes);
-    parse_fields(compact_attribute_split(compact), true, attributes);
+    attribute_fields_parse(compact_attribute_split(compact), true, attributes);
     return ST_OK;
 }
 

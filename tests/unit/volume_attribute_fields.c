@@ -1,0 +1,108 @@
+/* Seeded property tests of the attribute user.larder.info. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/loop.h"
+#include "tests/unit/suite.h"
+#include "volume/objects/attribute_fields.h"
+
+enum { ROUNDS = 2000, INODE_VALUE_MAX = 60 };
+
+static void random_md5(unsigned *seed, char md5[MD5_HEX + 1])
+{
+    for (size_t i = 0; i < MD5_HEX; i++)
+        md5[i] = "0123456789abcdef"[rand_r(seed) % 16];
+    md5[MD5_HEX] = '\0';
+}
+
+/* Small and large numbers are equally likely. */
+static uint64_t random_number(unsigned *seed)
+{
+    uint64_t number = 0;
+    for (int i = 0; i < 4; i++)
+        number = number << 16 | ((unsigned)rand_r(seed) & 0xffff);
+    return number >> rand_r(seed) % 64;
+}
+
+static struct store_attributes parse(const char *text)
+{
+    char copy[COMPACT_ATTRIBUTE_SIZE];
+    struct store_attributes attributes = {0};
+    (void)snprintf(copy, sizeof copy, "%s", text);
+    attribute_fields_parse(compact_attribute_split(copy), true, &attributes);
+    return attributes;
+}
+
+START_TEST(test_written_attribute_fits_the_inode_and_is_read_back)
+{
+    unsigned seed = 1;
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        char md5[MD5_HEX + 1], text[COMPACT_ATTRIBUTE_SIZE];
+        random_md5(&seed, md5);
+        uint64_t size = round < 4 ? COMPACT_OBJECT_MAX + round / 2 : random_number(&seed);
+        uint64_t before_ms = loop_wall_ms();
+        bool has_epoch = round % 2;
+        ck_assert(!compact_attribute_format(text, "", size, has_epoch));
+        bool written = compact_attribute_format(text, md5, size, has_epoch);
+        ck_assert(written == (size <= COMPACT_OBJECT_MAX));
+        if (!written)
+            continue;
+        ck_assert_uint_le(strlen(text), INODE_VALUE_MAX);
+        struct store_attributes got = parse(text);
+        ck_assert_str_eq(got.md5, md5);
+        ck_assert(!got.malformed && got.has_size && got.size == size && got.no_epoch != has_epoch);
+        ck_assert(got.created >= before_ms && got.created <= loop_wall_ms());
+    }
+}
+END_TEST
+
+START_TEST(test_numbers_above_int64_are_rejected_and_more_fields_ignored)
+{
+    unsigned seed = 2;
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        char md5[MD5_HEX + 1], text[COMPACT_ATTRIBUTE_SIZE];
+        random_md5(&seed, md5);
+        uint64_t size = random_number(&seed), created = random_number(&seed);
+        (void)snprintf(text, sizeof text, "%s %" PRIu64 " %" PRIu64 "%s", md5, size, created,
+                       round % 2 ? " 7 more" : "");
+        struct store_attributes got = parse(text);
+        ck_assert_msg(got.malformed == (size > INT64_MAX), "%s", text);
+        ck_assert_msg(got.malformed || got.size == size, "%s", text);
+        ck_assert_uint_eq(got.created, created > INT64_MAX ? 0 : created);
+    }
+}
+END_TEST
+
+/* A bad MD5 or size makes the attribute malformed. A bad creation time only becomes unknown. */
+START_TEST(test_corrupt_and_truncated_attributes)
+{
+    static const char invalid[] = "gG-+.,/:@`\t\r\n\x10\x7f\x80\xff";
+    unsigned seed = 3;
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        char md5[MD5_HEX + 1], text[COMPACT_ATTRIBUTE_SIZE];
+        random_md5(&seed, md5);
+        ck_assert(compact_attribute_format(text, md5, random_number(&seed) % COMPACT_OBJECT_MAX,
+                                           round % 2));
+        size_t size_end = (size_t)(strrchr(text, ' ') - text);
+        size_t at = (size_t)rand_r(&seed) % strlen(text);
+        text[at] = invalid[(size_t)rand_r(&seed) % strlen(invalid)];
+        struct store_attributes got = parse(text);
+        ck_assert_msg(got.malformed == (at <= size_end), "%s", text);
+        ck_assert_msg(got.malformed || !got.created, "%s", text);
+        text[at] = '\0';
+        ck_assert_msg(parse(text).malformed == (at <= MD5_HEX + 1), "%s", text);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {test_written_attribute_fits_the_inode_and_is_read_back,
+                                  test_numbers_above_int64_are_rejected_and_more_fields_ignored,
+                                  test_corrupt_and_truncated_attributes, NULL};
+    Suite *suite = suite_create("attribute_fields");
+    suite_case(suite, "compact", tests);
+    return suite_run(suite);
+}

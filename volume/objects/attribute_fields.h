@@ -1,0 +1,15 @@
+/* Parses an object's MD5, size and creation time, from the compact attribute or separate ones. */
+#ifndef LARDER_VOLUME_ATTRIBUTE_FIELDS_H
+#define LARDER_VOLUME_ATTRIBUTE_FIELDS_H
+
+#include <stdbool.h>
+
+#include "volume/disk/compact_attribute.h"
+#include "volume/objects/store.h"
+
+/* Sets `md5`, `has_size`, `size`, `created`, `no_epoch` and `malformed` in `attributes`. A separate
+ * attribute may be absent, but the compact one is malformed unless it has the MD5 and the size. */
+void attribute_fields_parse(struct compact_fields fields, bool compact,
+                            struct store_attributes *attributes);
+
+#endif
