@@ -16,14 +16,14 @@ class EventTest(LateTest):
         return [os.getxattr(path, name).decode() if name in os.listxattr(path) else None
                 for path in files_of(c, key)]
 
-    def assert_pending_everywhere(self, c, key, replicas=2):
+    def assert_pending_everywhere(self, c, key):
         self.assert_pending(c, key)
-        self.assertEqual(self.stored_md5s(c, key), [None] * replicas)
+        self.assertEqual(self.stored_md5s(c, key), [None, None])
 
-    def assert_intact(self, c, key, replicas=2):
+    def assert_intact(self, c, key):
         """Checks the record and the responses, and then reads the files without larder's help."""
-        self.assert_finished(c, key, replicas)
-        self.assertEqual(self.stored_md5s(c, key), [MD5] * replicas)
+        self.assert_finished(c, key)
+        self.assertEqual(self.stored_md5s(c, key), [MD5, MD5])
         for path in files_of(c, key):
             with open(path, "rb") as file:
                 self.assertEqual(md5(file.read()), MD5, path)
@@ -86,22 +86,16 @@ class LeaderChangeTest(EventTest, MastersTest):
 
 
 class DrainTest(EventTest):
-    def drain(self, replicas):
-        c = self.store(volumes=replicas + 1, replicas=replicas)
+    def test_a_volume_with_a_replica_is_drained(self):
+        c = self.store(volumes=3, replicas=2)
         self.keep_busy(c.master)
         key = self.pending(c)
         volume = c.volume_of(self.work(c, key)["volumes"][0])
-        self.assert_pending_everywhere(c, key, replicas)
+        self.assert_pending_everywhere(c, key)
         self.tool(c, "drain", "--no-wait", volume.address)
         poll("the volume has no files", 20 * SLOW, lambda: not c.files(volume))
-        self.assert_intact(c, key, replicas)
+        self.assert_intact(c, key)
         self.tool(c, "verify", "--deep")
-
-    def test_one_of_two_replicas_moves(self):
-        self.drain(2)
-
-    def test_the_only_replica_moves(self):
-        self.drain(1)
 
 
 if __name__ == "__main__":

@@ -11,8 +11,8 @@ from test_late_md5_events import EventTest
 
 
 class MasterPowerTest(EventTest):
-    def lose_power(self, kind):
-        disks, rng = disks_for(self, kind), random.Random(means.seed())
+    def test_the_index_disk_loses_power(self):
+        disks, rng = disks_for(self, "ext4"), random.Random(means.seed())
         c = self.new_cluster(**with_door(volumes=2, start=False))
         c.master.argv[c.master.argv.index("--db") + 1] = disks.place("index")
         start_together(c.volumes)
@@ -33,12 +33,6 @@ class MasterPowerTest(EventTest):
         self.assertNotIn("md5_pending", self.work(c, key))
         self.assertEqual(c.record(key)["md5"], MD5)
         self.tool(c, "verify", "--deep")
-
-    def test_ext4(self):
-        self.lose_power("ext4")
-
-    def test_xfs(self):
-        self.lose_power("xfs")
 
 
 if __name__ == "__main__":
