@@ -26,6 +26,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/sysinfo.h>
 
 #include "common/base/buf.h"
 #include "common/base/md5.h"
@@ -94,10 +95,13 @@ static void put_finish(void *arg);
 
 /* The malloc options make allocations as large as a direct chunk use mmap(), so that freeing them
  * returns the memory to the system. By default they would come from per-thread arenas, each of
- * which stays at its peak size. */
+ * which stays at its peak size. For the same reason, there is one arena for each core instead of
+ * eight. Most threads wait for a disk, so they rarely compete for an arena. */
 struct buffer_pool *put_chunks_new(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, DIRECT_CHUNK_BYTES);
+    if (!getenv("MALLOC_ARENA_MAX"))
+        (void)mallopt(M_ARENA_MAX, get_nprocs());
     (void)mallopt(M_TRIM_THRESHOLD, 4 * DIRECT_CHUNK_BYTES);
     return buffer_pool_new(DIRECT_CHUNK_BYTES, WRITING_BLOCK, SPARE_CHUNKS, MEMORY_BUDGET_BYTES);
 }
