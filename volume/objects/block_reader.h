@@ -28,10 +28,15 @@ void block_reader_free(struct block_reader *reader);
 enum check_result block_reader_read(struct block_reader *reader, uint64_t offset, char *to,
                                     size_t len) MUST_CHECK;
 
-/* Makes later reads bypass the page cache whenever that is possible. Their buffers must be aligned
- * to BLOCK_READER_ALIGNMENT. This function does not block. */
+/* Sets whether later reads bypass the page cache whenever that is possible. If they do, their
+ * buffers must be aligned to BLOCK_READER_ALIGNMENT. This function does not block. */
 enum { BLOCK_READER_ALIGNMENT = 4096 };
-void block_reader_bypass_cache(struct block_reader *reader);
+void block_reader_bypass_cache(struct block_reader *reader, bool bypass);
+
+/* Allocates an aligned buffer of BLOCK_READER_BUFFER bytes for direct I/O, which the caller
+ * releases with free(). Returns NULL if there is no memory. */
+enum { BLOCK_READER_BUFFER = 2 * 1024 * 1024 };
+char *block_reader_new_buffer(void) MUST_CHECK;
 
 /* Returns true if the whole object was compared with its MD5. Call this only after a read has
  * returned CHECK_GOOD. */

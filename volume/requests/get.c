@@ -479,7 +479,7 @@ static void get_send_chunk(struct get *get)
     http_reply_start_length(req, plan->status, plan->length);
     get->started = true;
     if (get->direct)
-        block_reader_bypass_cache(get->blocks);
+        block_reader_bypass_cache(get->blocks, true);
     get_stream(get);
 }
 
