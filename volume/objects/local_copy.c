@@ -2,6 +2,7 @@
 #include "volume/objects/local_copy.h"
 
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -120,18 +121,29 @@ static enum status copy_by_md5(struct range *range)
     return st;
 }
 
-/* Reads, verifies and appends one chunk, or takes a step towards the missing checksums. */
-static enum status copy_blocks_step(struct range *range, struct block_reader *reader)
+static bool is_cached(const struct range *range, uint64_t offset, size_t len)
+{
+    const struct store_op *op = range->op;
+    const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
+    return disk->cached(range->source->fd, offset, len) == 1;
+}
+
+/* Reads, verifies and appends one buffer, or takes a step towards the missing checksums. Bytes that
+ * are not in the page cache are read with direct I/O, because filling the cache would cost more CPU
+ * time than all the rest of the copy. */
+static enum status copy_blocks_step(struct range *range, struct block_reader *reader, char *buffer)
 {
     const struct local_copy *copy = range->copy;
     size_t skip = (size_t)(range->next % CHECKSUM_BLOCK);
     uint64_t start = range->next - skip;
     uint64_t end = (range->end + CHECKSUM_BLOCK - 1) / CHECKSUM_BLOCK * CHECKSUM_BLOCK;
-    size_t len = chunk_length(start, end < range->source->size ? end : range->source->size);
-    read_ahead(range);
-    enum check_result result = block_reader_read(reader, start, copy->chunk, len);
+    uint64_t left = (end < range->source->size ? end : range->source->size) - start;
+    size_t len = left < BLOCK_READER_BUFFER ? (size_t)left : BLOCK_READER_BUFFER;
+    size_t wanted = range->end - start < len ? (size_t)(range->end - start) : len;
+    block_reader_bypass_cache(reader, !is_cached(range, start, len));
+    enum check_result result = block_reader_read(reader, start, buffer, len);
     if (result == CHECK_GOOD)
-        return append(range, copy->chunk + skip, chunk_length(start, range->end) - skip);
+        return append(range, buffer + skip, wanted - skip);
     if (result == CHECK_WAIT)
         (void)nanosleep(&(struct timespec){.tv_nsec = WAIT_NS}, NULL);
     if (result == CHECK_WAIT || result == CHECK_AGAIN)
@@ -143,9 +155,11 @@ static enum status copy_by_blocks(struct range *range)
 {
     struct block_reader *reader =
         block_reader_new(range->copy->backfills, range->op, range->source);
-    enum status st = reader ? ST_OK : ST_NO_MEMORY;
+    char *buffer = block_reader_new_buffer();
+    enum status st = reader && buffer ? ST_OK : ST_NO_MEMORY;
     while (!st && range->next < range->end)
-        st = copy_blocks_step(range, reader);
+        st = copy_blocks_step(range, reader, buffer);
+    free(buffer);
     block_reader_free(reader);
     return st;
 }
