@@ -18,12 +18,14 @@
 #include <sys/param.h>
 
 #include "common/base/log.h"
+#include "common/base/table.h"
 #include "common/format/features.h"
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/repair/census.h"
 #include "master/repair/janitor.h"
 #include "master/repair/locked_record.h"
+#include "master/repair/md5_retries.h"
 #include "master/volumes/reach.h"
 #include "master/volumes/volumes.h"
 
@@ -32,9 +34,8 @@ enum {
     /* The janitor adds a job only while fewer than this many are running. */
     BACKGROUND_MAX = 2,
     URGENT_MAX = 8,
-    /* After a failure, requests and the janitor start no job for the key for this long. */
+    /* After a failure, requests start no job for the key for this long. */
     DEMAND_RETRY_MS = 500,
-    JANITOR_RETRY_MS = 5000,
 
     WATCH_MS = 100,
     START_MS = 10000, /* How long a job waits for a master that has just started. */
@@ -47,11 +48,10 @@ enum {
     COMPUTE_MAX_MS = 24 * 3600 * 1000
 };
 
-/* A key that has a job, or whose last job failed. */
+/* If `running` is set, the key has a job. */
 struct slot {
     struct key key;
     bool running;
-    uint64_t failed_ms; /* When the job failed, from loop_now_ms(), or 0. */
 };
 
 struct late_md5 {
@@ -59,8 +59,9 @@ struct late_md5 {
     bool (*find_leader)(struct master *master, struct buf *address);
     _Atomic bool stopped;
     _Atomic unsigned running;
-    pthread_mutex_t lock; /* Protects `slots`, and changes of `stopped`. */
+    pthread_mutex_t lock; /* Protects `slots`, `retries`, and changes of `stopped`. */
     struct slot slots[JOBS_MAX];
+    struct md5_retries retries;
 };
 
 struct job {
@@ -96,7 +97,10 @@ static void job_end(struct job *job, bool failed)
     locked_record_close(&job->entry);
     (void)pthread_mutex_lock(&late->lock);
     job->slot->running = false;
-    job->slot->failed_ms = failed ? loop_now_ms() : 0;
+    if (failed)
+        md5_retries_add(&late->retries, &job->slot->key, loop_now_ms());
+    else
+        md5_retries_forget(&late->retries, &job->slot->key);
     late->running--;
     (void)pthread_mutex_unlock(&late->lock);
     if (!late->stopped)
@@ -368,21 +372,15 @@ static void job_begin(void *arg)
 
 /* --- The table of jobs --- */
 
-static bool has_failed(const struct slot *slot, uint64_t within_ms)
-{
-    return slot->failed_ms && loop_now_ms() - slot->failed_ms < within_ms;
-}
-
-/* Returns the key's slot, or else one that can be reused, or else NULL. */
-static struct slot *find_slot(struct late_md5 *late, const struct key *key, uint64_t retry_ms)
+/* Returns the slot of the key's job, or else a free one, or else NULL. */
+static struct slot *find_slot(struct late_md5 *late, const struct key *key)
 {
     struct slot *unused = NULL;
     for (struct slot *slot = late->slots; slot < late->slots + JOBS_MAX; slot++) {
-        if (!strcmp(slot->key.bytes, key->bytes))
+        if (!slot->running)
+            unused = unused ? unused : slot;
+        else if (!strcmp(slot->key.bytes, key->bytes))
             return slot;
-        if (!slot->running && !has_failed(slot, retry_ms) &&
-            (!unused || slot->failed_ms < unused->failed_ms))
-            unused = slot;
     }
     return unused;
 }
@@ -402,27 +400,52 @@ static bool add_job(struct late_md5 *late, struct slot *slot, const struct key *
     return true;
 }
 
-/* Starts a job if fewer than `limit` are running. Returns true if the key has a job now, or can get
- * one when another has ended. */
+static unsigned running_retries(const struct late_md5 *late)
+{
+    unsigned count = 0;
+    for (const struct slot *slot = late->slots; slot < late->slots + JOBS_MAX; slot++)
+        count += slot->running && md5_retries_failed_ms(&late->retries, &slot->key);
+    return count;
+}
+
+/* Starts a job for the janitor if fewer than `limit` are running. Retries get only half of those,
+ * so that they never hold up the keys that have not failed. */
+static bool add_background_job(struct late_md5 *late, struct slot *slot, const struct key *key,
+                               unsigned limit)
+{
+    if (!md5_retries_may_start(&late->retries, key, loop_now_ms()))
+        return false;
+    bool must_wait = late->running >= limit || (md5_retries_failed_ms(&late->retries, key) &&
+                                                running_retries(late) >= limit / 2);
+    return must_wait || add_job(late, slot, key);
+}
+
+/* Starts a job for a request, which does not wait for the janitor's next retry. */
+static bool add_demanded_job(struct late_md5 *late, struct slot *slot, const struct key *key,
+                             unsigned limit)
+{
+    uint64_t failed_ms = md5_retries_failed_ms(&late->retries, key);
+    if (failed_ms && loop_now_ms() < failed_ms + DEMAND_RETRY_MS)
+        return false;
+    return late->running >= limit || add_job(late, slot, key);
+}
+
+/* Calls `add` unless the key has a job. Returns true if the key has a job now, or can get one when
+ * another has ended. */
 static bool request_job(struct late_md5 *late, const struct key *key, unsigned limit,
-                        uint64_t retry_ms)
+                        bool (*add)(struct late_md5 *late, struct slot *slot, const struct key *key,
+                                    unsigned limit))
 {
     (void)pthread_mutex_lock(&late->lock);
-    struct slot *slot = find_slot(late, key, retry_ms);
-    bool coming;
-    if (late->stopped || (slot && has_failed(slot, retry_ms)))
-        coming = false;
-    else if (!slot)
-        coming = late->running > 0;
-    else
-        coming = slot->running || late->running >= limit || add_job(late, slot, key);
+    struct slot *slot = find_slot(late, key);
+    bool coming = !late->stopped && (!slot || slot->running || add(late, slot, key, limit));
     (void)pthread_mutex_unlock(&late->lock);
     return coming;
 }
 
 bool late_md5_schedule(struct late_md5 *late, const struct key *key, bool urgent)
 {
-    return request_job(late, key, urgent ? URGENT_MAX : BACKGROUND_MAX, JANITOR_RETRY_MS);
+    return request_job(late, key, urgent ? URGENT_MAX : BACKGROUND_MAX, add_background_job);
 }
 
 bool late_md5_demand(struct master *master, const struct key *key)
@@ -432,7 +455,7 @@ bool late_md5_demand(struct master *master, const struct key *key)
         return false;
     bool pending = !index_get_all(master->index, key, &rec) && record_awaits_md5(&rec);
     record_free(&rec);
-    return pending && request_job(master->late_md5, key, JOBS_MAX, DEMAND_RETRY_MS);
+    return pending && request_job(master->late_md5, key, JOBS_MAX, add_demanded_job);
 }
 
 /* --- Waiting --- */
@@ -488,6 +511,7 @@ struct late_md5 *late_md5_new(struct worker *worker,
         return NULL;
     }
     late->worker = worker;
+    late->retries.seed = hash_seed();
     late->find_leader = find_leader;
     return late;
 }
@@ -509,5 +533,6 @@ void late_md5_free(void *job)
 {
     struct late_md5 *late = job;
     (void)pthread_mutex_destroy(&late->lock);
+    md5_retries_free(&late->retries);
     free(late);
 }

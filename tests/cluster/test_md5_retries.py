@@ -1,0 +1,25 @@
+"""Objects whose pending MD5 keeps failing do not hold up the MD5s of other objects."""
+import os
+import unittest
+
+from s3 import files_of
+from test_late_md5 import PARTS, LateTest
+
+
+class RetryTest(LateTest):
+    def test_many_failing_keys(self):
+        c = self.store(volumes=1)
+        busy = self.keep_busy(c.master)
+        # There are more of these keys than the master has jobs, and the janitor reaches them first.
+        for number in range(70):
+            key = "%s/lost-%02d" % (self.b, number)
+            self.put_in_parts(key, PARTS)
+            os.unlink(files_of(c, key)[0])
+        key = self.pending(c, "the-last")
+        busy.set()
+        self.assert_finished(c, key, replicas=1)
+        self.assert_pending(c, self.b + "/lost-69")
+
+
+if __name__ == "__main__":
+    unittest.main()
