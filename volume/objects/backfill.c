@@ -4,6 +4,7 @@
  */
 #include "volume/objects/backfill.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -18,6 +19,7 @@ enum {
     READ_BYTES = 256 * 1024,
     /* Reads per step. Short steps leave the thread free for other requests to the same disk. */
     STEP_READS = 32,
+    STEP_BYTES = STEP_READS * READ_BYTES,
     /* Limits for unsaved results that no request is using. The newest one is always kept. */
     KEPT_MAX = 256,
     KEPT_BYTES = 32 * 1024 * 1024
@@ -181,6 +183,9 @@ static enum check_result read_more(struct backfill *backfill, const struct store
 {
     char *buffer = malloc(READ_BYTES);
     enum check_result result = buffer ? CHECK_GOOD : CHECK_FAILED;
+    /* The kernel reads the next step's bytes while this step hashes. */
+    (void)posix_fadvise(object->fd, (off_t)(backfill->offset + STEP_BYTES), STEP_BYTES,
+                        POSIX_FADV_WILLNEED);
     for (int i = 0; i < STEP_READS && result == CHECK_GOOD && backfill->offset < object->size;
          i++) {
         uint64_t left = object->size - backfill->offset;
