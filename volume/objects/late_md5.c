@@ -30,13 +30,9 @@ static enum status set_md5(const struct store_op *op, const struct store_object 
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st); /* A full disk allows this use. */
     if (root < 0)
         return st;
-    const struct disk *disk = subvolume_disk(sub);
     checksum_file_add_md5(op, root, digest, md5, object->size);
-    st = ST_OK;
-    if (!object->attributes.md5[0] &&
-        disk->set_attribute(object->fd, "user.larder.md5", md5, MD5_HEX))
-        st = subvolume_error(sub, op->request, "set attribute", op->file, errno);
-    (void)disk->close(root);
+    st = object->attributes.md5[0] ? ST_OK : store_write_md5(sub, object->fd, op, md5);
+    (void)subvolume_disk(sub)->close(root);
     return st;
 }
 

@@ -285,11 +285,19 @@ bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
     return false;
 }
 
-/* --- Restoring attributes --- */
+/* --- Adding and restoring attributes --- */
 
 static bool write_attribute(const struct disk *disk, int fd, const char *name, const char *text)
 {
     return !text[0] || disk->set_attribute(fd, name, text, strlen(text)) == 0;
+}
+
+enum status store_write_md5(struct subvolume *sub, int fd, const struct store_op *op,
+                            const char *md5)
+{
+    if (write_attribute(subvolume_disk(sub), fd, "user.larder.md5", md5))
+        return ST_OK;
+    return subvolume_error(sub, op->request, "set attribute", op->file, errno);
 }
 
 /*

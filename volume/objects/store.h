@@ -120,6 +120,10 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
 enum status store_read_digest(struct subvolume *sub, int fd, const struct store_op *op,
                               struct store_attributes *attributes) MUST_CHECK;
 
+/* Adds the MD5 to a file that has only a block digest. The caller must sync the file. */
+enum status store_write_md5(struct subvolume *sub, int fd, const struct store_op *op,
+                            const char *md5) MUST_CHECK;
+
 /* Returns true if `text` is safe to send in an HTTP header. Attributes need this check because any
  * program may have written them. */
 bool store_is_header_value(const char *text) MUST_CHECK;
