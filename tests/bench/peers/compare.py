@@ -11,6 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import limits
 import load
 import stores
 import workload
@@ -105,6 +106,8 @@ class Comparison:
         columns, began = self.results.columns, time.monotonic()
         with load.Load(OUTPUT / "s3load", self.large) as generator:
             for turn in range(1, self.turns + 1):
+                if any(row.name in limits.ROWS for row in self.results.rows):
+                    self.results.limits.append(limits.measure(data, self.large))
                 for column in columns if turn % 2 else reversed(columns):
                     self.measure(column, turn, self.results.rows, generator, data)
                 if turn < self.turns and (time.monotonic() - began) / turn * (turn + 1) > self.time_limit:

@@ -29,6 +29,7 @@ class Results:
     def __init__(self, columns, rows, xfs_rows):
         self.columns, self.rows, self.xfs_rows = columns, rows, xfs_rows
         self.records = []
+        self.limits = []  # One result of limits.measure() for each turn.
 
     def add(self, column, turn, results):
         self.records += [{"column": column, "turn": turn, "row": row} | r for row, r in results.items()]
@@ -75,6 +76,11 @@ class Results:
         lines.append(line("turns", "", lambda c: str(len(self.memory(c)))))
         return table(["Row", "Unit", *(heading(*column) for column in self.columns)], lines)
 
+    def limit_lines(self):
+        for title, unit in self.limits[0]:
+            values = [turn[title, unit] for turn in self.limits]
+            yield [title, unit, *(figure(pick(values)) for pick in (statistics.median, min, max))]
+
     def target_lines(self, column):
         def line(title, value, target, met):
             verdict = "not measured" if value is None else "met" if met(value) else "**missed**"
@@ -102,6 +108,10 @@ class Results:
         targets = [line for c in self.columns if c[0] == "larder" for line in self.target_lines(c)]
         if targets:
             parts += ["## Targets", table(["Row", "Store", "Result", "Target", "Outcome"], targets)]
+        if self.limits:
+            parts += ["## Limits of this machine",
+                      table(["Without a store", "Unit", "Median", "Lowest", "Highest"], self.limit_lines()),
+                      "A disk rate is that of one file, so it compares with the rate of an object."]
         if self.failures():
             parts += ["## Failures", "\n".join(f"- {failure}" for failure in self.failures())]
         return "\n\n".join(parts) + "\n"
