@@ -9,6 +9,9 @@
  * 3. place_copies_intent_saved() copies the object.
  * 4. If the key is unlinked, place_copies_copied() marks the new replicas as unlinked too.
  * 5. update_record() changes the record, and place_copies_finish() calls the caller back.
+ *
+ * A drain of a small object omits the HEAD for its source, because a copy with the right MD5
+ * confirms that replica too. If no copy is made, start_over() repeats the steps with every HEAD.
  */
 #include "master/copies/place_copies.h"
 
@@ -16,9 +19,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/record.h"
+#include "common/http/http_batch_format.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/copy.h"
@@ -59,6 +64,8 @@ struct place_copies {
     bool check_all;          /* Replicas that do not count are checked too. */
     uint64_t length;         /* The object's length, as reported by a replica. */
     uint64_t moved;          /* The total number of bytes written to all targets. */
+    /* The replica that the copy is to confirm instead of a HEAD, or NULL. */
+    struct location *presumed;
     struct index_change change;
     void (*done)(void *arg, enum status st, uint64_t moved);
     void *arg;
@@ -129,6 +136,32 @@ static enum status choose_locations(struct place_copies *job)
     return st;
 }
 
+/* Sets `presumed` and `length` if a small object is being moved off a draining volume, and none of
+ * its replicas is in doubt. */
+static void presume_source(struct place_copies *job)
+{
+    struct location *source = NULL;
+    bool draining = false;
+    for (size_t i = 0; i < job->count; i++) {
+        struct location *loc = &job->locations[i];
+        if (!loc->recorded || !volume_readable(volumes_state(job->volumes, loc->place)))
+            continue;
+        draining = draining || !loc->keeps;
+        if (!source && loc->keeps)
+            source = loc;
+    }
+    if (!source || !draining || job->check_all || !job->rec->md5[0])
+        return;
+    struct buf text = BUF_INIT;
+    struct meta meta;
+    if (!index_get_meta(job->worker->master->index, job->key, job->rec, &text, &meta) &&
+        meta.size <= HTTP_BATCH_OBJECT_MAX) {
+        job->presumed = source;
+        job->length = meta.size;
+    }
+    buf_free(&text);
+}
+
 /*
  * Sends a HEAD for each readable replica that counts towards --replicas. If there is no such
  * replica, or if `check_all` is set, sends one for every readable replica.
@@ -146,12 +179,12 @@ static enum status check_replicas(struct place_copies *job)
             struct location *loc = &job->locations[i];
             bool reads = loc->recorded && volume_readable(volumes_state(job->volumes, loc->place));
             readable += reads;
-            loc->checked = reads && (check_all || loc->keeps);
+            loc->checked = reads && (check_all || loc->keeps) && loc != job->presumed;
             if (loc->checked)
                 items[count++] =
                     (struct fanout_item){loc->place, job->rec->generation, job->rec->naming, NULL};
         }
-        if (count || check_all)
+        if (count || check_all || job->presumed)
             break;
     }
     job->check_all = count == readable;
@@ -333,13 +366,29 @@ static bool has_last_resort(const struct place_copies *job)
     return false;
 }
 
+/* Goes back to the first step, because no copy has confirmed the presumed replica. */
+static void start_over(struct place_copies *job)
+{
+    job->presumed = NULL;
+    job->target_count = 0;
+    for (size_t i = 0; i < job->count; i++)
+        job->locations[i].seen = job->locations[i].target = false;
+    enum status st = check_replicas(job);
+    if (st)
+        place_copies_finish(job, st);
+}
+
 static void place_copies_checked(void *arg, const struct fanout_response *responses,
                                  size_t count UNUSED)
 {
     struct place_copies *job = arg;
-    bool found = apply_responses(job, responses);
+    bool found = apply_responses(job, responses) || job->presumed;
     bool again = !found && !job->check_all;
     size_t targets = found || (!again && has_last_resort(job)) ? choose_targets(job, found) : 0;
+    if (job->presumed && !targets) {
+        start_over(job);
+        return;
+    }
     enum status st = ST_NOT_FOUND;
     if (again) {
         job->check_all = true;
@@ -351,12 +400,16 @@ static void place_copies_checked(void *arg, const struct fanout_response *respon
         place_copies_finish(job, st);
 }
 
-/* Starts the copy, which is the first step that changes a volume. The sources are the confirmed
- * replicas, followed by the readable ones that were not checked. If none is confirmed, those that
- * were reported as corrupt are tried; see has_last_resort(). */
-static void place_copies_intent_saved(void *arg, enum status st)
+/* Fills `sources` and returns their number. A presumed replica is the only source, so that success
+ * confirms it. Otherwise the sources are the confirmed replicas, followed by the readable ones that
+ * were not checked. If none is confirmed, those that were reported as corrupt are tried; see
+ * has_last_resort(). */
+static size_t choose_sources(struct place_copies *job)
 {
-    struct place_copies *job = arg;
+    if (job->presumed) {
+        job->sources[0] = job->presumed->place;
+        return 1;
+    }
     size_t sources = 0;
     for (size_t i = 0; i < job->count; i++)
         if (job->locations[i].seen)
@@ -371,6 +424,14 @@ static void place_copies_intent_saved(void *arg, enum status st)
             volume_readable(volumes_state(job->volumes, loc->place)))
             job->sources[sources++] = loc->place;
     }
+    return sources;
+}
+
+/* Starts the copy, which is the first step that changes a volume. */
+static void place_copies_intent_saved(void *arg, enum status st)
+{
+    struct place_copies *job = arg;
+    size_t sources = choose_sources(job);
     job->last_source = job->sources[sources - 1];
     const struct copy_spec spec = {.worker = job->worker,
                                    .request = job->request,
@@ -398,6 +459,12 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
     struct place_copies *job = arg;
     struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0;
+    if (job->presumed && st) {
+        start_over(job);
+        return;
+    }
+    if (job->presumed)
+        job->presumed->checked = job->presumed->seen = true;
     for (size_t i = 0; i < job->count; i++) {
         struct location *loc = &job->locations[i];
         loc->stored = loc->target && *stored;
@@ -461,8 +528,10 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     /* If the key is suspect or has a bad replica, all its replicas are in doubt. */
     job->check_all = rec->suspect || record_bad_bits(rec);
     enum status st = choose_locations(job);
-    if (!st)
+    if (!st) {
+        presume_source(job);
         st = check_replicas(job);
+    }
     if (st)
         place_copies_free(job);
     return st;

@@ -1,0 +1,44 @@
+"""A drain of small objects sends no HEAD to the replica that it copies from. It must still notice if
+that replica is missing or corrupt, and then copy from the draining volume."""
+import os
+import unittest
+
+from harness import SLOW, ClusterTest, fetch, file_path, poll
+
+
+class SmallDrainTest(ClusterTest):
+    def test_a_bad_source_is_noticed(self):
+        store = self.new_cluster(volumes=3, replicas=2, subvolumes=1, master_options=["--grace", "1h"])
+        draining, *others = store.volumes
+        objects = {"/small/%d" % n: os.urandom(100) for n in range(40)}
+        for key, content in objects.items():
+            self.expect(store.put(key, content), 201)
+
+        def holders(key):
+            return [store.volume_of(place) for place in store.places_with(key)]
+
+        def content_on(volume, key):
+            with open(volume.dir + file_path(key, 0), "rb") as f:
+                return f.read()
+
+        moving = [key for key in objects if draining in holders(key)]
+        source = {key: next(v for v in holders(key) if v is not draining) for key in moving}
+        missing, corrupt = moving[:2]
+        os.unlink(source[missing].dir + file_path(missing, 0))
+        with open(source[corrupt].dir + file_path(corrupt, 0), "r+b") as f:
+            f.write(bytes(100))
+
+        self.expect(fetch("POST", store.url + "/admin/drain", draining.url.encode()), 200)
+        poll("the volume is drained", 60 * SLOW,
+             lambda: not store.admin("/admin/volume-keys?volume=" + draining.address)["keys"])
+        for key in moving:
+            for volume in others:
+                if key != corrupt or volume is not source[key]:  # That one is left to the scrub.
+                    self.assertEqual(content_on(volume, key), objects[key], key)
+        # Restore the file, because the harness verifies the store at the end.
+        with open(source[corrupt].dir + file_path(corrupt, 0), "r+b") as f:
+            f.write(objects[corrupt])
+
+
+if __name__ == "__main__":
+    unittest.main()
