@@ -38,7 +38,7 @@ enum {
     CONCURRENCY = 32,      /* Keys in progress at a time, per event loop. */
     CONCURRENCY_MAX = 128, /* The limit on keys in progress for all loops together. */
     CONCURRENCY_BUSY = 4,  /* The limit while clients are busy, since they need the same disks. */
-    SMALL_PER_SLOT = 8,    /* This many repairs of small objects count as one key in progress. */
+    SMALL_MAX = 1024,      /* This many repairs of small objects use up the whole limit. */
     BUSY_RATE = 40,        /* Clients count as busy at this many requests per second. */
 
     PAUSE_MS = 500,        /* The normal pause between rounds. */
@@ -183,7 +183,7 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
 static void set_concurrency(struct janitor *janitor)
 {
     size_t slots = MIN(CONCURRENCY * janitor->worker->master->worker_count, CONCURRENCY_MAX);
-    size_t discount = janitor->small_repairs * (SMALL_PER_SLOT - 1) / SMALL_PER_SLOT;
+    size_t discount = janitor->small_repairs * (SMALL_MAX - slots) / SMALL_MAX;
     janitor->walk.concurrency = janitor->busy ? CONCURRENCY_BUSY : slots + discount;
 }
 

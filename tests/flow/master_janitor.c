@@ -9,7 +9,7 @@
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_pool.h"
 
-enum { AT_ONCE = 32, AT_ONCE_BUSY = 4, PAGE = 256 };
+enum { AT_ONCE = 32, AT_ONCE_BUSY = 4, SMALL_AT_ONCE = 1024, PAGE = 256 };
 
 #define GARBAGE "W1\ngarbage 3 larder v4:1\n"
 #define SUSPECT "W1\nsuspect\n"
@@ -19,7 +19,7 @@ enum { AT_ONCE = 32, AT_ONCE_BUSY = 4, PAGE = 256 };
 static struct {
     bool cannot_start;
     unsigned started, under_way, repairs;
-    void (*done[PAGE])(void *arg, enum repair_key_result end);
+    void (*done[SMALL_AT_ONCE])(void *arg, enum repair_key_result end);
     void *arg;
     char last[KEY_MAX + 1];
 } repairs;
@@ -242,12 +242,15 @@ START_TEST(only_small_objects_are_repaired_in_greater_numbers)
 {
     bool small = _i;
     object_size = small ? 16384 : 16385;
-    keys_are(PAGE, SUSPECT);
+    keys_are(SMALL_AT_ONCE, SUSPECT);
     time_passes(500);
-    pool_runs();
-    ck_assert_uint_eq(repairs.under_way, small ? 8 * (AT_ONCE - 1) + 1 : AT_ONCE);
+    while (fake_pool.job)
+        pool_runs();
+    /* The last slot counts as taken as soon as one key uses it. */
+    ck_assert_uint_eq(repairs.under_way,
+                      small ? SMALL_AT_ONCE / AT_ONCE * (AT_ONCE - 1) + 1 : AT_ONCE);
     round_ends(REPAIR_KEY_DONE);
-    ck_assert_uint_eq(repairs.started, PAGE);
+    ck_assert_uint_eq(repairs.started, SMALL_AT_ONCE);
 }
 END_TEST
 
