@@ -15,9 +15,9 @@ from store import FaultTest, fetch
 
 MIB = 1 << 20
 GET_SECONDS = 3
-# What is aimed at, and what must be reached on any machine that runs these tests: half of it.
-GOAL_SPEED, GOAL_SHARE = 0.6, 0.7
-LEAST_SPEED, LEAST_SHARE = GOAL_SPEED / 2, GOAL_SHARE / 2
+# What is aimed at, and what must be reached on any machine that runs these tests.
+GOAL_SPEED, GOAL_SHARE = 0.7, 0.7
+LEAST_SPEED, LEAST_SHARE = 0.3, 0.35
 SHARES = means.rounds(1, 3)
 DRAINS = 3  # an odd number: their median is one of them
 
