@@ -48,6 +48,11 @@ enum {
     FEW_TRANSFERS = 32,
     DOWNLOAD_BUFFER = 63 * 1024,
     UPLOAD_BUFFER = 112 * 1024,
+    /* Likewise, a few uploads of at least LARGE_UPLOAD bytes get a large buffer. It fills four
+     * loopback packets, whereas 256 KiB would need a fifth. */
+    LARGE_UPLOAD_BUFFER = 255 * 1024,
+    LARGE_UPLOAD = 4 * 1024 * 1024,
+    FEW_UPLOADS = 12,
     SMALL_BUFFER = 16 * 1024,
     IDLE_SECONDS = 50, /* This is below the idle timeout of larder's servers and of nginx. */
     RESOLVE_POLL_MS = 10,
@@ -797,7 +802,9 @@ static bool set_target(struct http_transfer *transfer, const char *target)
 static bool set_body(struct http_transfer *transfer, const struct http_call_spec *spec)
 {
     curl_off_t length = spec->body_length;
-    if ((length < 0 || length > SMALL_BUFFER) && !SET(UPLOAD_BUFFERSIZE, (long)UPLOAD_BUFFER))
+    bool large = length >= LARGE_UPLOAD && transfer->all->running < FEW_UPLOADS;
+    long buffer_size = large ? LARGE_UPLOAD_BUFFER : UPLOAD_BUFFER;
+    if ((length < 0 || length > SMALL_BUFFER) && !SET(UPLOAD_BUFFERSIZE, buffer_size))
         return false;
     if (spec->body || !length)
         return SET(POSTFIELDSIZE_LARGE, length) && SET(POSTFIELDS, spec->body ? spec->body : "");

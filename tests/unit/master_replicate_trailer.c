@@ -4,6 +4,7 @@
 #include "tests/unit/replicate_fixture.h"
 
 enum { LENGTH = BIG - 1000 }; /* The last slice and the last block are short. */
+enum { BATCH = 255 * 1024, BATCH_WAIT_MS = 250 };
 
 static struct trailer expected;
 
@@ -88,6 +89,7 @@ START_TEST(bytes_stay_in_the_ring_until_they_are_hashed)
 {
     start();
     ck_assert_uint_eq(replicate_data(rep, big, LENGTH), WINDOW);
+    time_passes(BATCH_WAIT_MS);
     all_read();
     ck_assert_uint_eq(replicate_data(rep, big + WINDOW, 1), 0);
     time_passes(200000); /* The volumes are not blamed for the wait. */
@@ -98,12 +100,25 @@ START_TEST(bytes_stay_in_the_ring_until_they_are_hashed)
 }
 END_TEST
 
+START_TEST(bytes_are_sent_in_batches_or_after_a_wait)
+{
+    start();
+    ck_assert_uint_eq(replicate_data(rep, big, BATCH - 1), BATCH - 1);
+    ck_assert_uint_eq(takes_all("v1:1"), 0);
+    ck_assert_uint_eq(replicate_data(rep, big + BATCH - 1, 11), 11);
+    ck_assert_uint_eq(takes_all("v1:1"), BATCH);
+    time_passes(BATCH_WAIT_MS);
+    ck_assert_uint_eq(takes_all("v1:1"), 10);
+}
+END_TEST
+
 START_TEST(a_wrong_or_short_object_gets_no_trailer)
 {
     size_t given = _i ? LENGTH - 1 : LENGTH;
     spec.expected_md5 = _i ? NULL : OTHER_MD5;
     start();
     supply(given);
+    time_passes(BATCH_WAIT_MS);
     replicate_end(rep);
     hash();
     all_read();
@@ -168,6 +183,7 @@ int main(void)
 {
     const struct played tests[] = {{the_trailer_follows_the_hashed_object, 4},
                                    {bytes_stay_in_the_ring_until_they_are_hashed, 1},
+                                   {bytes_are_sent_in_batches_or_after_a_wait, 1},
                                    {a_wrong_or_short_object_gets_no_trailer, 2},
                                    {a_volume_must_confirm_the_md5, 3},
                                    {one_old_candidate_prevents_trailers, 1},
