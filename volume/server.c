@@ -38,6 +38,7 @@
 #include "volume/masters/shard_list.h"
 #include "volume/masters/store_name.h"
 #include "volume/objects/backfill.h"
+#include "volume/objects/early_join.h"
 #include "volume/objects/memory_budget.h"
 #include "volume/objects/verified_cache.h"
 #include "volume/requests/metrics.h"
@@ -294,9 +295,10 @@ static enum status make_service(struct service *service)
     service->budget = memory_budget_new(MEMORY_BUDGET_BYTES);
     service->chunks = put_chunks_new();
     service->backfills = backfills_new();
+    service->early_joins = early_joins_new(service->backfills);
     bool ok = service->name && service->pulls && service->masters && service->shards &&
               service->lookups && service->verified && service->budget && service->chunks &&
-              service->backfills;
+              service->backfills && service->early_joins;
     return ok ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -379,6 +381,8 @@ bool server_stop(struct server *server, unsigned timeout_ms)
     server->drain_until = loop_now_ms() + timeout_ms;
     if (server->service.pulls)
         pulls_stop(server->service.pulls);
+    if (server->service.early_joins)
+        early_joins_stop(server->service.early_joins);
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
         lane->drain = (struct loop_message){.fn = drain_lane, .arg = lane};
@@ -411,6 +415,7 @@ void server_free(struct server *server)
     pool_free(server->check_pool);
     pulls_free(server->service.pulls);
     lookups_free(server->service.lookups);
+    early_joins_free(server->service.early_joins);
     disk_queues_free(server->service.queues);
     registrar_free(server->registrar);
     loop_timer_free(server->check_timer);

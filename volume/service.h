@@ -45,6 +45,7 @@ struct service {
     struct scrub *scrub;
     struct verified_cache *verified;  /* objects that were verified recently */
     struct backfills *backfills;      /* block checksums that are being computed for readers */
+    struct early_joins *early_joins;  /* joins of parts whose uploads are still in progress */
     struct memory_budget *budget;     /* limits the memory for GET buffers and for batches */
     struct buffer_pool *chunks;       /* buffers for uploads */
     const struct service_lane *lanes; /* the first lane of the list */

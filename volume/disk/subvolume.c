@@ -73,7 +73,8 @@ struct subvolume {
     dev_t device;               /* with `inode`, identifies the directory that was last found */
     ino_t inode;
     uint64_t free, total, used, files, errors, quarantined;
-    uint64_t writes; /* number of calls of subvolume_note_written() */
+    uint64_t reclaimable; /* see subvolume_add_reclaimable() */
+    uint64_t writes;      /* number of calls of subvolume_note_written() */
     struct write_stamp stamp;
     bool stamping;     /* a thread is updating the stamp */
     bool stamp_failed; /* a failed stamp update was logged; cleared when the stamp next changes */
@@ -293,6 +294,22 @@ void subvolume_note_written(struct subvolume *sub, uint64_t bytes)
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
+void subvolume_add_reclaimable(struct subvolume *sub, int64_t bytes)
+{
+    (void)pthread_mutex_lock(&sub->lock);
+    sub->reclaimable += (uint64_t)bytes;
+    (void)pthread_mutex_unlock(&sub->lock);
+}
+
+bool subvolume_has_spare_space(struct subvolume *sub, uint64_t bytes)
+{
+    (void)pthread_mutex_lock(&sub->lock);
+    bool spare = state_now(sub) == SUBVOLUME_UP && bytes <= sub->free &&
+                 sub->free - bytes >= reserve_of(sub) + reserve_of(sub) / 16;
+    (void)pthread_mutex_unlock(&sub->lock);
+    return spare;
+}
+
 /* Implements subvolume_admit(). With `waits`, a hung disk is not a reason to refuse. */
 static enum status admit(struct subvolume *sub, enum subvolume_use use, uint64_t bytes, bool waits)
 {
@@ -301,7 +318,8 @@ static enum status admit(struct subvolume *sub, enum subvolume_use use, uint64_t
     /* A subvolume that never existed is not an unmounted disk. The first write creates it. */
     bool absent = state == SUBVOLUME_MISSING && !sub->id[0] && !sub->was_present && !sub->refused;
     /* The announced size of the object must fit without using the reserve. */
-    bool fits = absent || (bytes <= sub->free && sub->free - bytes >= reserve_of(sub));
+    uint64_t space = sub->free + sub->reclaimable;
+    bool fits = absent || (bytes <= space && space - bytes >= reserve_of(sub));
     (void)pthread_mutex_unlock(&sub->lock);
     if (state == SUBVOLUME_MISSING && !absent)
         return ST_UNAVAILABLE;

@@ -164,6 +164,12 @@ void subvolume_name_temp(struct subvolume *sub, char name[SUBVOLUME_TEMP_NAME]);
 /* Subtracts a newly written object from the free space, without waiting for the next check. */
 void subvolume_note_written(struct subvolume *sub, uint64_t bytes);
 
+/* Changes the number of bytes in temporary files that are removed well before the disk fills up.
+ * subvolume_admit() counts them as free, and subvolume_has_spare_space() does not. */
+void subvolume_add_reclaimable(struct subvolume *sub, int64_t bytes);
+/* Returns true if the disk is up, and has `bytes` of free space in addition to the reserve. */
+bool subvolume_has_spare_space(struct subvolume *sub, uint64_t bytes) MUST_CHECK;
+
 /* Counts one more quarantined replica. */
 void subvolume_add_quarantined(struct subvolume *sub);
 /* Recounts the quarantined replicas. `root` is the subvolume's directory. Blocks. */

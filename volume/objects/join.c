@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "volume/disk/path.h"
+#include "volume/objects/early_join.h"
 #include "volume/objects/local_copy.h"
 
 typedef enum status part_action(struct join *join, const struct store_op *op,
@@ -18,6 +19,8 @@ static enum status add_bytes(struct join *join, const struct store_op *op,
 static enum status add_size(struct join *join, UNUSED const struct store_op *op,
                             const struct store_object *part)
 {
+    struct early_part identity = early_part_of(part);
+    buf_add(&join->identities, &identity, sizeof identity);
     join->size += part->size;
     join->parts++;
     memcpy(join->md5, part->attributes.md5, sizeof join->md5);
@@ -49,9 +52,10 @@ static enum status with_each_part(struct join *join, part_action *action)
 {
     const char *list = join->list;
     enum status st = *list ? ST_OK : ST_BAD_REQUEST;
-    while (*list && !st) {
+    for (size_t i = 0; *list && !st; i++) {
         size_t len = strcspn(list, "\n");
-        st = with_part(join, list, len, action);
+        if (i >= join->adopted)
+            st = with_part(join, list, len, action);
         list += len + (list[len] == '\n');
     }
     return st;
@@ -62,6 +66,17 @@ enum status join_measure(struct join *join)
     join->size = 0;
     join->parts = 0;
     return with_each_part(join, add_size);
+}
+
+struct writing *join_adopt(struct join *join, struct early_joins *early)
+{
+    const struct early_part *parts = (const void *)join->identities.data;
+    if (!buf_ok(&join->identities))
+        return NULL;
+    struct writing *writing = early_joins_take(early, join->op, parts, join->parts, &join->adopted);
+    for (size_t i = 0; i < join->adopted; i++)
+        join->adopted_size += parts[i].file.size;
+    return writing;
 }
 
 enum status join_parts(struct join *join)

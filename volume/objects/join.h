@@ -1,8 +1,8 @@
 /*
  * A join builds one object from the parts of a multipart upload, which must all be on the same disk
- * as the new object. The parts are only read. Both functions block.
+ * as the new object. The parts are only read. The functions block.
  *
- * The list of parts has one line "MD5 /aa/bb/NAME" per part. Both functions return ST_NOT_FOUND if
+ * The list of parts has one line "MD5 /aa/bb/NAME" per part. They return ST_NOT_FOUND if
  * a part is missing, ST_DIGEST if a part has another MD5 or is corrupt, and ST_BAD_REQUEST if the
  * list is malformed.
  */
@@ -13,11 +13,14 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "common/base/buf.h"
 #include "common/base/md5.h"
 #include "common/base/status.h"
 
+struct early_joins;
 struct local_copy;
 struct store_op;
+struct writing;
 
 struct join {
     const struct store_op *op; /* Names the new object. */
@@ -27,13 +30,21 @@ struct join {
     uint64_t size; /* The total size of the parts. */
     size_t parts;
     char md5[MD5_HEX + 1]; /* The MD5 of the last part. */
+    struct buf identities; /* A struct early_part for each part. The caller frees this. */
+    /* The parts that the new object already has, and their size. Set by join_adopt(). */
+    size_t adopted;
+    uint64_t adopted_size;
 };
 
 /* Counts the parts and adds up their sizes, without reading them. It does not use
  * join->copy->writing. */
 enum status join_measure(struct join *join) MUST_CHECK;
 
-/* Appends the parts to the new object. */
+/* Returns the write of an early join (early_join.h) that holds the first parts, or NULL. Call this
+ * after join_measure(). */
+struct writing *join_adopt(struct join *join, struct early_joins *early) MUST_CHECK;
+
+/* Appends the parts to the new object, except for those that were adopted. */
 enum status join_parts(struct join *join) MUST_CHECK;
 
 #endif

@@ -229,6 +229,16 @@ bool writing_share(struct writing *w, int fd, uint64_t offset, const char *pages
     return true;
 }
 
+bool writing_may_share(const struct writing *w)
+{
+    return !w->cannot_share;
+}
+
+void writing_reassign(struct writing *w, const struct store_op *op)
+{
+    w->op = op;
+}
+
 /* --- Finishing --- */
 
 /* Sets one attribute. If the file system has no extended attributes, it sets *supported to false

@@ -57,6 +57,12 @@ bool writing_share(struct writing *writing, int fd, uint64_t offset, const char 
  * checksums, or if the file system has no extended attributes. */
 void writing_defer_md5(struct writing *writing, uint64_t size);
 
+/* Returns true unless the file system has refused to share blocks with this write. */
+bool writing_may_share(const struct writing *writing) MUST_CHECK;
+
+/* Makes the write continue as another operation on the same disk. `op` must outlive the write. */
+void writing_reassign(struct writing *writing, const struct store_op *op);
+
 struct writing_end {
     const char *type;     /* Input: the Content-Type, or NULL. */
     const char *headers;  /* Input: the stored headers (common/format/stored_headers.h), or NULL. */

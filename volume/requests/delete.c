@@ -14,6 +14,7 @@
 #include "common/base/text.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"
+#include "volume/objects/early_join.h"
 #include "volume/objects/tombstone.h"
 #include "volume/requests/flow.h"
 #include "volume/service.h"
@@ -101,6 +102,8 @@ void delete_start(struct service *service, struct http_request *req, struct path
         st = flow_admit(&del->flow, SUBVOLUME_DELETE, 0);
     if (!st && !pull_cancel(&del->flow))
         st = ST_BUSY;
+    if (!st)
+        early_joins_note_delete(service->early_joins, path);
     if (tombstone)
         flow_run(&del->flow, st, run, delete_finish);
     else

@@ -332,12 +332,17 @@ static enum status pull_check_headers(struct pull *pull)
 
 /* --- On the pull's thread --- */
 
+static bool is_too_large(const struct pull *pull, uint64_t size)
+{
+    unsigned long long max_size = pull->flow.service->config->max_value;
+    return max_size && size > max_size;
+}
+
 /* Creates the temporary file. An object that cannot fit is refused before its first byte is
  * written. */
 static enum status begin_writing(struct pull *pull, uint64_t size)
 {
-    unsigned long long max_size = pull->flow.service->config->max_value;
-    if (max_size && size > max_size)
+    if (is_too_large(pull, size))
         return ST_TOO_LARGE;
     enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, size);
     if (!st)
@@ -545,12 +550,20 @@ static enum status join_local_parts(struct pull *pull)
     struct local_copy copy = local_copy_for(pull);
     struct join join = {.op = &pull->flow.op, .copy = &copy, .list = buf_text(&pull->flow.body)};
     enum status st = join_measure(&join);
-    if (st || (st = begin_writing(pull, join.size)))
+    bool later = header_is(pull, HEADER_MD5, "later");
+    if (!st && later && join.parts > 1 && !is_too_large(pull, join.size))
+        pull->writing = join_adopt(&join, pull->flow.service->early_joins);
+    buf_free(&join.identities);
+    pull->length = join.adopted_size;
+    if (!st)
+        st = pull->writing ? flow_admit(&pull->flow, SUBVOLUME_WRITE, join.size - join.adopted_size)
+                           : begin_writing(pull, join.size);
+    if (st)
         return st;
     copy.writing = pull->writing;
     if (join.parts == 1)
         inherit_md5(pull, join.md5);
-    else if (header_is(pull, HEADER_MD5, "later"))
+    else if (later && !join.adopted)
         writing_defer_md5(pull->writing, join.size);
     return join_parts(&join);
 }

@@ -1,0 +1,131 @@
+"""A volume server joins the parts of a multipart upload while later ones are still arriving."""
+import fcntl
+import glob
+import os
+import random
+import shutil
+import tempfile
+
+from harness import SLOW, file_path, md5, poll
+from test_12_reads import flip_in_file
+from test_volume_joins import MIB, VolumeTest
+
+PARTS = [random.Random(i).randbytes(size) for i, size in enumerate((2 * MIB, 2 * MIB + 7, 3 * MIB, 100))]
+FICLONE = 0x40049409
+
+
+def can_share_blocks(directory):
+    with tempfile.TemporaryFile(dir=directory) as first, tempfile.TemporaryFile(dir=directory) as second:
+        try:
+            fcntl.ioctl(second, FICLONE, first.fileno())
+        except OSError:
+            return False
+    return True
+
+
+class EarlyJoinTest(VolumeTest):
+    OPTIONS = {"volumes": 1}
+
+    def setUp(self):
+        if len(self.cluster.volumes) == 1:
+            self.start_volume(self.cluster)
+        self.volume = self.cluster.volumes[1]
+        if can_share_blocks(self.volume.dir) or shutil.disk_usage(self.volume.dir).free < 2048 * MIB:
+            self.skipTest("early joins need 2 GiB of free space on a file system without reflinks")
+
+    def put_part(self, number, data):
+        path = file_path("/admin/s3/p/bucket/%s\1%s/%05d" % (self._testMethodName, "0" * 32, number))
+        self.expect(self.ask("PUT", path, body=data), 201, 204)
+        return md5(data), path
+
+    def temporary_files(self):
+        return glob.glob(self.volume.dir + "/.larder/tmp/*")
+
+    def upload(self, count=3):
+        """Uploads parts in reverse order. Returns them and a descriptor of the file that has joined them."""
+        parts = [self.put_part(i + 1, PARTS[i]) for i in reversed(range(count))][::-1]
+        poll("the parts are joined", 20 * SLOW,
+             lambda: [os.path.getsize(name) for name in self.temporary_files()]
+             == [sum(map(len, PARTS[:count]))])
+        early = os.open(self.temporary_files()[0], os.O_RDONLY)
+        self.addCleanup(os.close, early)
+        return parts, early
+
+    def complete(self, parts, data, early, adopted):
+        path = self.path("joined")
+        self.expect(self.join(parts, path), 201)
+        self.assertEqual(os.path.samestat(os.fstat(early), os.stat(self.volume.dir + path)), adopted)
+        self.expect_content(path, b"".join(data))
+        self.assertEqual(self.expect(self.compute(path), 200).headers["content-md5"], md5(b"".join(data)))
+        self.expect_dropped()
+
+    def expect_dropped(self, seconds=2):
+        poll("the temporary file is gone", seconds * SLOW, lambda: not self.temporary_files())
+
+    def test_the_join_uses_the_file_and_leaves_the_parts(self):
+        parts, early = self.upload()
+        parts.append(self.put_part(4, PARTS[3]))
+        self.complete(parts, PARTS, early, adopted=True)
+        for (_, path), data in zip(parts, PARTS):
+            self.expect_content(path, data)
+
+    def test_the_join_continues_after_a_gap_in_the_numbers(self):
+        parts, early = self.upload(2)
+        parts += [self.put_part(5, PARTS[2]), self.put_part(9, PARTS[3])]
+        self.complete(parts, PARTS, early, adopted=True)
+
+    def test_a_skipped_part_is_left_out(self):
+        parts, early = self.upload()
+        self.complete(parts[::2], PARTS[:3:2], early, adopted=False)
+
+    def test_an_unused_last_part_is_left_out(self):
+        parts, early = self.upload()
+        self.complete(parts[:2], PARTS[:2], early, adopted=False)
+
+    def test_a_replaced_part_drops_the_file(self):
+        parts, early = self.upload()
+        parts[1] = self.put_part(2, PARTS[1][::-1])
+        self.expect_dropped()
+        self.complete(parts, [PARTS[0], PARTS[1][::-1], PARTS[2]], early, adopted=False)
+
+    def test_an_aborted_upload_drops_the_file(self):
+        parts, _ = self.upload()
+        self.expect(self.ask("DELETE", parts[1][1]), 204)
+        self.expect_dropped()
+        self.expect(self.join(parts, self.path("joined")), 404)
+
+    def test_a_corrupt_part_is_not_joined(self):
+        second = self.put_part(2, PARTS[1])
+        flip_in_file(self.volume.dir + second[1], MIB)
+        first = self.put_part(1, PARTS[0])
+        self.expect(self.join([first, second], self.path("joined")), 422)
+        self.expect_dropped()
+        self.expect(self.ask("GET", self.path("joined")), 404)
+
+    def test_an_idle_file_is_dropped(self):
+        parts, early = self.upload()
+        self.expect_dropped(10)
+        self.complete(parts, PARTS[:3], early, adopted=False)
+
+    def test_a_kill_loses_nothing(self):
+        parts, early = self.upload()
+        self.volume.kill()
+        self.volume.start()
+        self.complete(parts, PARTS[:3], early, adopted=False)
+
+    def test_a_shutdown_removes_the_file(self):
+        self.upload()
+        self.volume.stop()
+        left = self.temporary_files()
+        self.volume.start()
+        self.assertEqual(left, [])
+
+    def test_nothing_is_joined_early_if_space_is_short(self):
+        # A disk needs a sixteenth more than the reserve to leave the state `full`.
+        reserve = (shutil.disk_usage(self.volume.dir).free - 500 * MIB) * 16 // 17
+        self.volume = self.cluster.new_volume(options=["--reserve", str(reserve)])
+        parts = []
+        for number, data in enumerate(PARTS, 1):
+            parts.append(self.put_part(number, data))
+            self.assertEqual(self.temporary_files(), [])
+        self.expect(self.join(parts, self.path("joined")), 201)

@@ -1,0 +1,386 @@
+/* Joins parts while later ones are still arriving (early_join.h). Each early join has a thread. */
+#include "volume/objects/early_join.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/base/buf.h"
+#include "common/base/loop.h"
+#include "common/base/text.h"
+#include "common/format/key.h"
+#include "volume/disk/path.h"
+#include "volume/disk/subvolume.h"
+#include "volume/disk/subvolumes.h"
+#include "volume/objects/local_copy.h"
+#include "volume/objects/writing.h"
+
+/* The key of a part is this prefix, the name of its upload, and its number. */
+#define PART_PREFIX KEY_INTERNAL "p/"
+
+enum {
+    NUMBER_DIGITS = 5,
+    JOINS = 4,      /* The limit on early joins at one time. */
+    WINDOW = 256,   /* The limit on parts that wait to be appended. */
+    IDLE_MS = 3000, /* A slower upload would gain little, compared with its whole duration. */
+    CHECK_NS = 100 * 1000 * 1000, /* The interval between checks of an idle early join. */
+    SECOND_NS = 1000 * 1000 * 1000,
+    SPARE_BYTES = 1024 * 1024 * 1024 /* The free space that must remain above the reserve. */
+};
+
+/* No further parts are appended beyond this size, so that removing the file stays quick. */
+#define SIZE_LIMIT (UINT64_C(4) << 30)
+
+/* A request from a real join, which waits until `answered` is set. */
+struct claim {
+    const struct store_op *op;
+    const struct early_part *parts;
+    size_t count, held;
+    struct writing *writing;
+    bool answered;
+};
+
+struct early_join {
+    struct early_joins *joins;
+    struct key upload;
+    struct store_op op;
+    /* These members are guarded by the lock. Only the thread changes `held`. */
+    bool dropped, ended;
+    uint64_t arrived_ms;   /* When the most recent part arrived. */
+    uint64_t next;         /* The number of the next part to append. */
+    char *waiting[WINDOW]; /* The files of parts from `next` on, by their number modulo WINDOW. */
+    struct buf held;       /* A struct early_part for each part that has been begun. */
+    struct claim *claim;
+    /* These members are used by the thread. */
+    struct subvolume *sub;
+    struct local_copy copy;
+    uint64_t size;
+};
+
+struct early_joins {
+    struct backfills *backfills;
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    bool stopped;
+    struct early_join *slots[JOINS];
+    pthread_t threads[JOINS];
+};
+
+struct early_part early_part_of(const struct store_object *part)
+{
+    struct early_part result = {.file = store_identify(part)};
+    memcpy(result.md5, part->attributes.md5, sizeof result.md5);
+    return result;
+}
+
+static size_t held_count(const struct early_join *join)
+{
+    return join->held.len / sizeof(struct early_part);
+}
+
+static bool holds(const struct early_join *join, size_t index, const struct early_part *part)
+{
+    struct early_part held;
+    memcpy(&held, join->held.data + index * sizeof held, sizeof held);
+    return !memcmp(&held.file, &part->file, sizeof held.file) && !strcmp(held.md5, part->md5);
+}
+
+/* --- On the early join's thread --- */
+
+static bool has_space(const struct early_join *join)
+{
+    return subvolume_has_spare_space(join->sub, SPARE_BYTES + join->size);
+}
+
+static enum status progress(void *arg, size_t added)
+{
+    struct early_join *join = arg;
+    join->size += added;
+    subvolume_add_reclaimable(join->sub, (int64_t)added);
+    (void)pthread_mutex_lock(&join->joins->lock);
+    bool dropped = join->dropped;
+    (void)pthread_mutex_unlock(&join->joins->lock);
+    return dropped || !has_space(join) ? ST_CLOSED : ST_OK;
+}
+
+/* The real join reads a corrupt part again, and reports it. */
+static void ignore_corruption(UNUSED void *arg, UNUSED const struct store_op *part)
+{
+}
+
+/* Shared blocks never reach a real join, so it does not matter whether a part was reported. */
+static bool is_reported(UNUSED void *arg, UNUSED const struct store_op *part)
+{
+    return false;
+}
+
+static bool begin(struct early_join *join)
+{
+    join->copy.chunk = aligned_alloc(WRITING_BLOCK, LOCAL_COPY_CHUNK);
+    if (!join->copy.chunk || writing_begin(&join->copy.writing, &join->op))
+        return false;
+    writing_bypass_cache(join->copy.writing);
+    writing_defer_md5(join->copy.writing, UINT64_MAX);
+    return true;
+}
+
+static bool append(struct early_join *join, const char *file)
+{
+    struct store_op op = join->op;
+    struct store_object part;
+    op.file = file;
+    if (local_copy_open(&join->copy, &op, "", &part))
+        return false;
+    struct early_part identity = early_part_of(&part);
+    (void)pthread_mutex_lock(&join->joins->lock);
+    buf_add(&join->held, &identity, sizeof identity);
+    (void)pthread_mutex_unlock(&join->joins->lock);
+    /* The size of the first part guarantees that the MD5 of the result may be deferred. */
+    bool ok = buf_ok(&join->held) && identity.md5[0] &&
+              (join->copy.writing || (part.size > CHECKSUMS_ABOVE && begin(join))) &&
+              !local_copy_append(&join->copy, &op, &part, 0, part.size);
+    local_copy_close(&op, &part);
+    return ok && !writing_may_share(join->copy.writing);
+}
+
+static void wait_briefly(struct early_joins *joins)
+{
+    struct timespec until;
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += (until.tv_nsec + CHECK_NS) / SECOND_NS;
+    until.tv_nsec = (until.tv_nsec + CHECK_NS) % SECOND_NS;
+    (void)pthread_cond_timedwait(&joins->changed, &joins->lock, &until);
+}
+
+/* Appends parts until the early join is claimed or dropped. The lock is held on entry and exit. */
+static void append_parts(struct early_join *join)
+{
+    struct early_joins *joins = join->joins;
+    while (!join->dropped && !join->claim) {
+        char *file = join->size < SIZE_LIMIT ? join->waiting[join->next % WINDOW] : NULL;
+        if (file)
+            join->waiting[join->next++ % WINDOW] = NULL;
+        else
+            wait_briefly(joins);
+        bool idle = !file && loop_now_ms() > join->arrived_ms + IDLE_MS;
+        (void)pthread_mutex_unlock(&joins->lock);
+        bool ok = !idle && has_space(join) && (!file || append(join, file));
+        free(file);
+        (void)pthread_mutex_lock(&joins->lock);
+        join->dropped = join->dropped || !ok;
+    }
+}
+
+static bool is_prefix(const struct early_join *join, const struct claim *claim)
+{
+    bool matches = held_count(join) <= claim->count;
+    for (size_t i = 0; matches && i < held_count(join); i++)
+        matches = holds(join, i, &claim->parts[i]);
+    return matches;
+}
+
+static void *run(void *arg)
+{
+    struct early_join *join = arg;
+    struct early_joins *joins = join->joins;
+    (void)pthread_mutex_lock(&joins->lock);
+    append_parts(join);
+    if (!join->dropped && is_prefix(join, join->claim)) {
+        writing_reassign(join->copy.writing, join->claim->op);
+        join->claim->writing = join->copy.writing;
+        join->claim->held = held_count(join);
+        join->copy.writing = NULL;
+    }
+    join->dropped = true;
+    bool measure = join->copy.writing && !joins->stopped;
+    (void)pthread_mutex_unlock(&joins->lock);
+    writing_abort(join->copy.writing);
+    free(join->copy.chunk);
+    if (measure) /* Count the file's space as free before it stops counting as reclaimable. */
+        (void)subvolume_check(join->sub, true);
+    subvolume_add_reclaimable(join->sub, -(int64_t)join->size);
+    (void)pthread_mutex_lock(&joins->lock);
+    for (size_t i = 0; i < WINDOW; i++)
+        free(join->waiting[i]);
+    buf_free(&join->held);
+    if (join->claim)
+        join->claim->answered = true;
+    join->claim = NULL;
+    join->ended = true;
+    (void)pthread_cond_broadcast(&joins->changed);
+    (void)pthread_mutex_unlock(&joins->lock);
+    return NULL;
+}
+
+/* --- The set of early joins --- */
+
+struct early_joins *early_joins_new(struct backfills *backfills)
+{
+    pthread_condattr_t monotonic;
+    struct early_joins *joins = calloc(1, sizeof *joins);
+    if (!joins)
+        return NULL;
+    joins->backfills = backfills;
+    (void)pthread_mutex_init(&joins->lock, NULL);
+    (void)pthread_condattr_init(&monotonic);
+    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    (void)pthread_cond_init(&joins->changed, &monotonic);
+    (void)pthread_condattr_destroy(&monotonic);
+    return joins;
+}
+
+void early_joins_stop(struct early_joins *joins)
+{
+    (void)pthread_mutex_lock(&joins->lock);
+    joins->stopped = true;
+    for (size_t i = 0; i < JOINS; i++)
+        if (joins->slots[i])
+            joins->slots[i]->dropped = true;
+    (void)pthread_cond_broadcast(&joins->changed);
+    (void)pthread_mutex_unlock(&joins->lock);
+}
+
+static void clear_slot(struct early_joins *joins, size_t slot)
+{
+    if (!joins->slots[slot])
+        return;
+    (void)pthread_join(joins->threads[slot], NULL);
+    free(joins->slots[slot]);
+    joins->slots[slot] = NULL;
+}
+
+void early_joins_free(struct early_joins *joins)
+{
+    if (!joins)
+        return;
+    early_joins_stop(joins);
+    for (size_t i = 0; i < JOINS; i++)
+        clear_slot(joins, i);
+    (void)pthread_cond_destroy(&joins->changed);
+    (void)pthread_mutex_destroy(&joins->lock);
+    free(joins);
+}
+
+/* Returns the part number and sets `upload`, or returns 0 if the path is not that of a part. */
+static uint64_t parse_part(const struct path *path, struct key *upload)
+{
+    size_t prefix;
+    uint64_t number;
+    if (path_key(path, upload, &prefix) || upload->len <= strlen(PART_PREFIX) + NUMBER_DIGITS ||
+        memcmp(upload->bytes, PART_PREFIX, strlen(PART_PREFIX)) != 0)
+        return 0;
+    upload->len -= NUMBER_DIGITS;
+    return decimal_parse_bytes(upload->bytes + upload->len, NUMBER_DIGITS, &number) ? number : 0;
+}
+
+static struct early_join *find(const struct early_joins *joins, unsigned subvolume,
+                               const struct key *upload)
+{
+    for (size_t i = 0; i < JOINS; i++) {
+        struct early_join *join = joins->slots[i];
+        if (join && !join->ended && join->op.subvolume == subvolume &&
+            !key_order(join->upload.bytes, join->upload.len, upload->bytes, upload->len))
+            return join;
+    }
+    return NULL;
+}
+
+/* Returns NULL if there is no free slot, memory or thread. */
+static struct early_join *start(struct early_joins *joins, struct subvolumes *disks,
+                                unsigned subvolume, const struct key *upload)
+{
+    size_t slot = 0;
+    while (slot < JOINS && joins->slots[slot] && !joins->slots[slot]->ended)
+        slot++;
+    struct early_join *join = slot < JOINS ? calloc(1, sizeof *join) : NULL;
+    if (!join)
+        return NULL;
+    clear_slot(joins, slot);
+    join->joins = joins;
+    join->upload = *upload;
+    join->next = 1;
+    join->sub = subvolumes_find(disks, subvolume);
+    join->op = (struct store_op){
+        .disks = disks, .subvolume = subvolume, .file = "early join", .request = "-"};
+    join->copy = (struct local_copy){.backfills = joins->backfills,
+                                     .progress = progress,
+                                     .report = ignore_corruption,
+                                     .is_reported = is_reported,
+                                     .arg = join};
+    if (pthread_create(&joins->threads[slot], NULL, run, join)) {
+        free(join);
+        return NULL;
+    }
+    joins->slots[slot] = join;
+    return join;
+}
+
+/* Keeps the keys of most objects from being decoded. */
+static bool any_running(struct early_joins *joins)
+{
+    bool running = false;
+    (void)pthread_mutex_lock(&joins->lock);
+    for (size_t i = 0; i < JOINS; i++)
+        running = running || (joins->slots[i] && !joins->slots[i]->ended);
+    (void)pthread_mutex_unlock(&joins->lock);
+    return running;
+}
+
+void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
+                          const struct path *path, uint64_t size)
+{
+    struct key upload;
+    bool large = size > CHECKSUMS_ABOVE;
+    uint64_t number = large || any_running(joins) ? parse_part(path, &upload) : 0;
+    if (!number)
+        return;
+    (void)pthread_mutex_lock(&joins->lock);
+    struct early_join *join = find(joins, path->subvolume, &upload);
+    if (!join && large && number <= WINDOW && !joins->stopped)
+        join = start(joins, disks, path->subvolume, &upload);
+    if (join) {
+        char **file = &join->waiting[number % WINDOW];
+        join->arrived_ms = loop_now_ms();
+        if (number < join->next)
+            join->dropped = true;
+        else if (number < join->next + WINDOW && !*file)
+            *file = strdup(path->file);
+        (void)pthread_cond_broadcast(&joins->changed);
+    }
+    (void)pthread_mutex_unlock(&joins->lock);
+}
+
+void early_joins_note_delete(struct early_joins *joins, const struct path *path)
+{
+    struct key upload;
+    if (!any_running(joins) || !parse_part(path, &upload))
+        return;
+    (void)pthread_mutex_lock(&joins->lock);
+    struct early_join *join = find(joins, path->subvolume, &upload);
+    if (join) {
+        join->dropped = true;
+        (void)pthread_cond_broadcast(&joins->changed);
+    }
+    (void)pthread_mutex_unlock(&joins->lock);
+}
+
+struct writing *early_joins_take(struct early_joins *joins, const struct store_op *op,
+                                 const struct early_part *parts, size_t count, size_t *held)
+{
+    struct claim claim = {.op = op, .parts = parts, .count = count};
+    (void)pthread_mutex_lock(&joins->lock);
+    for (size_t i = 0; i < JOINS && !claim.answered; i++) {
+        struct early_join *join = joins->slots[i];
+        if (!join || join->dropped || join->claim || join->op.subvolume != op->subvolume ||
+            !held_count(join) || !holds(join, 0, parts))
+            continue;
+        join->claim = &claim;
+        (void)pthread_cond_broadcast(&joins->changed);
+        while (!claim.answered)
+            (void)pthread_cond_wait(&joins->changed, &joins->lock);
+    }
+    (void)pthread_mutex_unlock(&joins->lock);
+    *held = claim.held;
+    return claim.writing;
+}
