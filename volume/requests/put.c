@@ -36,6 +36,7 @@
 #include "volume/disk/buffer_pool.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/objects/checksums.h"
+#include "volume/objects/early_join.h"
 #include "volume/objects/verified_cache.h"
 #include "volume/objects/writing.h"
 #include "volume/requests/flow.h"
@@ -439,6 +440,8 @@ static void put_finish(void *arg)
         put_refuse(put);
     } else {
         atomic_fetch_add(&put->flow.service->counters.bytes_written, put->received);
+        early_joins_note_put(put->flow.service->early_joins, put->flow.op.disks, put->flow.path,
+                             put->received);
         http_reply_header(req, "Content-MD5", put->end.md5);
         http_reply(req, put->end.replaced ? 204 : 201, NULL, 0);
     }
