@@ -397,6 +397,8 @@ bool server_stop(struct server *server, unsigned timeout_ms)
         lane->running = false;
         idle = idle && lane->idle;
     }
+    if (idle && server->service.early_joins)
+        idle = early_joins_wait(server->service.early_joins, CHECK_STOP_MS);
     bool checked = wait_for_checks(server, CHECK_STOP_MS);
     if (!checked && disk_queues_stamping(server->service.queues))
         checked = wait_for_checks(server, STAMP_STOP_MS);

@@ -22,6 +22,7 @@
 enum {
     NUMBER_DIGITS = 5,
     JOINS = 4,      /* The limit on early joins at one time. */
+    FIRST = 32,     /* Only a part up to this number starts an early join, which needs part 1. */
     WINDOW = 256,   /* The limit on parts that wait to be appended. */
     IDLE_MS = 3000, /* A slower upload would gain little, compared with its whole duration. */
     CHECK_NS = 100 * 1000 * 1000, /* The interval between checks of an idle early join. */
@@ -29,7 +30,7 @@ enum {
     SPARE_BYTES = 1024 * 1024 * 1024 /* The free space that must remain above the reserve. */
 };
 
-/* No further parts are appended beyond this size, so that removing the file stays quick. */
+/* No part is appended that would exceed this size, so that removing the file stays quick. */
 #define SIZE_LIMIT (UINT64_C(4) << 30)
 
 /* A request from a real join, which waits until `answered` is set. */
@@ -56,6 +57,7 @@ struct early_join {
     struct subvolume *sub;
     struct local_copy copy;
     uint64_t size;
+    bool full; /* The next part did not fit into SIZE_LIMIT. */
 };
 
 struct early_joins {
@@ -109,7 +111,7 @@ static void ignore_corruption(UNUSED void *arg, UNUSED const struct store_op *pa
 {
 }
 
-/* Shared blocks never reach a real join, so it does not matter whether a part was reported. */
+/* An early join ends when it finds that it can share blocks, so it does not look for reports. */
 static bool is_reported(UNUSED void *arg, UNUSED const struct store_op *part)
 {
     return false;
@@ -132,6 +134,11 @@ static bool append(struct early_join *join, const char *file)
     op.file = file;
     if (local_copy_open(&join->copy, &op, "", &part))
         return false;
+    join->full = part.size > SIZE_LIMIT - join->size;
+    if (join->full) {
+        local_copy_close(&op, &part);
+        return join->copy.writing != NULL;
+    }
     struct early_part identity = early_part_of(&part);
     (void)pthread_mutex_lock(&join->joins->lock);
     buf_add(&join->held, &identity, sizeof identity);
@@ -158,7 +165,7 @@ static void append_parts(struct early_join *join)
 {
     struct early_joins *joins = join->joins;
     while (!join->dropped && !join->claim) {
-        char *file = join->size < SIZE_LIMIT ? join->waiting[join->next % WINDOW] : NULL;
+        char *file = join->full ? NULL : join->waiting[join->next % WINDOW];
         if (file)
             join->waiting[join->next++ % WINDOW] = NULL;
         else
@@ -241,6 +248,26 @@ void early_joins_stop(struct early_joins *joins)
     (void)pthread_mutex_unlock(&joins->lock);
 }
 
+/* Returns whether an early join has yet to end. The caller holds the lock. */
+static bool has_thread(const struct early_joins *joins)
+{
+    bool running = false;
+    for (size_t i = 0; i < JOINS; i++)
+        running = running || (joins->slots[i] && !joins->slots[i]->ended);
+    return running;
+}
+
+bool early_joins_wait(struct early_joins *joins, unsigned timeout_ms)
+{
+    uint64_t until = loop_now_ms() + timeout_ms;
+    (void)pthread_mutex_lock(&joins->lock);
+    while (has_thread(joins) && loop_now_ms() < until)
+        wait_briefly(joins);
+    bool ended = !has_thread(joins);
+    (void)pthread_mutex_unlock(&joins->lock);
+    return ended;
+}
+
 static void clear_slot(struct early_joins *joins, size_t slot)
 {
     if (!joins->slots[slot])
@@ -319,10 +346,8 @@ static struct early_join *start(struct early_joins *joins, struct subvolumes *di
 /* Keeps the keys of most objects from being decoded. */
 static bool any_running(struct early_joins *joins)
 {
-    bool running = false;
     (void)pthread_mutex_lock(&joins->lock);
-    for (size_t i = 0; i < JOINS; i++)
-        running = running || (joins->slots[i] && !joins->slots[i]->ended);
+    bool running = has_thread(joins);
     (void)pthread_mutex_unlock(&joins->lock);
     return running;
 }
@@ -337,11 +362,12 @@ void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
         return;
     (void)pthread_mutex_lock(&joins->lock);
     struct early_join *join = find(joins, path->subvolume, &upload);
-    if (!join && large && number <= WINDOW && !joins->stopped)
+    if (!join && large && number <= FIRST && !joins->stopped)
         join = start(joins, disks, path->subvolume, &upload);
     if (join) {
         char **file = &join->waiting[number % WINDOW];
-        join->arrived_ms = loop_now_ms();
+        if (!join->arrived_ms || number == 1 || join->next > 1) /* Part 1 may never come. */
+            join->arrived_ms = loop_now_ms();
         if (number < join->next)
             join->dropped = true;
         else if (number < join->next + WINDOW && !*file)
@@ -374,6 +400,9 @@ struct writing *early_joins_take(struct early_joins *joins, const struct store_o
         struct early_join *join = joins->slots[i];
         if (!join || join->dropped || join->claim || join->op.subvolume != op->subvolume ||
             !held_count(join) || !holds(join, 0, parts))
+            continue;
+        join->dropped = !is_prefix(join, &claim);
+        if (join->dropped)
             continue;
         join->claim = &claim;
         (void)pthread_cond_broadcast(&joins->changed);

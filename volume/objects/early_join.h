@@ -7,7 +7,8 @@
  * An early join is dropped if no part arrives for a few seconds, if a part is replaced, deleted or
  * corrupt, if free space is short, or if the file system can share blocks and so does not need it.
  *
- * All functions are thread-safe. Only early_joins_take() and early_joins_free() block.
+ * All functions are thread-safe. Only early_joins_take(), early_joins_wait() and early_joins_free()
+ * block.
  */
 #ifndef LARDER_VOLUME_EARLY_JOIN_H
 #define LARDER_VOLUME_EARLY_JOIN_H
@@ -35,7 +36,11 @@ struct early_part early_part_of(const struct store_object *part);
 struct early_joins *early_joins_new(struct backfills *backfills) MUST_CHECK;
 /* Drops all early joins, and starts no new ones. */
 void early_joins_stop(struct early_joins *joins);
-/* Also waits until their files have been removed. Accepts NULL. */
+/* Waits for the early joins to end. Returns false if one is still running, for example because its
+ * disk hangs. */
+bool early_joins_wait(struct early_joins *joins, unsigned timeout_ms) MUST_CHECK;
+/* Stops the early joins, and waits without a limit until their files have been removed. Accepts
+ * NULL. */
 void early_joins_free(struct early_joins *joins);
 
 /* These functions report that an object has been stored or is being deleted. They ignore objects
