@@ -409,7 +409,7 @@ static unsigned running_retries(const struct late_md5 *late)
 }
 
 /* Starts a job for the janitor if fewer than `limit` are running. Retries get only half of those,
- * so that they never hold up the keys that have not failed. */
+ * so that keys that keep failing cannot starve the others. */
 static bool add_background_job(struct late_md5 *late, struct slot *slot, const struct key *key,
                                unsigned limit)
 {
