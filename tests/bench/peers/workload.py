@@ -53,9 +53,9 @@ def small_rows(seconds, keys):
     ]
 
 
-def copy_row(name, size, source, **fields):
+def copy_row(name, size, source, title="CopyObject", **fields):
     large = {"Name": "copy", "From": source, "Size": size, "Keys": 1}
-    return Row(name, f"CopyObject of {size // MIB:,} MiB", "MiB/s", large | {"Op": "copy", "Max": 1},
+    return Row(name, f"{title} of {size // MIB:,} MiB", "MiB/s", large | {"Op": "copy", "Max": 1},
                check=large | {"Op": "get", "Range": 64 * KIB} | exactly(17), **fields)
 
 
@@ -80,6 +80,8 @@ def xfs_rows(size):
         Row("xfs-complete", f"Complete of {size // MIB:,} MiB", "MiB/s",
             {"Op": "multipart", "Name": "parts", "Size": size, "Keys": 1, "Max": 1}),
         copy_row("xfs-copy", size, "parts", needs="xfs-complete"),
+        # The first copy has to wait for the MD5 of the new object. This one does not.
+        copy_row("xfs-second-copy", size, "parts", title="second CopyObject", needs="xfs-copy"),
     ]
 
 
