@@ -9,42 +9,60 @@
 
 /* Each row is X(code, HTTP status, default message). */
 #define S3_ERRORS(X)                                                                               \
+    X(AccessControlListNotSupported, 400, "the bucket's ownership setting does not allow ACLs")    \
     X(AccessDenied, 403, "this access key does not have permission")                               \
+    X(AccessForbidden, 403, "the bucket's CORS rules do not allow this request")                   \
     X(AuthorizationHeaderMalformed, 400, "the signature is malformed")                             \
     X(BadDigest, 400, "the body does not match its checksum")                                      \
+    X(BadRequest, 400, "the request is malformed")                                                 \
     X(BucketNotEmpty, 409, "the bucket is not empty; delete its objects first")                    \
     X(EntityTooLarge, 400, "the object exceeds this store's size limit")                           \
     X(EntityTooSmall, 400, "each part except the last must be at least 5 MiB")                     \
+    X(IllegalVersioningConfigurationException, 400, "the versioning configuration is not valid")   \
     X(IncompleteBody, 400, "the body does not have the announced length")                          \
+    X(IncorrectNumberOfFilesInPostRequest, 400, "a form must contain exactly one file")            \
     X(InsufficientStorage, 507, "no space left")                                                   \
     X(InternalError, 500, "see the master's log")                                                  \
     X(InvalidAccessKeyId, 403, "the access key is unknown")                                        \
     X(InvalidArgument, 400, "a number, a token or an escape in the query is malformed")            \
+    X(InvalidBucketAclWithObjectOwnership, 400,                                                    \
+      "a bucket with BucketOwnerEnforced cannot have an ACL")                                      \
     X(InvalidBucketName, 400,                                                                      \
       "a bucket name must have 3 to 63 characters (a-z, 0-9, '.', '-') and be valid as a host "    \
       "name. It cannot be 'admin'")                                                                \
+    X(InvalidBucketState, 409, "the bucket's current settings do not allow this request")          \
     X(InvalidDigest, 400, "Content-MD5 is not an MD5 digest in base64")                            \
     X(InvalidPart, 400, "a part was not uploaded, or has a different ETag")                        \
     X(InvalidPartOrder, 400, "the parts must be listed in ascending order")                        \
+    X(InvalidPolicyDocument, 400, "the form's policy is not valid")                                \
     X(InvalidRange, 416, "the range is outside the object")                                        \
     X(InvalidRequest, 400, "the request is malformed")                                             \
+    X(InvalidRetentionPeriod, 400, "the retention period is not valid")                            \
+    X(InvalidTag, 400, "a tag is not valid")                                                       \
     X(InvalidURI, 400, "the path contains a NUL byte or an invalid escape")                        \
     X(KeyTooLongError, 400, "the key is longer than 1024 bytes")                                   \
+    X(MalformedACLError, 400, "the body is not a valid access control list")                       \
+    X(MalformedPOSTRequest, 400, "the body is not valid multipart/form-data")                      \
+    X(MalformedPolicy, 400, "the policy is not valid")                                             \
     X(MalformedXML, 400, "the body is not valid XML for this operation")                           \
+    X(MaxMessageLengthExceeded, 400, "the document is too large")                                  \
+    X(MaxPostPreDataLengthExceededError, 400, "the fields before the form's file are too large")   \
     X(MetadataTooLarge, 400,                                                                       \
       "the headers to store are too large. The limits are 64 x-amz-meta- headers with 2 KiB in "   \
       "total, "                                                                                    \
       "255 bytes for Content-Type, and 2 KiB for Cache-Control and the other standard headers")    \
+    X(MethodNotAllowed, 405, "this version is a delete marker")                                    \
     X(MissingContentLength, 411, "send a Content-Length header, or use chunked encoding")          \
     X(NoSuchBucket, 404, "there is no such bucket")                                                \
     X(NoSuchBucketPolicy, 404, "this setting is not configured")                                   \
     X(NoSuchCORSConfiguration, 404, "this setting is not configured")                              \
     X(NoSuchKey, 404, "there is no such key")                                                      \
     X(NoSuchLifecycleConfiguration, 404, "this setting is not configured")                         \
+    X(NoSuchObjectLockConfiguration, 404, "the object has no such lock")                           \
     X(NoSuchPublicAccessBlockConfiguration, 404, "this setting is not configured")                 \
     X(NoSuchTagSet, 404, "this setting is not configured")                                         \
     X(NoSuchUpload, 404, "there is no such upload: it was completed or aborted, or has expired")   \
-    X(NoSuchVersion, 404, "larder has no versioning; the only version is 'null'")                  \
+    X(NoSuchVersion, 404, "there is no such version")                                              \
     X(NoSuchWebsiteConfiguration, 404, "this setting is not configured")                           \
     X(NotImplemented, 501, "larder does not support this request; see larder-s3(7)")               \
     X(ObjectLockConfigurationNotFoundError, 404, "this setting is not configured")                 \
