@@ -18,6 +18,7 @@
 #include "common/base/buf.h"
 #include "common/base/md5.h"
 #include "common/base/text.h"
+#include "common/format/version.h"
 
 enum {
     COMPONENT_MAX = 255, /* The maximum length of a file name on common file systems. */
@@ -25,8 +26,42 @@ enum {
     BASE64_MAX = BASE64_LENGTH(KEY_CAPACITY),
     /* parse_mkv() does not look for lost slashes in a name with more slashes than this. */
     GUESS_MAX = 40,
-    SUFFIX_MAX = 21 /* The length of a '.' and a 20-digit generation. */
+    SUFFIX_MAX = 22 /* The length of a '.', a 20-digit generation and a letter. */
 };
+
+static const struct {
+    const char *word, *letter;
+} namings[] = {[NAMING_LARDER] = {"larder", ""},
+               [NAMING_MKV] = {"mkv", ""},
+               [NAMING_VERSION] = {"version", "v"},
+               [NAMING_MARKER] = {"marker", "d"},
+               [NAMING_NULL_MARKER] = {"null-marker", "n"}};
+
+const char *naming_text(enum naming naming)
+{
+    return namings[naming].word;
+}
+
+bool naming_parse(const char *word, enum naming *naming)
+{
+    for (enum naming each = NAMING_LARDER; each <= NAMING_NULL_MARKER; each++)
+        if (strcmp(word, namings[each].word) == 0) {
+            *naming = each;
+            return true;
+        }
+    return false;
+}
+
+/* Returns the part of the key that its files are named after; name.h has the rules. */
+static struct version_parts named_part(const struct key *key, enum naming naming)
+{
+    struct version_parts parts;
+    if (version_key_split(key->bytes, key->len, &parts) &&
+        (parts.id.kind == VERSION_SIDECAR ||
+         (parts.id.kind != VERSION_NULL && naming_is_null(naming))))
+        return (struct version_parts){.key = key->bytes, .len = key->len};
+    return parts;
+}
 
 /* Appends a name, and splits it into directories if it is too long for one path component. Each
  * directory name ends in '-', which does not occur in base64, so it cannot collide with another
@@ -42,20 +77,26 @@ static void add_segments(struct buf *out, const char *name, size_t len)
     buf_add(out, name, len);
 }
 
-enum status name_dirs(const struct key *key, unsigned char dirs[2])
+static enum status dirs_for(const struct key *key, enum naming naming, unsigned char dirs[2])
 {
     unsigned char digest[MD5_SIZE];
-    enum status st = md5_pair(key->bytes, key->len, NULL, 0, digest);
+    struct version_parts named = named_part(key, naming);
+    enum status st = md5_pair(named.key, named.len, NULL, 0, digest);
     if (!st)
         memcpy(dirs, digest, 2);
     return st;
+}
+
+enum status name_dirs(const struct key *key, unsigned char dirs[2])
+{
+    return dirs_for(key, NAMING_VERSION, dirs);
 }
 
 enum status name_path(struct buf *out, const struct key *key, uint64_t generation,
                       enum naming naming)
 {
     unsigned char dirs[2];
-    enum status st = name_dirs(key, dirs);
+    enum status st = dirs_for(key, naming, dirs);
     return st ? st : name_path_in(out, dirs, key, generation, naming);
 }
 
@@ -68,15 +109,16 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
     const char head[] = {'/', digits[dirs[0] >> 4], digits[dirs[0] & 15],
                          '/', digits[dirs[1] >> 4], digits[dirs[1] & 15],
                          '/'};
-    size_t len = base64_encode(name, key->bytes, key->len);
-    if (naming == NAMING_LARDER)
+    struct version_parts named = named_part(key, naming);
+    size_t len = base64_encode(name, named.key, named.len);
+    if (naming != NAMING_MKV)
         for (char *slash = name; (slash = memchr(slash, '/', len - (size_t)(slash - name)));)
             *slash = '_';
     if (generation)
-        len +=
-            (size_t)snprintf(name + len, SUFFIX_MAX + 1, ".%llu", (unsigned long long)generation);
+        len += (size_t)snprintf(name + len, SUFFIX_MAX + 1, ".%llu%s",
+                                (unsigned long long)generation, namings[naming].letter);
     buf_add(out, head, sizeof head);
-    if (naming == NAMING_LARDER)
+    if (naming != NAMING_MKV)
         add_segments(out, name, len);
     else
         buf_add(out, name, len);
@@ -86,7 +128,8 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
 bool name_is_same_in_both(const struct key *key)
 {
     char name[BASE64_MAX];
-    size_t len = base64_encode(name, key->bytes, key->len);
+    struct version_parts named = named_part(key, NAMING_LARDER);
+    size_t len = base64_encode(name, named.key, named.len);
     return len <= COMPONENT_MAX && !memchr(name, '/', len);
 }
 
@@ -127,7 +170,7 @@ static enum status decode_key(const char *text, size_t len, const unsigned char 
     long n = base64_decode(bytes, sizeof bytes, text, len);
     if (n < 0 || key_from_bytes(key, bytes, (size_t)n))
         return ST_NOT_FOUND;
-    enum status st = name_dirs(key, actual);
+    enum status st = dirs_for(key, NAMING_LARDER, actual);
     if (st)
         return st;
     return memcmp(actual, dirs, sizeof actual) == 0 ? ST_OK : ST_NOT_FOUND;
@@ -198,16 +241,22 @@ static size_t join_segments(char *text, const char *name, size_t len)
     return n;
 }
 
-/* Parses the optional suffix ".GENERATION", and removes it from *len. Returns false if name_path()
- * could not have written the suffix. */
-static bool split_generation(const char *text, size_t *len, uint64_t *generation)
+/* Parses the optional suffix ".GENERATION[LETTER]", and removes it from *len. Returns false if
+ * name_path() could not have written the suffix. */
+static bool split_generation(const char *text, size_t *len, uint64_t *generation,
+                             enum naming *naming)
 {
+    *naming = NAMING_LARDER;
     *generation = 0;
     const char *dot = memchr(text, '.', *len);
     if (!dot)
         return true;
     size_t digits = (size_t)(text + *len - (dot + 1));
     *len = (size_t)(dot - text);
+    for (enum naming each = NAMING_VERSION; each <= NAMING_NULL_MARKER; each++)
+        if (dot[digits] == namings[each].letter[0])
+            *naming = each;
+    digits -= *naming != NAMING_LARDER;
     return decimal_parse_bytes(dot + 1, digits, generation) && dot[1] != '0';
 }
 
@@ -219,12 +268,12 @@ static bool parse_dir(const char *text, unsigned char *byte)
            hex_decode(byte, text, 1);
 }
 
-/* Returns whether `path` is exactly the path that larder's naming gives this key and generation. */
+/* Returns whether `path` is exactly the path that name_path() gives this file. */
 static bool is_canonical(const char *path, size_t len, const unsigned char dirs[2],
-                         const struct key *key, uint64_t generation)
+                         const struct key *key, uint64_t generation, enum naming naming)
 {
     struct buf canonical = BUF_INIT;
-    bool same = name_path_in(&canonical, dirs, key, generation, NAMING_LARDER) == ST_OK &&
+    bool same = name_path_in(&canonical, dirs, key, generation, naming) == ST_OK &&
                 canonical.len == len + 1 && memcmp(canonical.data + 1, path, len) == 0;
     buf_free(&canonical);
     return same;
@@ -248,14 +297,12 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
     char text[2 * BASE64_MAX] = "";
     size_t n = join_segments(text, name, name_len);
     enum status st = ST_NOT_FOUND;
-    if (n && split_generation(text, &n, generation))
+    if (n && split_generation(text, &n, generation, naming))
         st = decode_key(text, n, dirs, key);
     if (st && st != ST_NOT_FOUND)
         return st;
-    if (!st && is_canonical(path, len, dirs, key, *generation)) {
-        *naming = NAMING_LARDER;
+    if (!st && is_canonical(path, len, dirs, key, *generation, *naming))
         return ST_OK;
-    }
     *generation = 0;
     *naming = NAMING_MKV;
     /* The name is not in larder's naming, so try minikeyvalue's. */

@@ -11,6 +11,7 @@
 
 #include "common/base/md5.h"
 #include "common/format/address.h"
+#include "common/format/version.h"
 
 enum { LOG_BITS = 26 }; /* The number of binary places in the result of negative_log(). */
 
@@ -48,7 +49,9 @@ static uint64_t negative_log(uint32_t number)
 static enum status rate(struct placement_rating *rating, const struct key *key, const char *name,
                         size_t len, uint64_t weight)
 {
-    enum status st = md5_pair(key->bytes, key->len, name, len, rating->score);
+    struct version_parts object; /* A version stays in place when it moves to a version key. */
+    (void)version_key_split(key->bytes, key->len, &object);
+    enum status st = md5_pair(object.key, object.len, name, len, rating->score);
     rating->cost = weight && !st ? (negative_log(read_be32(rating->score)) << 32) / weight : 0;
     return st;
 }

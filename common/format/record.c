@@ -13,6 +13,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
+#include "common/format/version.h"
 
 /*
  * A transition that is not in the table is a bug. The assertion stops the process before the wrong
@@ -275,17 +276,22 @@ bool record_has_place(const struct record *rec, const char *place)
 
 /* Tombstone files from an earlier deletion name an older generation, so they would not cover this
  * version in a rebuild. demote_holders() causes them to be written again. */
+enum status record_entomb(struct record *rec, uint64_t generation)
+{
+    if (rec->has_tombstone && rec->tombstone >= generation)
+        return ST_OK;
+    rec->has_tombstone = true;
+    rec->tombstone = generation;
+    return demote_holders(rec);
+}
+
 enum status record_mark_deleted(struct record *rec)
 {
     enum status st = ST_OK;
     for (size_t i = 0; i < rec->place_count && !st; i++)
         st = record_add_garbage(rec, rec->generation, rec->naming, rec->places[i]);
     for (size_t i = 0; i < rec->garbage.count && !st; i++)
-        if (!rec->has_tombstone || rec->garbage.list[i].generation > rec->tombstone) {
-            rec->has_tombstone = true;
-            rec->tombstone = rec->garbage.list[i].generation;
-            st = demote_holders(rec);
-        }
+        st = record_entomb(rec, rec->garbage.list[i].generation);
     if (!st)
         st = record_set_places(rec, NULL, 0);
     record_move(rec, KEY_DELETED);
@@ -338,7 +344,9 @@ unsigned record_violations(const struct record *rec, const struct key *key)
         violations |= 1U << 1;
     if (lists_current_replica_as_garbage(rec, key))
         violations |= 1U << 3;
-    if (rec->has_tombstone && rec->tombstone >= rec->generation)
+    struct version_parts parts;
+    if (rec->has_tombstone && rec->tombstone >= rec->generation &&
+        (naming_is_null(rec->naming) || version_key_split(key->bytes, key->len, &parts)))
         violations |= 1U << 4;
     return violations;
 }

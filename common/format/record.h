@@ -55,7 +55,7 @@ enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
  *    file. The list may have the current generation at another location, or under another file
  *    name.
  * 4. No tombstone covers the current generation. Otherwise a rebuild would treat the object as
- *    deleted.
+ *    deleted. The tombstone of an object's own key covers only null versions (version.h).
  *
  * index_change_record() refuses a change that introduces a violation. A stored record can still
  * violate 3 or 4, because minikeyvalue replaces a key's version without updating its work. Such a
@@ -178,6 +178,9 @@ void record_move(struct record *rec, enum key_state to);
 /* Marks the key as deleted. Its replicas become garbage that can be removed at once, and a
  * tombstone covers every generation so far. */
 enum status record_mark_deleted(struct record *rec) MUST_CHECK;
+
+/* Makes the tombstone cover at least `generation`. */
+enum status record_entomb(struct record *rec, uint64_t generation) MUST_CHECK;
 
 /* Returns the generation for a new version. That is 0 if the key is absent. Otherwise it is higher
  * than every generation in the record, and at least `now_ms`. The time is used because an index

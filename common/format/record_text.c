@@ -21,13 +21,6 @@ enum { PLACE_MAX = VOLUME_NAME_MAX + 15 };
 
 /* --- Words --- */
 
-/* Parses "mkv" or "larder". Returns false for any other word. */
-static bool parse_naming(const char *word, enum naming *naming)
-{
-    *naming = strcmp(word, "mkv") == 0 ? NAMING_MKV : NAMING_LARDER;
-    return *naming == NAMING_MKV || strcmp(word, "larder") == 0;
-}
-
 /* Parses the 32 hex digits at the start of `text`, and stores them in lower case. */
 static bool parse_hash(const char *text, char md5[MD5_HEX + 1])
 {
@@ -81,7 +74,7 @@ static enum status decode_v1(struct record_view *view, char **text)
     view->state = strcmp(word[0], "live") == 0 ? KEY_LIVE : KEY_UNLINKED;
     bool valid = (view->state == KEY_LIVE || strcmp(word[0], "unlinked") == 0) &&
                  decimal_parse(word[1], &view->generation) &&
-                 parse_naming(word[2], &view->naming) &&
+                 naming_parse(word[2], &view->naming) &&
                  (strcmp(word[3], "-") == 0 ||
                   (strlen(word[3]) == MD5_HEX && parse_hash(word[3], view->md5)));
     return valid ? ST_OK : ST_CORRUPT;
@@ -118,11 +111,6 @@ static void add_list(struct buf *out, char *const *list, size_t count)
             buf_addc(out, ',');
         buf_adds(out, list[i]);
     }
-}
-
-static const char *naming_text(enum naming naming)
-{
-    return naming == NAMING_MKV ? "mkv" : "larder";
 }
 
 /* Returns true if minikeyvalue's format can express the version. The first place must not start
@@ -162,7 +150,7 @@ static enum status decode_garbage(struct record *rec, char *text, uint64_t due)
     enum naming naming;
     const char *generation = strsep(&text, " ");
     const char *word = text ? strsep(&text, " ") : "";
-    if (!text || !decimal_parse(generation, &number) || !parse_naming(word, &naming) ||
+    if (!text || !decimal_parse(generation, &number) || !naming_parse(word, &naming) ||
         !is_valid_place(text))
         return ST_CORRUPT;
     return record_add_late_garbage(rec, number, naming, text, due);

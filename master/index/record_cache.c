@@ -40,10 +40,10 @@ enum {
 /* Entries are addressed by 32-bit handles, which limits the size of a shard. */
 static const size_t BYTES_MAX = (size_t)UINT32_MAX * SHARDS;
 
-/* The layout of entry.bits. STATE is the mask for the enum key_state. */
+/* The layout of entry.bits. NAMING is the mask for the enum naming. */
 enum {
-    STATE = 7,
-    IS_MKV = 8,
+    NAMING = 7,
+    UNLINKED = 8, /* The record is KEY_UNLINKED. The only other state with a version is KEY_LIVE. */
     HAS_MD5 = 16,
     HAS_GENERATION = 32,
     USED = 64, /* The entry was read since the gap last passed it. */
@@ -198,7 +198,7 @@ static bool write_entry(union draft *draft, const struct key *key, const struct 
     *entry = (struct entry){
         .stamp = stamp,
         .key_len = (uint16_t)key->len,
-        .bits = (uint8_t)((int)view->state | (view->naming == NAMING_MKV ? IS_MKV : 0) |
+        .bits = (uint8_t)((int)view->naming | (view->state == KEY_UNLINKED ? UNLINKED : 0) |
                           (view->md5[0] ? HAS_MD5 : 0) | (view->generation ? HAS_GENERATION : 0)),
         .place_count = (uint8_t)view->place_count};
     if (view->has_dirs)
@@ -224,8 +224,8 @@ static void read_entry(const struct entry *entry, const struct intern *places,
                        struct record_view *view)
 {
     const char *at = entry->bytes + entry->key_len;
-    view->state = (enum key_state)(entry->bits & STATE);
-    view->naming = entry->bits & IS_MKV ? NAMING_MKV : NAMING_LARDER;
+    view->state = entry->bits & UNLINKED ? KEY_UNLINKED : KEY_LIVE;
+    view->naming = (enum naming)(entry->bits & NAMING);
     view->has_dirs = true;
     memcpy(view->dirs, entry->dirs, sizeof view->dirs);
     view->generation = 0;

@@ -17,6 +17,7 @@
 #include "common/base/status.h"
 #include "common/format/key.h"
 #include "common/format/record.h"
+#include "common/format/version.h"
 #include "master/index/index.h"
 
 struct edit_flow;
@@ -36,6 +37,29 @@ struct rebalance_result {
     uint64_t moved;        /* the number of bytes copied */
 };
 
+/* The version that a successful put, delete or unlink has created or destroyed. */
+struct version_result {
+    struct version_id id; /* VERSION_NONE if the bucket has no versioning and no ID was given */
+    bool is_marker;
+};
+
+/* What a background job saw when it decided on an edit. The edit fails with ST_CONDITION, or with
+ * ST_NOT_FOUND, if this is no longer true once the key is locked. */
+struct version_seen {
+    uint64_t generation;
+    /* The time in the version's metadata, or 0 if unknown. It tells objects apart that both have
+     * generation 0, because the key was deleted and stored again. */
+    uint64_t time_ms;
+    bool noncurrent; /* The named version is not the key's newest. */
+    bool alone;      /* The named version is the key's only one. */
+};
+
+/* A record that is stored under the edit's key or under one of its history keys. */
+struct edit_version {
+    struct key key;
+    struct record rec;
+};
+
 /* The caller's description of an edit. It is copied, but everything that it points to must stay
  * valid until `done` is called. */
 struct edit_operation {
@@ -44,6 +68,16 @@ struct edit_operation {
     const char *match, *none_match, *unmodified;
     const struct put_operation *put;    /* the object that put_flow stores */
     struct rebalance_result *rebalance; /* receives the outcome of rebalance_flow */
+    /* The version that delete_flow destroys. The edit's key is always the object's own. Conditions
+     * apply to this version, and the edit fails with ST_NOT_FOUND if it does not exist. If no
+     * version is named and the bucket has versioning, delete_flow and unlink_flow add a delete
+     * marker. They do so even if the key has no object, unless `exclusive` is set. */
+    struct version_id version;
+    bool bypass_governance;          /* The caller has checked that the client may do this. */
+    const struct version_seen *seen; /* describes `version` or the current object; may be NULL */
+    struct version_result *result;   /* is filled in before `done` reports success; may be NULL */
+    /* The key is a history key, and the caller holds the lock of the object's own key. */
+    bool nested;
     /*
      * Decides how this edit competes with other clients for the key:
      *
@@ -62,6 +96,9 @@ struct edit {
     struct edit_operation op;
     struct key key;
     struct record rec; /* the key's record, which the flow modifies and commits */
+    /* The version that `op.version` names, or NULL. It is set before the flow's `check` is called.
+     * Only the object's own key is locked, so the version's replicas may still change. */
+    struct edit_version *named;
     /* The remaining members are private to edit.c. */
     const struct edit_flow *flow;
     bool locked;      /* This edit holds the key's lock. */
