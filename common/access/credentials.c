@@ -36,9 +36,16 @@ struct credentials {
     char path[];
 };
 
+static struct account nobody = {.name = ANONYMOUS};
+
+struct account *account_nobody(void)
+{
+    return &nobody;
+}
+
 void account_release(struct account *a)
 {
-    while (a && atomic_fetch_sub(&a->refs, 1) == 1) {
+    while (a && a != &nobody && atomic_fetch_sub(&a->refs, 1) == 1) {
         struct account *public = a->public;
         buf_free(&a->prefixes);
         free(a);

@@ -67,6 +67,10 @@ unsigned credentials_permission(const char *word);
 bool credentials_find(struct credentials *c, const char *access_key,
                       struct account **found) MUST_CHECK;
 
+/* Returns an anonymous account without permissions. It stands for an unsigned request if the file
+ * has no "anonymous" line, because a bucket policy may still allow that request. */
+struct account *account_nobody(void);
+
 void account_release(struct account *a);
 const char *account_name(const struct account *a);
 const char *account_secret(const struct account *a); /* `a` must not be NULL. */
