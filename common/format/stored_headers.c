@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/format/properties.h"
+
 const char *const stored_headers[STORED_HTTP] = {"Cache-Control", "Content-Disposition",
                                                  "Content-Encoding", "Content-Language", "Expires"};
 
@@ -28,7 +30,7 @@ static const char *internal_name(const char *name)
 {
     if (!strcasecmp(name, STORED_MULTIPART))
         return STORED_MULTIPART;
-    return strcasecmp(name, STORED_CHECKSUM) ? NULL : STORED_CHECKSUM;
+    return strcasecmp(name, STORED_CHECKSUM) ? properties_name(name) : STORED_CHECKSUM;
 }
 
 bool stored_headers_is_internal(const char *name)
