@@ -10,10 +10,9 @@ static const struct {
     enum feature feature;
     const char *name;
 } names[] = {
-    {FEATURE_TRAILERS, "trailers"},
-    {FEATURE_COPIES, "copies"},
-    {FEATURE_LATE_MD5, "late-md5"},
-    {FEATURE_BATCHED_HEAD, "batched-head"},
+    {FEATURE_TRAILERS, "trailers"}, {FEATURE_COPIES, "copies"},
+    {FEATURE_LATE_MD5, "late-md5"}, {FEATURE_BATCHED_HEAD, "batched-head"},
+    {FEATURE_VERSIONS, "versions"},
 };
 enum { NAMES = sizeof names / sizeof *names };
 
