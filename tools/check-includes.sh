@@ -44,7 +44,7 @@ layers()
         }'
 }
 found=$(
-    layers master "s3,admin,api http objects shards cluster repair copies volumes buckets shards/map index"
+    layers master "s3,admin,api http objects shards cluster repair copies volumes buckets shards/map buckets index"
     layers volume "requests scrub masters objects disk"
     layers tools/larder "commands console,server recovery bench api terminal files"
     layers common "checkpoint access http format base"

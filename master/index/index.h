@@ -27,6 +27,7 @@
 
 struct entry;
 struct index;
+struct ldb;
 struct record_cache_ticket;
 
 /* The shared log of a master cluster. The callbacks run on the thread that commits or applies
@@ -64,6 +65,10 @@ struct index_options {
      * after the next write. */
     bool (*shards)(void *arg, const char *map, bool restored);
     void *shards_arg;
+    /* Called like `shards`, but for a write that concerns a bucket's settings (INDEX_BUCKET or
+     * KEY_SETTINGS). `name` is the bucket, or NULL if any may have changed. May be NULL. */
+    bool (*buckets)(void *arg, struct ldb *db, const char *name);
+    void *buckets_arg;
 };
 
 /* Opens the index, and creates it if it does not exist. Failures are logged with advice for the

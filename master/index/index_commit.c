@@ -209,6 +209,16 @@ static bool apply_internal(struct index *index, const struct entry_op *op)
     return false;
 }
 
+/* Records the name that follows `prefix`, if the operation's key starts with it. */
+static void note_bucket(struct index *index, const struct entry_op *op, const char *prefix)
+{
+    size_t skip = strlen(prefix);
+    if (op->key_len < skip || memcmp(op->key, prefix, skip) != 0)
+        return;
+    buf_add(&index->buckets, op->key + skip, op->key_len - skip);
+    buf_addc(&index->buckets, '\0');
+}
+
 void index_fill_batch(struct index *index, const char *ops, size_t len)
 {
     const char *end = ops + len;
@@ -217,6 +227,7 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
         bool is_key = op.key_len && *op.key == '/';
         if (!is_key && apply_internal(index, &op))
             continue;
+        note_bucket(index, &op, is_key ? KEY_SETTINGS : INDEX_BUCKET);
         if (is_key && op.value && index->key_filter)
             key_filter_add(index->key_filter, op.key, op.key_len);
         if (is_key && index->record_cache)
@@ -270,6 +281,20 @@ static void notify_shards(struct index *index)
         !index->options.shards(index->options.shards_arg,
                                st && st != ST_NOT_FOUND ? NULL : buf_text(&map), index->restored);
     buf_free(&map);
+}
+
+/* Calls options.buckets for each bucket that the last write concerned, or once for `all`. */
+static void notify_buckets(struct index *index, bool all)
+{
+    const struct index_options *options = &index->options;
+    struct buf *names = &index->buckets;
+    all = all || index->buckets_stale || !buf_ok(names);
+    for (size_t at = 0; options->buckets && !all && at < names->len;
+         at += strlen(names->data + at) + 1)
+        all = !options->buckets(options->buckets_arg, index->db, names->data + at);
+    index->buckets_stale =
+        options->buckets && all && !options->buckets(options->buckets_arg, index->db, NULL);
+    buf_clear(names);
 }
 
 /* Reopens the database after a failed write. Readers wait for a few milliseconds. */
@@ -336,6 +361,8 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
         index->restored_made_ms = 0;
     if (index->db && (index->shards_changed || index->reopened))
         notify_shards(index);
+    if (index->db)
+        notify_buckets(index, index->reopened);
     /* Reopening may have made a failed write visible without any events, so watchers must start
      * over. */
     if (changes && (st || index->reopened))
@@ -523,10 +550,12 @@ enum status index_open_db(struct index *index)
     index_suspect_all(index);
     if (!st)
         st = index_load(index);
-    if (st)
+    if (st) {
         log_open_failure(st, index->path, error);
-    else
+    } else {
         notify_shards(index);
+        notify_buckets(index, true);
+    }
     free(error);
     return st;
 }
@@ -538,6 +567,7 @@ static void free_index(struct index *index)
     key_filter_free(index->key_filter);
     ldb_batch_free(index->batch);
     buf_free(&index->ops);
+    buf_free(&index->buckets);
     (void)pthread_mutex_destroy(&index->write_lock);
     (void)pthread_rwlock_destroy(&index->db_lock);
     (void)pthread_mutex_destroy(&index->lock);

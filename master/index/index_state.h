@@ -84,6 +84,8 @@ struct index {
     bool broken;         /* The last write failed. */
     bool reopened;       /* The database was reopened, and watchers have not been reset yet. */
     bool shards_changed; /* options.shards needs to be called. */
+    bool buckets_stale;  /* options.buckets needs to be called for all buckets. */
+    struct buf buckets;  /* The buckets that the batch concerns, each followed by a NUL. */
     bool suspects_next;  /* Writing the batch must increment `suspicions`. */
     bool restored_next;  /* The value that `restored` has once the batch is written. */
     _Atomic uint64_t space_ok_until_ms; /* Until this loop_now_ms(), free space is not rechecked. */

@@ -349,6 +349,8 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
     begin_change(edit, committed);
     if (meta)
         index_change_meta(&edit->change, &edit->key, &edit->rec, meta);
+    if (edit->flow->publish)
+        edit->flow->publish(edit, &edit->change);
     if (!key_is_internal(edit->key.bytes, edit->key.len))
         index_change_event(&edit->change, event, &edit->key, meta ? meta->size : 0, edit->rec.md5);
     index_commit(edit->worker->master->index, &edit->change);

@@ -120,6 +120,8 @@ struct edit_flow {
     /* Starts the work, once the conditions hold. The flow must eventually call edit_end(). */
     void (*begin)(void *edit);
     void (*free)(void *edit); /* Frees what the flow has allocated. May be NULL. */
+    /* Adds operations to the commit of edit_publish(). May be NULL. */
+    void (*publish)(void *edit, struct index_change *change);
 };
 
 /* The kinds of edit, each of which has its own file in this directory. */
