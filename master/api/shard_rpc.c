@@ -71,7 +71,7 @@ static void found(void *arg, enum status st)
     if (!st && http_request_header(rpc->req, SHARD_RPC_NEEDS_MD5) &&
         stored_awaits_md5(rpc->worker->master, &rpc->object))
         st = ST_BUSY;
-    if (!st)
+    if (!st || (st == ST_NOT_FOUND && rpc->object.is_marker))
         st = stored_encode(&rpc->object, &rpc->text);
     rpc_end(rpc, st, st ? NULL : rpc->text.data, NULL);
 }
@@ -122,7 +122,11 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         return;
     }
     *rpc = (struct rpc){.worker = worker, .req = req, .object.key = *key};
-    if (method == HTTP_GET)
+    const char *version = http_request_header(req, SHARD_RPC_VERSION);
+    rpc->object.find_marker = http_request_header(req, SHARD_RPC_FIND_MARKER) != NULL;
+    if (version && !version_id_parse(&rpc->object.version, version))
+        rpc_end(rpc, ST_BAD_REQUEST, NULL, NULL);
+    else if (method == HTTP_GET)
         read_fresh(rpc);
     else if (method == HTTP_DELETE || (method == HTTP_PUT && key_is_internal(key->bytes, key->len)))
         submit_edit(rpc);

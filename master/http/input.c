@@ -6,6 +6,7 @@
 
 #include "common/base/buf.h"
 #include "common/format/key.h"
+#include "common/format/version.h"
 #include "common/http/http_server.h"
 
 enum { TEXT_MAX = 4096 };
@@ -60,6 +61,17 @@ bool input_key(const struct http_request *req, const char *name, struct key *key
     size_t skip = text[1] == '/';
     return n > 0 && !key_from_bytes(key, text + skip, (size_t)n + 1 - skip) &&
            !key_is_admin(key->bytes, key->len);
+}
+
+bool input_version(const struct http_request *req, const char *name, struct version_id *id)
+{
+    char text[VERSION_ID_TEXT];
+    size_t query_len;
+    const char *query = http_request_query(req, &query_len);
+    long len = query_len ? key_query(query, query_len, name, text, sizeof text) : -1;
+    *id = (struct version_id){VERSION_NONE, 0};
+    return len == -1 || !len ||
+           (len > 0 && strlen(text) == (size_t)len && version_id_parse(id, text));
 }
 
 enum status input_prefix(const struct http_request *req, struct buf *out)

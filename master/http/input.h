@@ -14,6 +14,7 @@
 struct buf;
 struct http_request;
 struct key;
+struct version_id;
 struct worker;
 
 /* Returns whether the comma-separated `list` contains the `len` bytes at `item`. */
@@ -32,6 +33,10 @@ enum status input_text(const struct http_request *req, const char *name,
 /* Parses a query parameter as a key, whose leading '/' is optional. Returns false if the parameter
  * is missing, is not a valid key, or starts with /admin/. */
 bool input_key(const struct http_request *req, const char *name, struct key *key) MUST_CHECK;
+/* Parses a query parameter as a version ID. The result is VERSION_NONE if the parameter is missing
+ * or empty. Returns false if it is not a version ID. */
+bool input_version(const struct http_request *req, const char *name,
+                   struct version_id *id) MUST_CHECK;
 /* Appends the decoded path to `out`, for use as a key prefix. Returns ST_BAD_REQUEST if the path is
  * too long or has a malformed escape or a NUL byte, or ST_NO_MEMORY. */
 enum status input_prefix(const struct http_request *req, struct buf *out) MUST_CHECK;

@@ -168,7 +168,9 @@ static void report_failure(const struct reader *reader, int http, enum status st
 {
     const struct reader_spec *spec = &reader->spec;
     const struct master *master = spec->worker->master;
-    unsigned shard = shards_other(master->shards, &spec->object->key);
+    struct key buffer;
+    const struct key *key = stored_record_key(spec->object, &buffer);
+    unsigned shard = shards_other(master->shards, key);
     if (!shard && stored_may_be_outdated(master, spec->object))
         return;
     log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
@@ -177,9 +179,9 @@ static void report_failure(const struct reader *reader, int http, enum status st
     if (st == ST_UNAVAILABLE)
         volumes_failed(master->volumes, reader->place);
     else if (http && http < 500 && shard)
-        shard_client_mark_suspect(spec->worker, shard, &spec->object->key);
+        shard_client_mark_suspect(spec->worker, shard, key);
     else if (http && http < 500 && master_may_write(master))
-        (void)flag_start(spec->worker, &spec->object->key, FLAG_SUSPECT, NULL, NULL);
+        (void)flag_start(spec->worker, key, FLAG_SUSPECT, NULL, NULL);
 }
 
 static void call_done(void *arg, struct http_call *call, enum status st)

@@ -10,8 +10,11 @@
 /* With this header, a GET of an object whose MD5 is pending starts to compute it, and gets ST_BUSY.
  */
 #define SHARD_RPC_NEEDS_MD5 "Larder-Needs-MD5"
-#define SHARD_RPC_RESULT    "Larder-Result" /* the response header that names the status */
-#define SHARD_RPC_PATH      "/admin/stored" /* The key is appended to this path. */
+/* With this header, a GET of a deleted key describes its delete marker. */
+#define SHARD_RPC_FIND_MARKER "Larder-Find-Marker"
+#define SHARD_RPC_VERSION     "Larder-Version" /* the version that a GET or DELETE applies to */
+#define SHARD_RPC_RESULT      "Larder-Result"  /* the response header that names the status */
+#define SHARD_RPC_PATH        "/admin/stored"  /* The key is appended to this path. */
 
 enum { SHARD_RPC_HOPS = 8 }; /* the most masters that a request may visit while its key moves */
 

@@ -28,6 +28,8 @@
 #include "master/volumes/reach.h"
 #include "master/volumes/volumes.h"
 
+#define IN_HISTORY "history\n"
+
 enum { TIMEOUT_MS = 5000 };
 
 struct lookup {
@@ -45,6 +47,7 @@ void stored_free(struct stored *object)
     record_free(&object->rec);
     buf_free(&object->text);
     object->meta.headers = NULL;
+    object->is_marker = object->in_history = false;
 }
 
 /* Turns an error into ST_WRONG_SHARD if the key moved to another shard during the lookup. */
@@ -64,22 +67,53 @@ enum status stored_exists(struct worker *worker, const struct key *key)
     return unless_moved(worker->master, key, st || view.state == KEY_LIVE ? st : ST_NOT_FOUND);
 }
 
+/* Reads the record of the wanted version from the object's key or from its version key. */
+static enum status read_record_at(struct index *index, struct stored *object, bool in_history)
+{
+    struct key key;
+    record_free(&object->rec);
+    object->in_history = in_history;
+    if (in_history && version_key(&key, &object->key, object->version))
+        return ST_NOT_FOUND;
+    enum status st = index_get(index, in_history ? &key : &object->key, &object->rec);
+    bool wanted =
+        !object->version.kind || version_id_equal(object->version, stored_version(object));
+    return st || (wanted && object->rec.state == KEY_LIVE) ? st : ST_NOT_FOUND;
+}
+
+static enum status read_record(struct index *index, struct stored *object)
+{
+    enum status st = read_record_at(index, object, false);
+    for (int i = 1; i < 5 && st == ST_NOT_FOUND && object->version.kind; i++)
+        st = read_record_at(index, object, i % 2);
+    return st;
+}
+
 enum status stored_read(const struct master *master, struct stored *object)
 {
+    struct key buffer;
     stored_free(object);
     if (!shards_is_here(master->shards, &object->key))
         return ST_WRONG_SHARD;
-    enum status st = index_get(master->index, &object->key, &object->rec);
-    if (st || object->rec.state != KEY_LIVE)
-        return unless_moved(master, &object->key, st ? st : ST_NOT_FOUND);
-    st = index_get_meta(master->index, &object->key, &object->rec, &object->text, &object->meta);
+    enum status st = read_record(master->index, object);
+    if (st)
+        return unless_moved(master, &object->key, st);
+    st = index_get_meta(master->index, stored_record_key(object, &buffer), &object->rec,
+                        &object->text, &object->meta);
+    if (naming_is_marker(object->rec.naming)) {
+        if (st) /* A marker's generation is the time at which it was written. */
+            object->meta = (struct meta){.time_ms = object->rec.generation, .headers = ""};
+        object->is_marker = true;
+        return ST_NOT_FOUND;
+    }
     return unless_moved(master, &object->key, st == ST_NOT_FOUND ? ST_NO_METADATA : st);
 }
 
 bool stored_may_be_outdated(const struct master *master, const struct stored *object)
 {
     struct record current;
-    enum status st = index_get(master->index, &object->key, &current);
+    struct key buffer;
+    enum status st = index_get(master->index, stored_record_key(object, &buffer), &current);
     bool outdated = st == ST_NOT_FOUND || (!st && !stored_is_current(object, &current));
     record_free(&current);
     return outdated || !shards_is_here(master->shards, &object->key);
@@ -165,6 +199,8 @@ static void finish(struct lookup *lookup, enum status st)
 
 enum status stored_encode(const struct stored *object, struct buf *out)
 {
+    if (object->in_history)
+        buf_adds(out, IN_HISTORY);
     if (!record_encode(&object->rec, &object->key, out))
         return ST_INTERNAL;
     buf_addc(out, '\n');
@@ -174,8 +210,10 @@ enum status stored_encode(const struct stored *object, struct buf *out)
 
 static enum status decode(struct stored *object, const char *text)
 {
-    const char *end = strchr(text, '\n');
     stored_free(object);
+    object->in_history = !strncmp(text, IN_HISTORY, strlen(IN_HISTORY));
+    text += object->in_history ? strlen(IN_HISTORY) : 0;
+    const char *end = strchr(text, '\n');
     enum status st =
         end ? record_decode(&object->rec, text, (size_t)(end - text), NULL, 0) : ST_CORRUPT;
     if (st)
@@ -185,7 +223,13 @@ static enum status decode(struct stored *object, const char *text)
         return ST_NO_MEMORY;
     bool valid = meta_decode(&object->meta, buf_text(&object->text), object->rec.generation,
                              object->rec.md5);
-    return valid ? ST_OK : ST_CORRUPT;
+    if (!valid)
+        return ST_CORRUPT;
+    /* A shard of a release without versioning always describes the current version. */
+    if (object->version.kind && !version_id_equal(object->version, stored_version(object)))
+        return ST_NOT_FOUND;
+    object->is_marker = naming_is_marker(object->rec.naming);
+    return object->is_marker ? ST_NOT_FOUND : ST_OK;
 }
 
 static void shard_responded(void *arg, enum status st, const char *text)
@@ -201,8 +245,15 @@ static void shard_responded(void *arg, enum status st, const char *text)
 
 static void query_shard(struct lookup *lookup, const struct key *key)
 {
-    const char *lines =
-        lookup->object && lookup->object->needs_md5 ? SHARD_RPC_NEEDS_MD5 ": 1\n" : "";
+    const struct stored *object = lookup->object;
+    char lines[128] = "", id[VERSION_ID_TEXT], *end = lines;
+    if (object && object->needs_md5)
+        end = stpcpy(end, SHARD_RPC_NEEDS_MD5 ": 1\n");
+    if (object && object->find_marker)
+        end = stpcpy(end, SHARD_RPC_FIND_MARKER ": 1\n");
+    if (object && object->version.kind)
+        (void)snprintf(end, sizeof lines - (size_t)(end - lines), SHARD_RPC_VERSION ": %s\n",
+                       version_id_text(object->version, id));
     if (shard_client_request(lookup->worker, "GET", key, lines, shard_responded, lookup))
         finish(lookup, ST_NO_MEMORY);
 }
@@ -212,7 +263,8 @@ static void query_shard(struct lookup *lookup, const struct key *key)
 static void meta_saved(void *arg, enum status st UNUSED)
 {
     struct lookup *lookup = arg;
-    keylock_release(lookup->worker->master->locks, &lookup->object->key);
+    struct key buffer;
+    keylock_release(lookup->worker->master->locks, stored_record_key(lookup->object, &buffer));
     finish(lookup, ST_OK);
 }
 
@@ -225,15 +277,16 @@ static void save_meta(struct lookup *lookup)
     struct buf text = BUF_INIT;
     struct record current;
     struct meta meta;
-    if (!master_may_write(master) || !keylock_try_background(master->locks, &object->key)) {
+    struct key buffer;
+    const struct key *key = stored_record_key(object, &buffer);
+    if (!master_may_write(master) || !keylock_try_background(master->locks, key)) {
         finish(lookup, ST_OK);
         return;
     }
-    if (!index_get_all(master->index, &object->key, &current) &&
-        stored_is_current(object, &current) &&
-        index_get_meta(master->index, &object->key, &current, &text, &meta) == ST_NOT_FOUND) {
+    if (!index_get_all(master->index, key, &current) && stored_is_current(object, &current) &&
+        index_get_meta(master->index, key, &current, &text, &meta) == ST_NOT_FOUND) {
         index_change_begin(&lookup->change, lookup->worker->loop, meta_saved, lookup);
-        index_change_meta(&lookup->change, &object->key, &current, &object->meta);
+        index_change_meta(&lookup->change, key, &current, &object->meta);
         lookup->change.lazy = true;
         index_commit(master->index, &lookup->change);
     } else {
@@ -303,6 +356,7 @@ static void find(struct worker *worker, const struct key *key, struct stored *ob
                  void (*found)(void *arg, enum status st), void *arg)
 {
     enum status st = object ? stored_read(worker->master, object) : stored_exists(worker, key);
+    struct key buffer;
     if (st == ST_NOT_FOUND)
         st = shards_miss(worker->master->shards);
     bool lacks_meta = object && st == ST_NO_METADATA;
@@ -319,7 +373,8 @@ static void find(struct worker *worker, const struct key *key, struct stored *ob
         query_shard(lookup, key);
     else if (!must_confirm)
         head_next_replica(lookup);
-    else if (confirm_start(worker, key, confirmed, lookup))
+    else if (confirm_start(worker, object ? stored_record_key(object, &buffer) : key, confirmed,
+                           lookup))
         finish(lookup, ST_NO_MEMORY);
 }
 
@@ -343,10 +398,12 @@ struct md5_lookup {
 
 bool stored_awaits_md5(struct master *master, const struct stored *object)
 {
+    struct key buffer;
     /* The second check notices an MD5 that has arrived since the lookup. */
     return !object->rec.md5[0] && object->meta.size >= LATE_MD5_SIZE_MIN &&
            shards_is_here(master->shards, &object->key) &&
-           (late_md5_demand(master, &object->key) || stored_may_be_outdated(master, object));
+           (late_md5_demand(master, stored_record_key(object, &buffer)) ||
+            stored_may_be_outdated(master, object));
 }
 
 static void find_md5(void *arg);

@@ -13,6 +13,7 @@
 #include "common/base/buf.h"
 #include "common/format/meta.h"
 #include "common/format/record.h"
+#include "common/format/version.h"
 
 struct http_call;
 struct http_call_spec;
@@ -24,16 +25,37 @@ struct worker;
     "no intact replica is available: its volumes are down, or its replicas are missing or "        \
     "corrupt. Try again later; 'larder status' shows the cause"
 
-/* Before the first lookup, set `key` and possibly `needs_md5`, and zero the other members. */
+/* Before the first lookup, set `key` and possibly the next three members, and zero the others. */
 struct stored {
-    struct key key;
+    struct key key;            /* The object's key, even if a noncurrent version is looked up. */
+    struct version_id version; /* The version to look up, or VERSION_NONE for the current one. */
+    bool find_marker;          /* If the key has no current version, looks for a delete marker. */
     /* Makes stored_find_eager() wait for a pending MD5 (repair/late_md5.h). It then ends with
      * ST_BUSY if the MD5 takes too long. */
     bool needs_md5;
+    /* The lookup has ended with ST_NOT_FOUND because it found a delete marker, which `rec` and
+     * `meta` describe. */
+    bool is_marker;
+    bool in_history; /* The record is stored under a version key. */
     struct record rec;
     struct meta meta;
     struct buf text; /* the storage that `meta` points into */
 };
+
+/* Returns the ID of the version or delete marker that was found. */
+static inline struct version_id stored_version(const struct stored *object)
+{
+    return version_id_of(object->rec.generation, object->rec.naming);
+}
+
+/* Returns the key under which the index had the record. That is either the object's key, or a
+ * version key that is built in `buffer`. */
+static inline const struct key *stored_record_key(const struct stored *object, struct key *buffer)
+{
+    return object->in_history && !version_key(buffer, &object->key, stored_version(object))
+               ? buffer
+               : &object->key;
+}
 
 /* Checks the local index for an object. Returns ST_OK, ST_NOT_FOUND, ST_WRONG_SHARD if the key
  * belongs to another shard, or an error from the index. */
@@ -58,7 +80,7 @@ void stored_find_eager(struct worker *worker, struct stored *object,
 bool stored_awaits_md5(struct master *master, const struct stored *object);
 
 /* Appends the form in which the object is described to another shard: one line with the record,
- * followed by the metadata. */
+ * followed by the metadata. A record from a version key is preceded by the line "history". */
 enum status stored_encode(const struct stored *object, struct buf *out) MUST_CHECK;
 /* Frees the record and the metadata. The struct can then be filled in again. */
 void stored_free(struct stored *object);

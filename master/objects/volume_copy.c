@@ -101,7 +101,8 @@ static const char *next_source(struct volume_copy *copy, size_t candidate)
 static void report_source(const struct volume_copy_spec *spec, const char *source, int http)
 {
     const struct master *master = spec->worker->master;
-    const struct key *key = &spec->original->key;
+    struct key buffer;
+    const struct key *key = stored_record_key(spec->original, &buffer);
     unsigned shard = shards_other(master->shards, key);
     if (!shard && stored_may_be_outdated(master, spec->original))
         return;
