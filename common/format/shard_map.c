@@ -196,6 +196,8 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
                                  .ready = report->ready,
                                  .sent_all = !report->stale && report->map->state == SHARD_NORMAL &&
                                              shard_map_sent_all(report->map)};
+    news->knows_versions = report->knows_versions;
+    memcpy(news->old_master, report->old_master, SHARD_ADDRESS);
     memcpy(news->sent, report->map->sent, SHARD_POSITION);
     if (us)
         memcpy(news->taken, us->taken, SHARD_POSITION);

@@ -67,6 +67,9 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
     add_flag(out, "writes", report->is_leader);
     add_flag(out, "astray", report->stale);
     add_flag(out, "ready", report->ready);
+    add_flag(out, "versions", report->knows_versions);
+    if (report->old_master[0])
+        add_text(out, "old_master", report->old_master);
     buf_adds(out, ",\n\"map\":");
     shard_map_write(report->map, out);
 }
@@ -166,6 +169,9 @@ bool shard_report_read(struct shard_report *report, const struct json *json)
     read_text(&parser, "id", HEX, report->id, sizeof report->id);
     read_text(&parser, "address", ADDRESS, report->address, SHARD_ADDRESS);
     read_text(&parser, "settings", NULL, report->settings, SHARD_SETTINGS);
+    report->knows_versions = json_bool(json_member(json, "versions"), false);
+    if (json_member(json, "old_master"))
+        read_text(&parser, "old_master", ADDRESS, report->old_master, SHARD_ADDRESS);
     if (!parser.bad && strlen(report->store) == IDENTITY_SIZE &&
         strlen(report->id) == IDENTITY_SIZE)
         report->map = shard_map_read(json_member(json, "map"));

@@ -68,6 +68,9 @@ enum status cluster_ready(struct cluster *cluster) MUST_CHECK;
 bool cluster_reaches_etcd(struct cluster *cluster);
 /* Returns true if another master of the cluster is known to be running. Accepts NULL. */
 bool cluster_has_other_masters(struct cluster *cluster);
+/* Copies the address of a master, running or not, whose last release was too old for object
+ * versions, or "" if there is none. Returns false if etcd has not been read yet. Accepts NULL. */
+bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
 
 /* A read that waits for the index to catch up. The caller owns the struct, and must not touch it
  * until `done` runs on `loop`. The status is ST_OK, or ST_LAGGING after at most 5 seconds. */

@@ -23,6 +23,10 @@ enum {
     COMPACT_REVISIONS = 1000       /* revisions between compactions, unless etcd is full */
 };
 
+/* A master that supports object versions appends this to its position. Older releases read only the
+ * number, and overwrite the key without it. */
+#define KNOWS_VERSIONS " versions"
+
 struct log_gc {
     struct cluster *cluster;
     struct etcd *etcd;
@@ -68,6 +72,7 @@ static bool publish_position(struct log_gc *gc)
     char position[OPLOG_KEY_MAX];
     char status[128];
     char synced[24];
+    char value[sizeof synced + sizeof KNOWS_VERSIONS];
     int64_t lease = election_lease(cluster);
     if (!lease)
         return false;
@@ -77,7 +82,8 @@ static bool publish_position(struct log_gc *gc)
     (void)snprintf(synced, sizeof synced, "%" PRIu64, cluster->synced);
     (void)snprintf(status, sizeof status, "{\"applied\":%" PRIu64 ",\"synced\":%s,\"role\":\"%s\"}",
                    index_sequence(cluster->master->index), synced, follower_role(cluster));
-    const struct etcd_txn txn = {.puts = {{member, status, 0, lease}, {position, synced, 0, 0}}};
+    (void)snprintf(value, sizeof value, "%s" KNOWS_VERSIONS, synced);
+    const struct etcd_txn txn = {.puts = {{member, status, 0, lease}, {position, value, 0, 0}}};
     enum status st = etcd_txn(gc->etcd, &txn, REQUEST_MS);
     if (!st || st == ST_NO_SPACE)
         gc->full = st == ST_NO_SPACE;
@@ -106,6 +112,40 @@ static void read_members(struct log_gc *gc)
         buf_addf(&cluster->members, ",%s", kv->value_len ? kv->value + 1 : "}");
     }
     (void)pthread_mutex_unlock(&cluster->lock);
+}
+
+/* Looks for an old release in the position keys, which also exist for masters that are down. */
+static void read_releases(struct log_gc *gc)
+{
+    struct cluster *cluster = gc->cluster;
+    const struct etcd_range range = {
+        .key = cluster->keys.positions, .end = cluster->keys.positions_end, .local = true};
+    if (etcd_range(gc->etcd, &range, REQUEST_MS))
+        return;
+    const struct etcd_response *response = etcd_last(gc->etcd);
+    const char *old = "";
+    for (size_t i = 0; i < response->count && !*old; i++) {
+        const char *address = response->kvs[i].key + strlen(range.key);
+        if (!strstr(response->kvs[i].value, KNOWS_VERSIONS) &&
+            strcmp(address, cluster->address) != 0)
+            old = address;
+    }
+    (void)pthread_mutex_lock(&cluster->lock);
+    (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
+    cluster->releases_known = true;
+    (void)pthread_mutex_unlock(&cluster->lock);
+}
+
+bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
+{
+    address[0] = 0;
+    if (!cluster)
+        return true;
+    (void)pthread_mutex_lock(&cluster->lock);
+    bool known = cluster->releases_known;
+    memcpy(address, cluster->old_master, CLUSTER_ADDRESS_MAX);
+    (void)pthread_mutex_unlock(&cluster->lock);
+    return known;
 }
 
 /* --- collecting --- */
@@ -224,6 +264,7 @@ void *log_gc_run(void *arg)
             sync_index(cluster);
         published = publish_position(&gc) || published;
         read_members(&gc);
+        read_releases(&gc);
         if (tick % SYNC_TICKS == 0 && may_collect(cluster))
             collect(&gc);
     }

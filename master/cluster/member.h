@@ -74,6 +74,8 @@ struct cluster {
     size_t oldest_mark;
     uint64_t unmarked_bytes; /* the size of the entries after the newest mark */
     struct buf members;      /* the masters' published status, as a JSON array without brackets */
+    bool releases_known;     /* true once `old_master` has been read from etcd */
+    char old_master[CLUSTER_ADDRESS_MAX]; /* see cluster_old_master() */
 };
 
 /* The main functions of the threads. `arg` is the cluster. */

@@ -11,6 +11,7 @@
 
 #include "common/base/log.h"
 #include "common/http/http_text.h"
+#include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/shards/internal.h"
 #include "master/volumes/volumes.h"
@@ -56,6 +57,8 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
                                   .ready = report_is_ready(shards),
                                   .volumes_digest = shards->volumes_digest,
                                   .owning_ms = index_owning_ms(master->index)};
+    report.knows_versions = true;
+    (void)cluster_old_master(master->cluster, report.old_master);
     index_store(master->index, report.store);
     index_id(master->index, report.id);
     memcpy(report.address, shards->address, SHARD_ADDRESS);

@@ -244,6 +244,10 @@ enum volume_state volumes_state(struct volumes *volumes, const char *place);
 enum volume_kind volumes_kind(struct volumes *volumes, const char *place);
 /* Returns true if the location's volume announced the feature in its last health report. */
 bool volumes_support(struct volumes *volumes, const char *place, enum feature feature);
+/* Returns true if the location's volume has answered a health check since this master started. */
+bool volumes_has_responded(struct volumes *volumes, const char *place);
+/* Explains why a volume without FEATURE_VERSIONS cannot be used, and what to do. */
+void volume_explain_no_versions(const char *name, enum volume_kind kind, char *why, size_t size);
 
 bool volume_readable(enum volume_state state);
 bool volume_writable(enum volume_state state);

@@ -61,7 +61,8 @@ struct volume {
     struct layout_warning warnings[LAYOUT_WARNINGS];
     bool lacks_shards; /* The server is too old for shards, or rejects their files. */
     bool takes_batches;
-    bool checked; /* The volume has been checked at least once since startup. */
+    bool responded; /* The volume has answered a health check since startup. */
+    bool checked;   /* The volume has been checked at least once since startup. */
 };
 
 struct volumes {

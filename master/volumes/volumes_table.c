@@ -173,7 +173,7 @@ struct place_status {
     enum volume_state state;
     enum volume_kind kind;
     unsigned features;
-    bool keeps, removed, unresponsive, settled;
+    bool keeps, removed, responded, unresponsive, settled;
 };
 
 static struct place_status status_of(struct volumes *volumes, const char *place)
@@ -189,6 +189,7 @@ static struct place_status status_of(struct volumes *volumes, const char *place)
             .features = volume->features,
             .keeps = volumes_keeps_replicas(volume, disk),
             .removed = volume->facts.removed || disks_is_given_up(volume, disk),
+            .responded = volume->responded,
             .unresponsive = volume->missed_checks >= 2,
             .settled = !volume->recent && volume->up_since_ms &&
                        loop_now_ms() - volume->up_since_ms >= SETTLED_MS};
@@ -209,6 +210,20 @@ enum volume_kind volumes_kind(struct volumes *volumes, const char *place)
 bool volumes_support(struct volumes *volumes, const char *place, enum feature feature)
 {
     return status_of(volumes, place).features & feature;
+}
+
+bool volumes_has_responded(struct volumes *volumes, const char *place)
+{
+    return status_of(volumes, place).responded;
+}
+
+void volume_explain_no_versions(const char *name, enum volume_kind kind, char *why, size_t size)
+{
+    (void)snprintf(why, size, "the volume %s %s", name,
+                   kind == VOLUME_LARDER
+                       ? "runs a larder-volume that is too old for object versions: upgrade it"
+                       : "is a WebDAV server, such as nginx, which cannot store object versions: "
+                         "replace it with larder-volume");
 }
 
 bool volumes_keeps(struct volumes *volumes, const char *place)
@@ -521,6 +536,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     bool first = false;
     struct volume_facts *facts = &volume->facts;
     volume->missed_checks = 0;
+    volume->responded = true;
     volume->kind = report->kind;
     memcpy(volume->host, report->host, sizeof volume->host);
     volume->free = report->free;

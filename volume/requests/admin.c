@@ -253,7 +253,10 @@ static void add_health(void *arg, struct subvolume *sub)
 }
 
 /* The features that this volume server has. */
-enum { FEATURES = FEATURE_BATCHED_HEAD | FEATURE_TRAILERS | FEATURE_COPIES | FEATURE_LATE_MD5 };
+enum {
+    FEATURES = FEATURE_BATCHED_HEAD | FEATURE_TRAILERS | FEATURE_COPIES | FEATURE_LATE_MD5 |
+               FEATURE_VERSIONS
+};
 
 /* Appends "batch_base", which announces support for batches. Its value is the part of this
  * request's path that precedes /admin/. The master uses it to detect a proxy that rewrites paths,

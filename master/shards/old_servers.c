@@ -1,0 +1,87 @@
+/* Checks the releases of the volume servers, this cluster's masters and the other shards. */
+#include "master/shards/old_servers.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "master/cluster/cluster.h"
+#include "master/shards/map/state.h"
+#include "master/volumes/volumes.h"
+
+static enum status check_volumes(struct volumes *volumes, char why[OLD_SERVERS_WHY])
+{
+    for (size_t i = 0; i < volumes_count(volumes); i++) {
+        const char *name = volumes_name(volumes, i);
+        if (volumes_is_removed(volumes, name) || volumes_support(volumes, name, FEATURE_VERSIONS))
+            continue;
+        if (volumes_has_responded(volumes, name)) {
+            volume_explain_no_versions(name, volumes_kind(volumes, name), why, OLD_SERVERS_WHY);
+            return ST_CONFLICT;
+        }
+        (void)snprintf(
+            why, OLD_SERVERS_WHY,
+            "the volume %s has not responded since this master started, so it may be too "
+            "old for object versions: start it, or remove it with 'larder remove-volume "
+            "--lost %s'",
+            name, name);
+        return ST_UNAVAILABLE;
+    }
+    return ST_OK;
+}
+
+static enum status refuse_member(const char *address, char why[OLD_SERVERS_WHY])
+{
+    (void)snprintf(why, OLD_SERVERS_WHY,
+                   "the master %s last ran a release that is too old for object versions: upgrade "
+                   "and start it. If it is gone for good, delete its position key from etcd "
+                   "(larder-cluster(7))",
+                   address);
+    return ST_CONFLICT;
+}
+
+static enum status check_cluster(struct cluster *cluster, char why[OLD_SERVERS_WHY])
+{
+    char address[CLUSTER_ADDRESS_MAX];
+    if (cluster_old_master(cluster, address))
+        return address[0] ? refuse_member(address, why) : ST_OK;
+    (void)snprintf(why, OLD_SERVERS_WHY,
+                   "the releases of the cluster's masters are not known yet. Try again");
+    return ST_UNAVAILABLE;
+}
+
+static enum status check_peer(const struct shard *shard, const struct peer *peer,
+                              char why[OLD_SERVERS_WHY])
+{
+    char address[SHARD_ADDRESS];
+    bool reported = peer->address[0] && peer->status.number;
+    if (peer->status.knows_versions)
+        return peer->status.old_master[0] ? refuse_member(peer->status.old_master, why) : ST_OK;
+    if (reported || !shard_master(shard, 0, address))
+        memcpy(address, peer->address, sizeof address);
+    (void)snprintf(why, OLD_SERVERS_WHY, "the master %s of shard %u %s", address, shard->name,
+                   reported ? "is too old for object versions: upgrade it"
+                            : "has not responded since this master started, so it may be too old "
+                              "for object versions: start it");
+    return reported ? ST_CONFLICT : ST_UNAVAILABLE;
+}
+
+static enum status check_shards(struct shards *shards, char why[OLD_SERVERS_WHY])
+{
+    enum status st = ST_OK;
+    if (!shards_active(shards))
+        return ST_OK;
+    const struct shard_map *map = shards_hold(shards);
+    for (size_t i = 0; i < map->count && !st; i++)
+        if (map->shards[i].name != map->self)
+            st = check_peer(&map->shards[i], &shards->peers[i], why);
+    shards_release(shards);
+    return st;
+}
+
+enum status old_servers_check(struct master *master, char why[OLD_SERVERS_WHY])
+{
+    enum status st = check_volumes(master->volumes, why);
+    if (!st)
+        st = check_cluster(master->cluster, why);
+    return st ? st : check_shards(master->shards, why);
+}

@@ -1,0 +1,22 @@
+/*
+ * Finds servers that are too old for object versions. An old volume server cannot report a corrupt
+ * version, and an old master would delete noncurrent versions as orphans.
+ */
+#ifndef LARDER_MASTER_OLD_SERVERS_H
+#define LARDER_MASTER_OLD_SERVERS_H
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct master;
+
+enum { OLD_SERVERS_WHY = 1024 };
+
+/*
+ * Returns ST_OK if every volume server and master of the store supports versions, as far as their
+ * last reports show. Returns ST_CONFLICT if one does not, or ST_UNAVAILABLE if the release of one
+ * is unknown. `why` then names the server and says what to do. Any thread may call this function.
+ */
+enum status old_servers_check(struct master *master, char why[OLD_SERVERS_WHY]) MUST_CHECK;
+
+#endif
