@@ -125,7 +125,7 @@ class QuotaTest(MastersTest):
         def told():
             at, to = base64_of(b"/larder/positions/"), base64_of(b"/larder/positions0")
             _, answer = c.etcd("kv/range", key=at, range_end=to)
-            values = [int(base64.b64decode(kv["value"])) for kv in answer["kvs"]
+            values = [int(base64.b64decode(kv["value"]).split()[0]) for kv in answer["kvs"]
                       if b"away" not in base64.b64decode(kv["key"])]
             return len(values) == 3 and min(values) >= c.state(c.writer())["head"]
         poll("all positions are told", 30 * SLOW, told, every=0.2)
