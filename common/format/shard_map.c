@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/base/md5.h"
+#include "common/format/version.h"
 
 enum { GROUP_MAX = 7 }; /* the most master addresses that are kept for one shard */
 
@@ -86,8 +87,23 @@ void shard_map_adopt(struct shard_map *map, const struct shard_map *newer)
 
 /* --- keys --- */
 
+const char *shard_position_of(const char *key, size_t *len)
+{
+    size_t skip = strlen(KEY_HISTORY);
+    if (*len <= skip || memcmp(key, KEY_HISTORY "/", skip + 1) != 0)
+        return key;
+    *len -= skip;
+    return key + skip;
+}
+
+void shard_position_after(char to[SHARD_POSITION], const char *key, size_t len)
+{
+    (void)stpcpy(mempcpy(to, key, len), "\2");
+}
+
 bool shard_is_before(const char *key, size_t len, const char *position)
 {
+    key = shard_position_of(key, &len);
     return key_order(key, len, position, strlen(position)) < 0;
 }
 
@@ -95,11 +111,13 @@ static void compute_score(const char *key, size_t len, unsigned name, unsigned c
 {
     char digits[10];
     size_t at = sizeof digits;
+    struct version_parts object;
+    (void)version_key_split(key, len, &object);
     for (; name; name /= 10)
         digits[--at] = (char)('0' + name % 10);
     /* Abort if MD5 fails, because routing cannot report an error, and a wrong score would put the
      * key in the wrong shard. md5_pair() has logged the reason. */
-    if (md5_pair(key, len, digits + at, sizeof digits - at, score))
+    if (md5_pair(object.key, object.len, digits + at, sizeof digits - at, score))
         abort();
 }
 
@@ -148,6 +166,18 @@ unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t le
     if (map->self != route.from || shard_is_before(key, len, map->given))
         return route.to;
     return shard_is_before(key, len, map->sent) ? 0 : route.from;
+}
+
+bool shard_map_awaits_history(const struct shard_map *map, const struct key *key)
+{
+    struct version_parts parts;
+    char after[SHARD_POSITION];
+    if (!shard_map_receives(map, map->self) || version_key_split(key->bytes, key->len, &parts))
+        return false;
+    struct shard_route route = shard_map_route(map, key->bytes, key->len);
+    const struct shard *source = route.from == map->self ? NULL : shard_map_find(map, route.from);
+    shard_position_after(after, key->bytes, key->len);
+    return source && route.to == map->self && strcmp(source->taken, after) < 0;
 }
 
 /* --- addresses --- */

@@ -9,7 +9,7 @@
  * - A move transfers keys from source shards to destination shards when a shard joins or leaves.
  *   Keys move in batches, in key order.
  * - A position records how far a move has got. It is a key, and covers all keys that sort before
- *   it.
+ *   it. History keys (version.h) are compared without their prefix, so they follow their object.
  * - A shard's incarnation is a number that increases whenever its index is replaced.
  *
  * These functions do no I/O and may be called from any thread.
@@ -136,10 +136,16 @@ void shard_map_adopt(struct shard_map *map, const struct shard_map *newer);
 
 /* --- keys --- */
 
+/* Returns the part of a key that is compared with positions, and changes *len to its length. */
+const char *shard_position_of(const char *key, size_t *len);
+/* Writes the lowest position that covers an object's key and its entire history. `len` must not
+ * exceed KEY_CAPACITY. */
+void shard_position_after(char to[SHARD_POSITION], const char *key, size_t len);
+
 bool shard_is_before(const char *key, size_t len, const char *position) MUST_CHECK;
 
 /* The owners of a key before and after the current move. The owner is the shard with the highest
- * score, which is MD5(key + name). */
+ * score, which is MD5(key + name). A history key belongs to the owner of its object. */
 struct shard_route {
     unsigned from, to;
 };
@@ -159,6 +165,10 @@ static inline bool shard_map_holds(const struct shard_map *map, const char *key,
     unsigned owner = shard_map_owner(map, key, len);
     return !owner || owner == map->self;
 }
+
+/* Returns true if the key moves to this shard, and some of its history keys may not have arrived. A
+ * long history spans several batches. Returns false if `key` is itself a history key. */
+bool shard_map_awaits_history(const struct shard_map *map, const struct key *key) MUST_CHECK;
 
 /* --- addresses --- */
 

@@ -27,6 +27,7 @@
 #include "master/repair/flag.h"
 #include "master/repair/janitor.h"
 #include "master/shards/broadcast.h"
+#include "master/shards/map/shards.h"
 #include "master/shards/members.h"
 #include "master/shards/route.h"
 #include "master/shards/view.h"
@@ -158,8 +159,9 @@ void admin_digest(struct worker *worker, struct http_request *req)
 /*
  * --- POST /admin/damaged ---
  *
- * A volume server reports a corrupt replica that it has quarantined. The key is derived from the
- * file's name and flagged as suspect, and the janitor later checks all of its replicas.
+ * A volume server reports a corrupt replica that it has quarantined. The version is derived from
+ * the file's name, its record is flagged as suspect, and the janitor later checks all of its
+ * replicas.
  *
  * A report only triggers that check. It can therefore do no harm, whoever sends it, and it need not
  * name the replica's location. The response is sent when the flag is durable. The volume server
@@ -179,28 +181,47 @@ static void damage_flagged(void *arg, enum status st)
         http_reply(req, 204, NULL, 0);
 }
 
-static void damage_flag(struct worker *worker, struct http_request *req, const struct key *key)
+/* A report that waits for its key's shard to be found. */
+struct damage {
+    struct worker *worker;
+    struct http_request *req;
+    struct key key;
+    uint64_t generation;
+    enum naming naming;
+};
+
+static void damage_located(void *arg, enum status st, unsigned shard)
 {
-    if (!flag_start(worker, key, FLAG_SUSPECT, damage_flagged, req))
-        http_reply_status(req, ST_NO_MEMORY, NULL);
+    struct damage *damage = arg;
+    if (st || shard)
+        route_to_shard(damage->worker, damage->req, shard);
+    else if (!flag_file(damage->worker, &damage->key, damage->generation, damage->naming,
+                        damage_flagged, damage->req))
+        http_reply_status(damage->req, ST_NO_MEMORY, NULL);
+    free(damage);
 }
 
 static void damage_read(struct worker *worker, struct http_request *req, enum status st,
                         const struct buf *text, int context UNUSED)
 {
-    struct key key;
-    uint64_t generation;
-    enum naming naming;
+    struct damage *damage = malloc(sizeof *damage);
     struct json *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
     const char *path = json_text(json_member(json, "path"));
-    if (st == ST_TOO_LARGE ||
-        (!st && (!path || name_parse(path, strlen(path), &key, &generation, &naming))))
+    if (!damage)
+        st = ST_NO_MEMORY;
+    else if (st == ST_TOO_LARGE ||
+             (!st && (!path || name_parse(path, strlen(path), &damage->key, &damage->generation,
+                                          &damage->naming))))
         st = ST_BAD_REQUEST;
     json_free(json);
-    if (st)
+    if (st) {
         http_reply_status(req, st, st == ST_BAD_REQUEST ? DAMAGE_BODY : NULL);
-    else
-        route_by_key(worker, req, &key, damage_flag);
+        free(damage);
+        return;
+    }
+    damage->worker = worker;
+    damage->req = req;
+    shards_locate_eager(worker, &damage->key, damage_located, damage);
 }
 
 void admin_damaged(struct worker *worker, struct http_request *req)

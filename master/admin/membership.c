@@ -38,6 +38,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/index/index_cursor.h"
 #include "master/objects/health.h"
 #include "master/repair/flush_loops.h"
 #include "master/repair/janitor.h"
@@ -136,40 +137,54 @@ static bool any_is_on(char *const *places, size_t count, const char *volume)
     return false;
 }
 
-static bool count_key(void *arg, const char *key UNUSED, size_t len UNUSED,
-                      const struct record *rec)
+/* Returns true if the volume has or may have a tombstone file for the key, or has a replica of it
+ * that is being written or removed. */
+static bool has_work_on(const struct record *rec, const char *volume)
 {
-    struct member *member = arg;
-    member->keys += any_is_on(rec->places, rec->place_count, member->name);
-    return true;
-}
-
-/* Counts a key if the volume has or may have a tombstone file for it, or has a replica of it that
- * is being written or removed. */
-static bool count_work(void *arg, const char *key UNUSED, size_t len UNUSED,
-                       const struct record *rec)
-{
-    struct member *member = arg;
-    bool involved = any_is_on(rec->holders, rec->holder_count, member->name) ||
-                    any_is_on(rec->maybes, rec->maybe_count, member->name);
+    bool involved = any_is_on(rec->holders, rec->holder_count, volume) ||
+                    any_is_on(rec->maybes, rec->maybe_count, volume);
     for (size_t i = 0; i < rec->garbage.count; i++)
-        involved = involved || is_on(rec->garbage.list[i].place, member->name);
-    member->work += involved;
-    return true;
+        involved = involved || is_on(rec->garbage.list[i].place, volume);
+    return involved;
 }
 
-/* Runs on the thread pool. A write that completes changes from pending work into a key, so pending
- * work is counted first. In the opposite order, a write that completed between the two scans would
- * be missed by both. */
+/* Counts one index entry if it is a record or a work entry that involves the volume. */
+static bool count_entry(void *arg, const char *key, size_t len, const char *value, size_t value_len)
+{
+    struct member *member = arg;
+    struct record rec;
+    if (!memmem(value, value_len, member->name, strlen(member->name)))
+        return true;
+    record_init(&rec);
+    if (key[0] == '/') {
+        member->st = record_decode(&rec, value, value_len, NULL, 0);
+        member->keys += any_is_on(rec.places, rec.place_count, member->name);
+    } else if (len > strlen(INDEX_WORK) && !memcmp(key, INDEX_WORK, strlen(INDEX_WORK))) {
+        member->st = record_decode(&rec, NULL, 0, value, value_len);
+        member->work += has_work_on(&rec, member->name);
+    }
+    record_free(&rec);
+    return !member->st;
+}
+
+/* Runs on the thread pool. It scans a snapshot, because a record could otherwise move behind the
+ * scan: a write that completes changes from pending work into a key, and a version moves between
+ * its object's key and its version key. */
 static void count_keys(void *arg)
 {
     struct member *member = arg;
-    struct index *index = member->worker->master->index;
-    struct buf all = BUF_INIT;
-    if (member->with_work)
-        member->st = index_scan_work(index, &all, count_work, member);
-    if (!member->st)
-        member->st = index_scan_containing(index, member->name, count_key, member);
+    struct index_snapshot *snapshot = NULL;
+    uint64_t sequence;
+    struct buf after = BUF_INIT; /* The work entries are the last ones before the records. */
+    buf_adds(&after, member->with_work ? INDEX_WORK : INDEX_LAST);
+    enum status st = buf_ok(&after)
+                         ? index_snapshot_take(member->worker->master->index, &snapshot, &sequence)
+                         : ST_NO_MEMORY;
+    if (!st)
+        st = index_snapshot_scan(snapshot, &after, count_entry, member);
+    member->st = st ? st : member->st;
+    index_snapshot_free(snapshot);
+    buf_free(&after);
 }
 
 static bool is_for_all_shards(const struct member *member)

@@ -21,6 +21,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/repair/locked_record.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
@@ -40,7 +41,8 @@ struct replica {
 static bool is_recorded(const struct replica *replica, const struct record *rec)
 {
     return rec->generation == replica->generation && record_has_place(rec, replica->place) &&
-           (rec->naming == replica->naming || name_is_same_in_both(&replica->key));
+           (rec->naming == replica->naming ||
+            (!rec->generation && name_is_same_in_both(&replica->key)));
 }
 
 /* Appends the MD5 and, if the index has it, the metadata. */
@@ -64,13 +66,19 @@ static void describe(const struct replica *replica)
     struct http_request *req = replica->req;
     struct buf text = BUF_INIT;
     struct record rec;
-    if (index_restored(master->index) || shards_miss(master->shards) != ST_NOT_FOUND) {
+    if (index_restored(master->index) || shards_miss(master->shards) != ST_NOT_FOUND ||
+        !shards_has_history(master->shards, key)) {
         http_reply_status(req, ST_UNAVAILABLE, "the index may be outdated. Try again later");
         return;
     }
-    enum status st = index_get(master->index, key, &rec);
+    struct key holder = *key; /* the key of the record that has the file */
+    record_init(&rec);
+    enum status st =
+        locked_record_locate(master->index, &holder, replica->generation, replica->naming);
+    if (!st)
+        st = index_get(master->index, &holder, &rec);
     if (!st && rec.md5[0] && is_recorded(replica, &rec))
-        st = add_description(&text, master->index, key, &rec);
+        st = add_description(&text, master->index, &holder, &rec);
     else if (!st)
         st = ST_NOT_FOUND;
     record_free(&rec);

@@ -9,6 +9,9 @@
  * directory from the version in the index. In that case, the directory of the newer version is
  * listed first.
  *
+ * A noncurrent version or a delete marker is checked under its version key. Later versions do not
+ * affect it, except that a null version replaces an earlier one.
+ *
  * A volume server cannot be queried for the tombstone of one key, so the disk's entire list of
  * tombstones is read. That is done only if some replicas are missing and others remain.
  */
@@ -21,6 +24,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/format/name.h"
+#include "common/format/version.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/index/index.h"
@@ -35,9 +39,12 @@ enum step { LIST_NEWER, LIST_CURRENT, HEAD_CURRENT };
 struct confirmation {
     struct worker *worker;
     struct stored object;
-    struct buf current; /* the path of the object's file */
-    struct buf newer;   /* the path that a newer version would have, up to its generation */
-    struct buf path;    /* a scratch path that starts with the directory being listed */
+    struct key file_key;       /* the key that name_parse() gives for the object's file */
+    struct key tombstone_key;  /* the key whose tombstone would cover the object */
+    enum version_kind history; /* the kind of the object's history key, or VERSION_NONE */
+    struct buf current;        /* the path of the object's file */
+    struct buf newer;          /* the path that a newer version would have, up to its generation */
+    struct buf path;           /* a scratch path that starts with the directory being listed */
     size_t directory_len;
     const char *place; /* the replica that is being checked */
     enum step step;
@@ -81,6 +88,13 @@ static enum status conclusion(const struct confirmation *check)
     return check->holding ? ST_OK : ST_UNAVAILABLE;
 }
 
+/* Returns true if a later file with this naming takes the place of the object. */
+static bool is_replaced_by(const struct confirmation *check, enum naming naming)
+{
+    return check->history == VERSION_NONE || check->history == VERSION_SIDECAR ||
+           (check->history == VERSION_NULL && naming_is_null(naming));
+}
+
 static void read_entry(struct confirmation *check, const struct json *entry)
 {
     const struct stored *object = &check->object;
@@ -94,12 +108,14 @@ static void read_entry(struct confirmation *check, const struct json *entry)
     /* A long file name is split into directories that end in '-', possibly in the middle of its
      * generation number. Such a directory holds a newer version if it sorts after the current
      * file's path. */
-    if (strncmp(buf_text(&check->path), check->newer.data, check->newer.len) == 0 &&
+    if (is_replaced_by(check, NAMING_LARDER) &&
+        strncmp(buf_text(&check->path), check->newer.data, check->newer.len) == 0 &&
         check->path.data[check->path.len - 1] == '-' &&
         strcmp(check->path.data, check->current.data) > 0)
         check->changed = true;
     if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming) ||
-        strcmp(key.bytes, object->key.bytes) != 0 || generation < object->rec.generation)
+        strcmp(key.bytes, check->file_key.bytes) != 0 || generation < object->rec.generation ||
+        (generation > object->rec.generation && !is_replaced_by(check, naming)))
         return;
     if (generation > object->rec.generation || json_bool(json_member(entry, "unlinked"), false) ||
         (md5 && *md5 && *object->rec.md5 && strcmp(md5, object->rec.md5) != 0))
@@ -124,7 +140,7 @@ static bool covers_object(struct confirmation *check, const struct json *tombsto
     buf_clear(&check->path);
     buf_addf(&check->path, "/%s", path ? path : "");
     return !name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming) &&
-           strcmp(key.bytes, check->object.key.bytes) == 0 &&
+           strcmp(key.bytes, check->tombstone_key.bytes) == 0 &&
            (uint64_t)json_int(json_member(tombstone, "generation"), 0) >=
                check->object.rec.generation;
 }
@@ -251,6 +267,23 @@ static void begin(void *arg)
         check_next_replica(check);
 }
 
+static enum status name_files(struct confirmation *check)
+{
+    const struct key *key = &check->object.key;
+    const struct record *rec = &check->object.rec;
+    check->history = version_key_object(&check->file_key, key).kind;
+    if (check->history == VERSION_SIDECAR)
+        check->file_key = *key;
+    check->tombstone_key = check->file_key;
+    enum status st = name_path(&check->current, key, rec->generation, rec->naming);
+    if (!st)
+        st = name_path(&check->newer, &check->file_key, loop_wall_ms(), NAMING_LARDER);
+    if (!st && !naming_is_null(rec->naming))
+        st = version_key(&check->tombstone_key, &check->file_key,
+                         version_id_of(rec->generation, rec->naming));
+    return st;
+}
+
 enum status confirm_start(struct worker *worker, const struct key *key, confirm_done *done,
                           void *arg)
 {
@@ -264,9 +297,7 @@ enum status confirm_start(struct worker *worker, const struct key *key, confirm_
     if (!st && rec->state != KEY_LIVE)
         st = ST_NOT_FOUND;
     if (!st)
-        st = name_path(&check->current, key, rec->generation, rec->naming);
-    if (!st)
-        st = name_path(&check->newer, key, loop_wall_ms(), NAMING_LARDER);
+        st = name_files(check);
     if (!st)
         buf_truncate(&check->newer, strcspn(check->newer.data, ".") + 1);
     check->lookup = st == ST_NOT_FOUND ? ST_LAGGING : st;

@@ -661,7 +661,8 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
 {
     bool down = any_is_down(volumes);
     report_replicas(&census->count, "keys", wanted, down, health);
-    report_replicas(&census->internal, "buckets and upload parts", wanted, down, health);
+    report_replicas(&census->internal, "buckets, upload parts and old versions", wanted, down,
+                    health);
 }
 
 static void check_reloads(const struct master *master, struct health *health)

@@ -24,6 +24,8 @@ enum { TRIES = 40, PAUSE_MS = 50 }; /* A locked key is retried for two seconds i
 struct flag {
     struct locked_record entry;
     enum flag_reason reason;
+    bool is_file; /* If true, `generation` and `naming` select one of the key's versions. */
+    enum naming naming;
     bool is_report; /* If true, the next three members apply instead of `reason`. */
     uint64_t generation;
     char fingerprint[MD5_HEX + 1];
@@ -53,6 +55,18 @@ bool flag_start(struct worker *worker, const struct key *key, enum flag_reason r
 {
     return flag_submit(&(struct flag){.entry = {.worker = worker, .key = *key},
                                       .reason = reason,
+                                      .flagged = flagged,
+                                      .arg = arg});
+}
+
+bool flag_file(struct worker *worker, const struct key *key, uint64_t generation,
+               enum naming naming, void (*flagged)(void *arg, enum status st), void *arg)
+{
+    return flag_submit(&(struct flag){.entry = {.worker = worker, .key = *key},
+                                      .reason = FLAG_SUSPECT,
+                                      .is_file = true,
+                                      .naming = naming,
+                                      .generation = generation,
                                       .flagged = flagged,
                                       .arg = arg});
 }
@@ -103,7 +117,9 @@ static void flag_try(void *arg)
 {
     struct flag *flag = arg;
     struct locked_record *entry = &flag->entry;
-    enum status st = locked_record_open(entry);
+    enum status st = flag->is_file
+                         ? locked_record_open_version(entry, flag->generation, flag->naming)
+                         : locked_record_open(entry);
     if (!entry->locked && shards_other(entry->worker->master->shards, &entry->key))
         st = ST_WRONG_SHARD;
     else if (!entry->locked && flag->flagged &&

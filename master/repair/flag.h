@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "common/base/status.h"
+#include "common/format/name.h"
 
 struct bad_replicas;
 struct key;
@@ -32,6 +33,11 @@ enum flag_reason {
  */
 bool flag_start(struct worker *worker, const struct key *key, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg);
+
+/* Works like flag_start() with FLAG_SUSPECT, but flags the record that has a given file, which may
+ * be that of a noncurrent version. `key`, `generation` and `naming` come from name_parse(). */
+bool flag_file(struct worker *worker, const struct key *key, uint64_t generation,
+               enum naming naming, void (*flagged)(void *arg, enum status st), void *arg);
 
 /* Works like flag_start(), but records which replicas of this generation are bad, and does not
  * start a repair. Writes nothing if the key's generation or record_fingerprint() has changed. */

@@ -170,7 +170,9 @@ static void job_commit(struct job *job)
         index_change_record(&entry->change, &entry->key, &entry->rec);
         if (computed && !st) {
             index_change_meta(&entry->change, &entry->key, &entry->rec, &meta);
-            index_change_event(&entry->change, CHANGES_MD5, &entry->key, meta.size, job->md5);
+            /* The latest event of a noncurrent version's key is about another version. */
+            if (!key_is_internal(entry->key.bytes, entry->key.len))
+                index_change_event(&entry->change, CHANGES_MD5, &entry->key, meta.size, job->md5);
         }
         index_commit(index, &entry->change);
     }

@@ -1,6 +1,7 @@
 /* Locks a key and reads its record on behalf of background work. See locked_record.h. */
 #include "master/repair/locked_record.h"
 
+#include "common/format/version.h"
 #include "master/index/keylock.h"
 
 enum status locked_record_open(struct locked_record *entry)
@@ -8,6 +9,43 @@ enum status locked_record_open(struct locked_record *entry)
     struct master *master = entry->worker->master;
     entry->locked = keylock_try_background(master->locks, &entry->key);
     return entry->locked ? index_get_all(master->index, &entry->key, &entry->rec) : ST_BUSY;
+}
+
+enum status locked_record_locate(struct index *index, struct key *key, uint64_t generation,
+                                 enum naming naming)
+{
+    struct key version;
+    struct record rec;
+    if (key_is_internal(key->bytes, key->len) ||
+        version_key(&version, key, version_id_of(generation, naming)))
+        return ST_OK;
+    enum status st = index_get(index, &version, &rec);
+    if (!st && rec.generation == generation)
+        *key = version;
+    record_free(&rec);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+enum status locked_record_open_version(struct locked_record *entry, uint64_t generation,
+                                       enum naming naming)
+{
+    struct master *master = entry->worker->master;
+    const struct key object = entry->key;
+    struct key confirmed = object;
+    enum status st = locked_record_locate(master->index, &entry->key, generation, naming);
+    if (!st)
+        st = locked_record_open(entry);
+    if (!st)
+        st = locked_record_locate(master->index, &confirmed, generation, naming);
+    if (!st && confirmed.len != entry->key.len) { /* The version moved before it was locked. */
+        keylock_release(master->locks, &entry->key);
+        record_free(&entry->rec);
+        entry->locked = false;
+        st = ST_BUSY;
+    }
+    if (!entry->locked)
+        entry->key = object;
+    return st;
 }
 
 bool locked_record_retry(struct locked_record *entry, const struct loop_message *retry,

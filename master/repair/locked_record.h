@@ -26,6 +26,17 @@ struct locked_record {
  * the lock is not available. If the read fails, returns its error with the lock still held. */
 enum status locked_record_open(struct locked_record *entry) MUST_CHECK;
 
+/* Works like locked_record_open(), but for the record that has a given file of the object `key`. It
+ * sets `entry->key` to the file's version key if the version is stored there, and otherwise to the
+ * object's key. A version cannot move while either is locked. */
+enum status locked_record_open_version(struct locked_record *entry, uint64_t generation,
+                                       enum naming naming) MUST_CHECK;
+
+/* Replaces an object's key with the version key that holds the version with this generation and
+ * naming, if there is one. The version may move again at any time unless it is locked. */
+enum status locked_record_locate(struct index *index, struct key *key, uint64_t generation,
+                                 enum naming naming) MUST_CHECK;
+
 /* Delivers `retry` after `delay_ms`, so that the caller can try locked_record_open() again. Pass
  * the same message each time. Returns false after `max_retries` retries, or if out of memory. */
 bool locked_record_retry(struct locked_record *entry, const struct loop_message *retry,

@@ -21,6 +21,7 @@
 #include "common/format/name.h"
 #include "common/format/record.h"
 #include "common/format/scheme.h"
+#include "common/format/version.h"
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/copies/fanout.h"
@@ -54,8 +55,9 @@ struct orphans {
     struct buf text;  /* The listing of the current directory, as it was received. */
     struct json *listing;
     size_t next; /* The index of the next entry in `listing`. */
-    /* The next four members describe the current file. */
+    /* The next five members describe the current file. */
     struct locked_record file;
+    struct locked_record version; /* The file's version key, which may have the record instead. */
     uint64_t generation;
     enum naming naming;
     char place[VOLUME_NAME_MAX + 16];
@@ -147,11 +149,37 @@ static bool must_keep(const struct orphans *orphans, const struct record *rec)
     return false;
 }
 
+/* Locks a key. Returns true only if its record could be read and does not need the current file. */
+static bool lock_if_unneeded(const struct orphans *orphans, struct locked_record *entry)
+{
+    return locked_record_open(entry) == ST_OK && !must_keep(orphans, &entry->rec);
+}
+
+/* Locks both keys that can refer to the current file, because a write or a repair in progress may
+ * be about to add the file to a record. Returns true if neither needs it. */
+static bool lock_orphan(struct orphans *orphans)
+{
+    const struct key *key = &orphans->file.key;
+    if (!lock_if_unneeded(orphans, &orphans->file))
+        return false;
+    if (key_is_internal(key->bytes, key->len)) /* These have no versions. */
+        return true;
+    return version_key(&orphans->version.key, key,
+                       version_id_of(orphans->generation, orphans->naming)) == ST_OK &&
+           lock_if_unneeded(orphans, &orphans->version);
+}
+
+static void unlock_file(struct orphans *orphans)
+{
+    locked_record_close(&orphans->version);
+    locked_record_close(&orphans->file);
+}
+
 /* Ignores the response. If the file still exists, the next scan finds it again. */
 static void removed(void *arg, const struct fanout_response *responses UNUSED, size_t count UNUSED)
 {
     struct orphans *orphans = arg;
-    locked_record_close(&orphans->file);
+    unlock_file(orphans);
     next_entry(orphans);
 }
 
@@ -164,17 +192,15 @@ static bool remove_orphan(struct orphans *orphans)
     /* A scan takes hours, so the volume may have been replaced or removed since it was listed. */
     if (!volume_erasable(volumes_state(orphans->worker->master->volumes, orphans->place)))
         return false;
-    /* Lock the key, because a write in progress may be about to add this file to the record. */
-    bool removing = locked_record_open(&orphans->file) == ST_OK &&
-                    !must_keep(orphans, &orphans->file.rec) &&
-                    fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1,
-                                 DELETE_MS, removed, orphans) == ST_OK;
+    bool removing =
+        lock_orphan(orphans) && fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key,
+                                             &item, 1, DELETE_MS, removed, orphans) == ST_OK;
     if (removing) {
         orphans->counts.orphans++;
         log_event(LOG_WARN, "audit", "event=orphan place=%s generation=%" PRIu64, orphans->place,
                   orphans->generation);
     } else {
-        locked_record_close(&orphans->file);
+        unlock_file(orphans);
     }
     return removing;
 }
@@ -346,7 +372,7 @@ struct orphans *orphans_start(struct worker *worker, const uint64_t *pause_ms,
         free(orphans);
         return NULL;
     }
-    orphans->worker = orphans->file.worker = worker;
+    orphans->worker = orphans->file.worker = orphans->version.worker = worker;
     orphans->pause_ms = pause_ms;
     orphans->counts.complete = true;
     orphans->ended = ended;

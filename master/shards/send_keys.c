@@ -12,6 +12,9 @@
  *    have synced it.
  * 7. decide_given() deletes the entries and commits `given`.
  *
+ * An object's history keys (version.h) move right after its own key. A batch ends in the middle of
+ * a history only if that history is too large for it.
+ *
  * After any failure, the sender starts over from what the map says. A batch that is already in
  * flight resumes at step 3, because a client may hold a lock on one of its keys. That can happen if
  * the commit in step 5 fails: the sender allows locks again, and a client locks a key. When the
@@ -25,6 +28,7 @@
 #include "common/base/planted.h"
 #include "common/base/pool.h"
 #include "common/format/entry.h"
+#include "common/format/version.h"
 #include "common/http/http_client.h"
 #include "master/index/index_cursor.h"
 #include "master/index/keylock.h"
@@ -35,6 +39,10 @@ enum {
     BATCH_BUSY = 500,            /* the batch size while clients are busy */
     SCAN_MAX = 128000,           /* the most keys that are scanned for one batch */
     BATCH_BYTES = ENTRY_MAX / 2, /* a batch and the map must fit in one log entry */
+    /* A batch with history keys ends at the next object once it has reached one of these limits.
+     * That leaves space for the rest of an ordinary history. */
+    HISTORY_BYTES = BATCH_BYTES / 2,
+    HISTORY_KEYS = 8000,
     LOCK_MS = 2,
     LONG_LOCK_MS = 50, /* a key that stays locked this long gets its own batch */
     RESPONSE_MS = 30000,
@@ -47,6 +55,9 @@ enum {
 /* The prefixes of the index entries that move with a key: its record, metadata and work. */
 enum { MOVED_KINDS = 3 };
 static const char *const moved_kinds[MOVED_KINDS] = {"", INDEX_META, INDEX_WORK};
+
+/* Each kind of entry is read in two ranges, which have the same order of positions. */
+enum range { OBJECTS, HISTORIES, RANGES };
 
 const char *moved_key(const char *entry, size_t *len)
 {
@@ -86,6 +97,7 @@ struct key_sender {
     struct delivery *deliveries; /* one element for each of map->shards */
     char end[SHARD_POSITION];
     char locked[SHARD_POSITION]; /* the first locked key in the batch, or `end` */
+    bool history_closed;         /* see struct shards */
     uint64_t term, closed_ms;
     uint64_t reopenings; /* index_reopenings() at the start of the batch */
     uint64_t passed, moved;
@@ -112,10 +124,12 @@ static bool is_in_flight(const struct shard_map *map)
     return strcmp(map->given, map->sent) != 0;
 }
 
-static void deny_locks_before(struct shards *shards, const char *position)
+static void deny_locks_before(const struct key_sender *sender, const char *position)
 {
+    struct shards *shards = sender->shards;
     (void)pthread_rwlock_wrlock(&shards->lock);
     set_position(shards->closed, position, strlen(position));
+    shards->history_closed = sender->history_closed;
     shards_release(shards);
 }
 
@@ -143,7 +157,7 @@ static void end_batch(void *arg, enum status st)
         sender->busy ? (loop_now_ms() - sender->began_ms) * (BUSY_SHARE * sources - 1) : 0;
     if (st)
         warn(sender, sender->map->self, status_text(st));
-    deny_locks_before(sender->shards, "");
+    deny_locks_before(sender, "");
     for (size_t i = 0; sender->deliveries && i < sender->map->count; i++) {
         buf_free(&sender->deliveries[i].ops);
         buf_free(&sender->deliveries[i].body);
@@ -157,21 +171,52 @@ static void end_batch(void *arg, enum status st)
 
 /* --- choosing the keys --- */
 
-static void begin_at(struct key_sender *sender, struct index_cursor *cursor, const char *kind)
+/* Iterates over one kind of entry in one range, from the map's `given` on. */
+struct reader {
+    struct index_cursor cursor;
+    const char *kind;
+    enum range range;
+    const char *position; /* the position of the current entry; NULL at the end */
+    size_t len;
+};
+
+static void reader_next(struct key_sender *sender, struct reader *reader)
 {
-    struct buf start = BUF_INIT;
-    char prefix[8];
-    (void)snprintf(prefix, sizeof prefix, "%s/", kind);
-    buf_addf(&start, "%s%s", kind, sender->map->given);
-    if (!buf_ok(&start))
-        sender->st = ST_NO_MEMORY;
-    index_cursor_begin(cursor, sender->worker->master->index, prefix, strlen(prefix), &start);
-    buf_free(&start);
+    struct index_cursor *cursor = &reader->cursor;
+    size_t skip = strlen(reader->kind);
+    for (bool found = index_cursor_next(cursor); found;) {
+        reader->len = cursor->key_len - skip;
+        reader->position = shard_position_of(cursor->key + skip, &reader->len);
+        if (reader->range == HISTORIES || reader->position == cursor->key + skip)
+            return;
+        struct buf after = BUF_INIT;
+        buf_addf(&after, "%s" KEY_HISTORY SHARD_END, reader->kind);
+        if (!buf_ok(&after))
+            sender->st = ST_NO_MEMORY;
+        found = buf_ok(&after) && index_cursor_seek(cursor, &after);
+        buf_free(&after);
+    }
+    reader->position = NULL;
 }
 
-static void end_cursor(struct key_sender *sender, struct index_cursor *cursor)
+static void reader_begin(struct key_sender *sender, struct reader *reader, const char *kind,
+                         enum range range)
 {
-    enum status st = index_cursor_end(cursor);
+    struct buf start = BUF_INIT;
+    char prefix[sizeof INDEX_WORK + sizeof KEY_HISTORY];
+    int len = snprintf(prefix, sizeof prefix, "%s%s/", kind, range == HISTORIES ? KEY_HISTORY : "");
+    buf_addf(&start, "%.*s%s", len - 1, prefix, sender->map->given);
+    if (!buf_ok(&start))
+        sender->st = ST_NO_MEMORY;
+    *reader = (struct reader){.kind = kind, .range = range};
+    index_cursor_begin(&reader->cursor, sender->worker->master->index, prefix, (size_t)len, &start);
+    buf_free(&start);
+    reader_next(sender, reader);
+}
+
+static void reader_end(struct key_sender *sender, struct reader *reader)
+{
+    enum status st = index_cursor_end(&reader->cursor);
     sender->st = sender->st ? sender->st : st;
 }
 
@@ -181,45 +226,75 @@ static void end_cursor(struct key_sender *sender, struct index_cursor *cursor)
 static void choose_end(void *arg)
 {
     struct key_sender *sender = arg;
-    struct index_cursor at;
+    struct reader at;
     size_t keys =
         (sender->busy ? BATCH_BUSY : BATCH_KEYS) * (sender->map->joins ? sender->map->count : 1);
     set_position(sender->end, SHARD_END, strlen(SHARD_END));
-    begin_at(sender, &at, "");
-    for (size_t n = 0; index_cursor_next(&at); n++)
-        if ((n >= keys || n >= SCAN_MAX) && is_position(at.key, at.key_len)) {
-            set_position(sender->end, at.key, at.key_len);
+    reader_begin(sender, &at, "", OBJECTS);
+    for (size_t n = 0; at.position; n++, reader_next(sender, &at))
+        if ((n >= keys || n >= SCAN_MAX) && is_position(at.position, at.len)) {
+            set_position(sender->end, at.position, at.len);
             break;
         }
-    end_cursor(sender, &at);
+    reader_end(sender, &at);
 }
 
 static void collect(void *arg);
 static void collected(void *arg);
 
+/* A lock on a history key counts as a lock on its object, so that the batch is not cut between the
+ * two. */
 static void note_lock(void *arg, const char *key, size_t len)
 {
     struct key_sender *sender = arg;
-    if (shard_is_before(key, len, sender->locked) &&
-        !shard_is_before(key, len, sender->map->given) &&
-        shard_map_destination(sender->map, key, len))
-        set_position(sender->locked, key, len);
+    const char *given = sender->map->given;
+    struct version_parts object;
+    if ((version_key_split(key, len, &object) && !sender->history_closed) ||
+        !shard_is_before(key, len, sender->end) || shard_is_before(key, len, given) ||
+        !shard_is_before(object.key, object.len, sender->locked) ||
+        !shard_map_destination(sender->map, key, len))
+        return;
+    set_position(sender->locked, object.key, object.len);
 }
 
-/* Waits until no key in the batch is locked. If a lock is held for long, for example by an upload,
+static bool find_lock(struct key_sender *sender)
+{
+    memcpy(sender->locked, sender->end, SHARD_POSITION);
+    keylock_each(sender->worker->master->locks, note_lock, sender);
+    return strcmp(sender->locked, sender->end) != 0;
+}
+
+/* Ends the batch before the locked object or, if that is its first, after the object's history. */
+static void cut_at_lock(struct key_sender *sender)
+{
+    char end[SHARD_POSITION];
+    if (strcmp(sender->locked, sender->map->given) > 0)
+        memcpy(end, sender->locked, SHARD_POSITION);
+    else
+        shard_position_after(end, sender->locked, strlen(sender->locked));
+    if (strcmp(end, sender->end) < 0)
+        memcpy(sender->end, end, SHARD_POSITION);
+    deny_locks_before(sender, sender->end);
+}
+
+/*
+ * Waits until no key in the batch is locked. If a lock is held for long, for example by an upload,
  * the batch is cut short before that key, and the next batch contains only that key. The lock then
- * delays the move, but not requests for other keys. */
+ * delays the move, but not requests for other keys.
+ *
+ * An edit locks an object's key first and its history keys later. Those are therefore closed only
+ * when no object is locked any more. Otherwise the edit and the batch would wait for each other.
+ */
 static void await_locks(void *arg)
 {
     struct key_sender *sender = arg;
-    memcpy(sender->locked, sender->end, SHARD_POSITION);
-    keylock_each(sender->worker->master->locks, note_lock, sender);
-    if (strcmp(sender->locked, sender->end) != 0 && !is_in_flight(sender->map) &&
-        loop_now_ms() - sender->closed_ms >= LONG_LOCK_MS) {
-        char *tail = stpcpy(sender->end, sender->locked);
-        if (!strcmp(sender->locked, sender->map->given))
-            set_position(tail, "\1", 1);
-        deny_locks_before(sender->shards, sender->end);
+    if (find_lock(sender) && !is_in_flight(sender->map) &&
+        loop_now_ms() - sender->closed_ms >= LONG_LOCK_MS)
+        cut_at_lock(sender);
+    if (!strcmp(sender->locked, sender->end) && !sender->history_closed) {
+        sender->history_closed = true;
+        deny_locks_before(sender, sender->end);
+        (void)find_lock(sender);
     }
     if (sender->stopped)
         end_batch(sender, ST_CLOSED);
@@ -236,74 +311,116 @@ static void close_batch(void *arg)
         end_batch(sender, sender->st);
         return;
     }
-    deny_locks_before(sender->shards, sender->end);
+    sender->history_closed = false;
+    deny_locks_before(sender, sender->end);
     sender->closed_ms = loop_now_ms();
     await_locks(sender);
 }
 
 /* --- collecting the entries --- */
 
-/* The object key at a cursor's position, without the prefix of the entry's kind. */
-struct cursor_key {
-    const char *key; /* NULL if the cursor is at its end */
-    size_t len;
+struct collection {
+    struct reader readers[RANGES][MOVED_KINDS];
+    struct buf position; /* the position that is being collected */
+    size_t bytes;        /* the size of the deliveries so far */
+    size_t history_keys; /* the number of history keys that were scanned */
 };
 
-static struct cursor_key next_key(struct index_cursor *cursor, const char *kind)
+/* Returns the reader with the lowest position, or NULL if all are at their end. */
+static const struct reader *least_reader(const struct collection *found)
 {
-    if (!index_cursor_next(cursor))
-        return (struct cursor_key){NULL, 0};
-    return (struct cursor_key){cursor->key + strlen(kind), cursor->key_len - strlen(kind)};
+    const struct reader *least = NULL;
+    for (size_t i = 0; i < (size_t)RANGES * MOVED_KINDS; i++) {
+        const struct reader *at = &found->readers[i / MOVED_KINDS][i % MOVED_KINDS];
+        if (at->position &&
+            (!least || key_order(at->position, at->len, least->position, least->len) < 0))
+            least = at;
+    }
+    return least;
 }
 
-static int compare(struct cursor_key a, struct cursor_key b)
+/* Returns the length of the prefix of next->position at which the batch must end, or 0 if the batch
+ * has space for that entry. */
+static size_t full_at(const struct collection *found, const struct reader *next)
 {
-    if (!a.key || !b.key)
-        return !a.key - !b.key;
-    return key_order(a.key, a.len, b.key, b.len);
+    size_t skip = strlen(next->kind);
+    struct version_parts object;
+    (void)version_key_split(next->cursor.key + skip, next->cursor.key_len - skip, &object);
+    if (found->history_keys &&
+        (found->bytes >= HISTORY_BYTES || found->history_keys >= HISTORY_KEYS) &&
+        object.key == next->position &&
+        key_order(object.key, object.len, found->position.data, found->position.len) > 0)
+        return object.len;
+    return found->bytes >= BATCH_BYTES || found->history_keys >= (size_t)2 * HISTORY_KEYS
+               ? next->len
+               : 0;
 }
 
-/* Reads the entries of the batch and encodes the deliveries. All kinds of entry are read in step,
- * so that a batch that grows too large can end at any key. */
+/* Adds the entries that one range has at the current position to their delivery. */
+static void collect_key(struct key_sender *sender, struct collection *found, enum range range)
+{
+    const struct shard_map *map = sender->map;
+    unsigned dest = 0;
+    bool routed = false;
+    for (size_t i = 0; i < MOVED_KINDS; i++) {
+        struct reader *at = &found->readers[range][i];
+        const struct index_cursor *entry = &at->cursor;
+        size_t skip = strlen(at->kind);
+        if (!at->position ||
+            key_order(at->position, at->len, found->position.data, found->position.len))
+            continue;
+        if (!routed) {
+            dest = shard_map_destination(map, entry->key + skip, entry->key_len - skip);
+            found->history_keys += range == HISTORIES;
+        }
+        routed = true;
+        sender->passed += i == 0;
+        sender->moved += i == 0 && dest;
+        if (dest) {
+            struct buf *ops = &sender->deliveries[shard_map_find(map, dest) - map->shards].ops;
+            size_t before = ops->len;
+            entry_add_op(ops, "", entry->key, entry->key_len, entry->value, entry->value_len);
+            found->bytes += ops->len - before;
+        }
+        reader_next(sender, at);
+    }
+}
+
+/* Reads the entries of the batch. All kinds of entry are read in step, so that a batch that grows
+ * too large can end at any key. */
+static void collect_entries(struct key_sender *sender)
+{
+    struct collection found = {.position = BUF_INIT};
+    for (enum range range = OBJECTS; range < RANGES; range++)
+        for (size_t i = 0; i < MOVED_KINDS; i++)
+            reader_begin(sender, &found.readers[range][i], moved_kinds[i], range);
+    for (const struct reader *next;
+         !sender->st && (next = least_reader(&found)) &&
+         key_order(next->position, next->len, sender->end, strlen(sender->end)) < 0;) {
+        size_t len = is_in_flight(sender->map) ? 0 : full_at(&found, next);
+        if (len && is_position(next->position, len)) {
+            set_position(sender->end, next->position, len);
+            break;
+        }
+        buf_clear(&found.position);
+        buf_add(&found.position, next->position, next->len);
+        if (!buf_ok(&found.position))
+            sender->st = ST_NO_MEMORY;
+        for (enum range range = OBJECTS; range < RANGES && !sender->st; range++)
+            collect_key(sender, &found, range);
+    }
+    for (enum range range = OBJECTS; range < RANGES; range++)
+        for (size_t i = 0; i < MOVED_KINDS; i++)
+            reader_end(sender, &found.readers[range][i]);
+    buf_free(&found.position);
+}
+
+/* Reads the entries and encodes the deliveries. */
 static void collect(void *arg)
 {
     struct key_sender *sender = arg;
     const struct shard_map *map = sender->map;
-    struct index_cursor at[MOVED_KINDS];
-    struct cursor_key keys[MOVED_KINDS];
-    for (size_t i = 0; i < MOVED_KINDS; i++) {
-        begin_at(sender, &at[i], moved_kinds[i]);
-        keys[i] = next_key(&at[i], moved_kinds[i]);
-    }
-    for (size_t bytes = 0;;) {
-        struct cursor_key least = keys[0];
-        bool has[MOVED_KINDS];
-        for (size_t i = 1; i < MOVED_KINDS; i++)
-            least = compare(keys[i], least) < 0 ? keys[i] : least;
-        if (!least.key || !shard_is_before(least.key, least.len, sender->end))
-            break;
-        if (bytes >= BATCH_BYTES && !is_in_flight(map) && is_position(least.key, least.len)) {
-            set_position(sender->end, least.key, least.len);
-            break;
-        }
-        unsigned dest = shard_map_destination(map, least.key, least.len);
-        for (size_t i = 0; i < MOVED_KINDS; i++)
-            has[i] = !compare(keys[i], least);
-        sender->passed += has[0];
-        sender->moved += has[0] && dest;
-        for (size_t i = 0; i < MOVED_KINDS; i++) {
-            if (has[i] && dest) {
-                struct buf *ops = &sender->deliveries[shard_map_find(map, dest) - map->shards].ops;
-                size_t before = ops->len;
-                entry_add_op(ops, "", at[i].key, at[i].key_len, at[i].value, at[i].value_len);
-                bytes += ops->len - before;
-            }
-            if (has[i])
-                keys[i] = next_key(&at[i], moved_kinds[i]);
-        }
-    }
-    for (size_t i = 0; i < MOVED_KINDS; i++)
-        end_cursor(sender, &at[i]);
+    collect_entries(sender);
     for (struct delivery *delivery = sender->deliveries;
          delivery < sender->deliveries + map->count && !sender->st; delivery++) {
         const struct entry entry = {.first = 1,
@@ -460,7 +577,7 @@ static enum status decide_sent(void *arg, struct shard_map *map, struct index_ch
 static void collected(void *arg)
 {
     struct key_sender *sender = arg;
-    deny_locks_before(sender->shards, sender->end); /* collect() may have shortened the batch */
+    deny_locks_before(sender, sender->end); /* collect() may have shortened the batch */
     commit_step(sender, decide_sent, deliver_all);
 }
 

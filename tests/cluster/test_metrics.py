@@ -41,7 +41,7 @@ class MetricsTest(S3Test):
         self.wait_metrics(c, keys=99, values_bytes=6000, keys_below=102, census_whole=1)
         status = c.admin("/admin/status")
         self.assertEqual((status["census"]["below"], status["census"]["own_below"]), (99, 3))
-        self.assertIn("3 of 3 buckets and upload parts have fewer than 2 available replicas",
+        self.assertIn("3 of 3 buckets, upload parts and old versions have fewer than 2 available replicas",
                       str(status["problems"]))
 
     def test_latencies_by_kind(self):

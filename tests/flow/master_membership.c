@@ -1,5 +1,6 @@
 /* Volumes are drained and removed, over fakes; what is added goes on in join.c. */
 #include "master/admin/admin.h"
+#include "master/index/index_cursor.h"
 #include "master/shards/broadcast.h"
 #include "master/shards/members.h"
 #include "master/shards/route.h"
@@ -42,47 +43,32 @@ static struct {
     enum status fails;
 } scanned;
 
-static struct record *record_of(const char *value, const char *work)
+enum status index_snapshot_take(struct index *index UNUSED, struct index_snapshot **taken,
+                                uint64_t *sequence)
 {
-    static struct record rec;
-    unsigned left = memory.left;
-    memory.left = 0;
-    record_init(&rec);
-    ck_assert_int_eq(
-        record_decode(&rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0),
-        ST_OK);
-    memory.left = left;
-    return &rec;
+    *taken = NULL;
+    *sequence = 1;
+    return ST_OK;
 }
 
-enum status index_scan_containing(struct index *index UNUSED, const char *text,
-                                  bool (*fn)(void *arg, const char *key, size_t len,
-                                             const struct record *rec),
-                                  void *arg)
+void index_snapshot_free(struct index_snapshot *snapshot UNUSED)
 {
-    char places[256];
+}
+
+enum status index_snapshot_scan(struct index_snapshot *snapshot UNUSED, const struct buf *after,
+                                bool (*fn)(void *arg, const char *key, size_t key_len,
+                                           const char *value, size_t value_len),
+                                void *arg)
+{
+    char value[256];
+    if (!strcmp(buf_text(after), INDEX_WORK)) {
+        note("scan-work");
+        if (scanned.fails || !fn(arg, "!w/k", 4, scanned.work, strlen(scanned.work)))
+            return scanned.fails;
+    }
     note("scan");
-    if (!strstr(scanned.places, text))
-        return scanned.fails;
-    (void)snprintf(places, sizeof places, "HASH00000000000000000000000000000001%s", scanned.places);
-    struct record *rec = record_of(places, NULL);
-    ck_assert(fn(arg, "/k", 2, rec));
-    record_free(rec);
-    return scanned.fails;
-}
-
-enum status index_scan_work(struct index *index UNUSED, const struct buf *start,
-                            bool (*fn)(void *arg, const char *key, size_t len,
-                                       const struct record *rec),
-                            void *arg)
-{
-    ck_assert(start->len == 0);
-    note("scan-work");
-    if (!scanned.work[0])
-        return scanned.fails;
-    struct record *rec = record_of(NULL, scanned.work);
-    ck_assert(fn(arg, "/k", 2, rec));
-    record_free(rec);
+    (void)snprintf(value, sizeof value, "HASH00000000000000000000000000000001%s", scanned.places);
+    (void)fn(arg, "/k", 2, value, strlen(value));
     return scanned.fails;
 }
 

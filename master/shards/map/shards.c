@@ -13,6 +13,7 @@
 
 #include "common/base/json.h"
 #include "common/base/log.h"
+#include "common/format/version.h"
 #include "master/shards/map/state.h"
 
 bool shards_active(struct shards *shards)
@@ -218,14 +219,33 @@ bool shards_lack_space(const struct shards *shards)
     return shards->low_on_space && (!shards->map->self || !shard_map_received_all(shards->map));
 }
 
+static bool is_closed(const struct shards *shards, const struct key *key)
+{
+    struct version_parts parts;
+    return shard_is_before(key->bytes, key->len, shards->closed) &&
+           (shards->history_closed || !version_key_split(key->bytes, key->len, &parts));
+}
+
 bool shards_may_change(struct shards *shards, const struct key *key)
 {
     if (!shards_active(shards))
         return !shards_are_unknown(shards);
     const struct shard_map *map = shards_hold(shards);
     bool has = shards_serves(shards) && shard_map_owner(map, key->bytes, key->len) == map->self;
-    if (has && shard_is_before(key->bytes, key->len, shards->closed))
+    if (has && is_closed(shards, key))
         has = !shard_map_destination(map, key->bytes, key->len);
+    has = has && !shard_map_awaits_history(map, key);
+    shards_release(shards);
+    return has;
+}
+
+bool shards_has_history(struct shards *shards, const struct key *key)
+{
+    if (!shards_active(shards))
+        return true;
+    const struct shard_map *map = shards_hold(shards);
+    bool has = shard_map_owner(map, key->bytes, key->len) == map->self &&
+               !shard_map_awaits_history(map, key);
     shards_release(shards);
     return has;
 }

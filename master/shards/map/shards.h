@@ -40,7 +40,12 @@ unsigned shards_self(struct shards *shards);
  * it was not found, because it may have moved in between. A locked key does not move, and keys of
  * other shards cannot be locked. */
 bool shards_is_here(struct shards *shards, const struct key *key) MUST_CHECK;
-/* Returns true if the key belongs to this shard and is not about to move away. */
+/* Returns true if this index has the key and all its history keys. While a long history arrives
+ * from another shard, a version that is not found may still exist. Check before and after the
+ * lookup. */
+bool shards_has_history(struct shards *shards, const struct key *key) MUST_CHECK;
+/* Returns true if the key belongs to this shard, has arrived with its entire history, and is not
+ * about to move away. */
 bool shards_may_change(struct shards *shards, const struct key *key) MUST_CHECK;
 /* Returns the shard to ask for the key. Returns 0 if that is this shard, or if it cannot be
  * determined now. */
