@@ -1,17 +1,18 @@
 /*
- * Handles the S3 settings that larder does not have, such as ACLs, tags and lifecycle rules.
- * Reading a setting reports that it is not configured, because many tools check these before they
- * start. Changing a setting is refused, unless the change would have no effect.
+ * Reads and deletes settings. bucket_settings.c handles those that are configured. Any other is
+ * reported as not configured, even if larder does not implement it, because many tools check
+ * settings before they start.
  */
 #include <string.h>
 
 #include "master/config.h"
 #include "master/context.h"
+#include "master/s3/bucket_settings.h"
 #include "master/s3/document.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
-static const struct setting {
+static const struct unset_setting {
     const char *parameter;
     enum s3_error error;
     const char *root, *content; /* The root element and the content of a successful response. */
@@ -35,7 +36,7 @@ static const struct setting {
     {"encryption", .error = S3_ServerSideEncryptionConfigurationNotFoundError},
 };
 
-static const struct setting *find(const struct s3 *s3)
+static const struct unset_setting *find(const struct s3 *s3)
 {
     for (size_t i = 0; s3->head->query_len && i < sizeof settings / sizeof settings[0]; i++)
         if (s3_has_parameter(s3, settings[i].parameter))
@@ -45,13 +46,23 @@ static const struct setting *find(const struct s3 *s3)
 
 const char *s3_named_setting(const struct s3 *s3)
 {
-    const struct setting *setting = find(s3);
+    const struct unset_setting *setting = find(s3);
     return setting ? setting->parameter : NULL;
+}
+
+static bool is_configured(const struct s3 *s3)
+{
+    enum setting setting = s3_setting_of(s3);
+    return setting != SETTING_COUNT && s3_settings(s3)->text[setting];
 }
 
 void s3_get_setting(struct s3 *s3)
 {
-    const struct setting *setting = find(s3);
+    const struct unset_setting *setting = find(s3);
+    if (is_configured(s3)) {
+        s3_send_setting(s3, s3_setting_of(s3));
+        return;
+    }
     if (!setting->root || (setting->error && s3->key.len == s3->bucket_len)) {
         s3_refuse(s3, setting->error, NULL);
         return;
@@ -90,17 +101,22 @@ static bool is_public(const struct s3 *s3)
 }
 
 /*
- * Handles the deletion of a setting. No setting is configured, so this normally just reports
- * success.
+ * Handles the deletion of a setting.
  *
- * Deleting the CORS rules or the bucket policy is refused if --cors or the credentials file still
- * grants that access. A success would make the client believe that it had revoked the access.
+ * Deleting CORS rules or a bucket policy that do not exist is refused if --cors or the credentials
+ * file grants that access. A success would make the client believe that it had revoked the access.
  */
 void s3_delete_setting(struct s3 *s3)
 {
     enum s3_error unset = find(s3)->error;
+    enum setting setting = s3_setting_of(s3);
+    struct settings_change change = {0};
+    if (setting != SETTING_COUNT)
+        change.text[setting] = "";
     if (!unset || unset == S3_ObjectLockConfigurationNotFoundError)
         s3_refuse(s3, S3_NotImplemented, NULL);
+    else if (is_configured(s3))
+        s3_change_settings(s3, &change, 204);
     else if (unset == S3_NoSuchCORSConfiguration && s3->worker->master->config->cors.count)
         s3_refuse(s3, S3_NotImplemented,
                   "CORS cannot be turned off for one bucket, because --cors enables it for the "
@@ -109,6 +125,8 @@ void s3_delete_setting(struct s3 *s3)
         s3_refuse(s3, S3_NotImplemented,
                   "The bucket has no policy, but it would stay public. To make it private, change "
                   "the 'anonymous' line in the master's --credentials file");
+    else if (setting != SETTING_COUNT) /* This may repeat a deletion that some shards lack. */
+        s3_change_settings(s3, &change, 204);
     else
         s3_respond(s3, 204);
 }

@@ -1,0 +1,90 @@
+/* The sending sides are objects/settings_change.c and shards/settings_copies.c. */
+#include "master/api/settings_rpc.h"
+
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/http/http_request.h"
+#include "common/http/http_text.h"
+#include "master/http/input.h"
+
+static void changed(void *req, enum status st, const struct setting_error *error)
+{
+    struct buf text = BUF_INIT;
+    if (!st) {
+        http_reply(req, 204, NULL, 0);
+        return;
+    }
+    const char *why = error->why[0] ? error->why : status_text(st);
+    buf_adds(&text, "{\"code\":");
+    json_add_string(&text, error->code, strlen(error->code));
+    buf_adds(&text, ",\"message\":");
+    json_add_string(&text, why, strlen(why));
+    buf_adds(&text, "}\n");
+    http_text_reply(req, status_http(st), HTTP_TEXT_JSON, &text);
+    buf_free(&text);
+}
+
+struct members {
+    struct settings_change change;
+    bool unknown; /* A member is not a setting of this release. */
+};
+
+static void read_member(void *arg, const char *name, const struct json *value)
+{
+    struct members *members = arg;
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (!strcmp(name, setting_name(i)) && (members->change.text[i] = json_text(value)))
+            return;
+    members->unknown |= strcmp(name, "number") != 0;
+}
+
+static void change_read(struct worker *worker, struct http_request *req, enum status st,
+                        const struct buf *text, int context UNUSED)
+{
+    const struct http_head *head = http_request_head(req);
+    size_t skip = strlen(SETTINGS_CHANGE_PATH);
+    char bucket[KEY_BUCKET_MAX + 1] = "";
+    long len = key_decode(bucket, KEY_BUCKET_MAX, head->path + skip, head->path_len - skip);
+    struct json *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
+    struct members members = {.change.clear = http_request_has(req, "clear")};
+    uint64_t hops = 0;
+    json_each(json, read_member, &members);
+    if (!st && (!json || members.unknown || len <= 0 || strcspn(bucket, "/") != (size_t)len ||
+                !input_number(req, "hops", &hops)))
+        st = ST_BAD_REQUEST;
+    members.change.hops = (unsigned)hops;
+    if (!st)
+        st = settings_change(worker, http_request_id(req), bucket, &members.change, changed, req);
+    if (st)
+        http_reply_status(req, st, NULL);
+    json_free(json);
+}
+
+/* The limit is generous, so that merely oversized settings get their usual error. */
+void settings_rpc_change(struct worker *worker, struct http_request *req)
+{
+    input_body(worker, req, (size_t)4 * SETTINGS_BYTES_MAX, change_read, 0,
+               "send the settings as JSON");
+}
+
+static void adopted(void *req, enum status st)
+{
+    if (st)
+        http_reply_status(req, st, NULL);
+    else
+        http_reply(req, 204, NULL, 0);
+}
+
+static void copies_read(struct worker *worker, struct http_request *req, enum status st,
+                        const struct buf *text, int context UNUSED)
+{
+    if (st || (st = settings_adopt(worker, buf_text(text), adopted, req)))
+        adopted(req, st);
+}
+
+void settings_rpc_copies(struct worker *worker, struct http_request *req)
+{
+    input_body(worker, req, SETTINGS_COPIES_MAX, copies_read, 0, "send one copy per line");
+}

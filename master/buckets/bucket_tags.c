@@ -1,0 +1,43 @@
+/* Validates the tags of a bucket. */
+#include "master/buckets/bucket_tags.h"
+
+#include "common/base/buf.h"
+#include "common/format/tags.h"
+#include "common/format/xml.h"
+
+enum { TAGS_PER_BUCKET = 50 };
+
+static bool check_tags(const struct xml *root, struct setting_error *error)
+{
+    const struct xml *set = xml_child(root, "TagSet");
+    struct buf tags = BUF_INIT;
+    const char *refusal = NULL;
+    bool valid = xml_has_shape(root, "TagSet/") && xml_has_shape(set, "Tag/*");
+    if (valid && xml_count(set, "Tag") > TAGS_PER_BUCKET)
+        return setting_refuse(error, "InvalidTag", "A bucket can have at most %d tags",
+                              TAGS_PER_BUCKET);
+    for (const struct xml *tag = xml_child(set, "Tag"); tag && valid && !refusal; tag = tag->next)
+        if ((valid = xml_has_shape(tag, "Key Value")))
+            refusal =
+                tags_add(&tags, xml_text(tag, "Key"), xml_text(tag, "Value"), TAGS_PER_BUCKET);
+    bool complete = buf_ok(&tags);
+    buf_free(&tags);
+    if (!valid)
+        return setting_refuse(error, "MalformedXML",
+                              "<Tagging> must contain one <TagSet>, in which each <Tag> has one "
+                              "<Key> and one <Value>");
+    if (refusal)
+        return setting_refuse(error, "InvalidTag", "%s", refusal);
+    return complete || setting_refuse(error, "InternalError", "The master is out of memory");
+}
+
+static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed UNUSED,
+                  struct setting_error *error)
+{
+    struct xml *root = setting_parse_xml("Tagging", text, len, error);
+    bool valid = root && check_tags(root, error);
+    xml_free(root);
+    return valid;
+}
+
+const struct setting_kind bucket_tags_kind = {.parse = parse};

@@ -1,0 +1,63 @@
+/* The table of all kinds of setting, and the helpers that their parsers share. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/format/xml.h"
+#include "master/buckets/bucket_tags.h"
+#include "master/buckets/settings.h"
+#include "master/buckets/versioning.h"
+
+static const struct {
+    const char *name;
+    const struct setting_kind *kind;
+} kinds[SETTING_COUNT] = {
+    [SETTING_VERSIONING] = {"versioning", &versioning_kind},
+    [SETTING_TAGS] = {"tagging", &bucket_tags_kind},
+
+    [SETTING_CORS] = {"cors", NULL},
+
+    [SETTING_POLICY] = {"policy", NULL},
+    [SETTING_ACL] = {"acl", NULL},
+    [SETTING_OWNERSHIP] = {"ownershipControls", NULL},
+    [SETTING_PUBLIC_ACCESS] = {"publicAccessBlock", NULL},
+
+    [SETTING_OBJECT_LOCK] = {"object-lock", NULL},
+
+    [SETTING_LIFECYCLE] = {"lifecycle", NULL},
+};
+
+const char *setting_name(enum setting setting)
+{
+    return kinds[setting].name;
+}
+
+const struct setting_kind *setting_kind(enum setting setting)
+{
+    return kinds[setting].kind;
+}
+
+bool setting_refuse(struct setting_error *error, const char *code, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)snprintf(error->code, sizeof error->code, "%s", code);
+    (void)vsnprintf(error->why, sizeof error->why, format, args);
+    va_end(args);
+    return false;
+}
+
+struct xml *setting_parse_xml(const char *name, const char *text, size_t len,
+                              struct setting_error *error)
+{
+    struct xml *root;
+    enum status st = xml_parse(&root, text, len);
+    if (!st && !strcmp(root->name, name))
+        return root;
+    xml_free(root);
+    if (st == ST_NO_MEMORY)
+        (void)setting_refuse(error, "InternalError", "The master is out of memory");
+    else
+        (void)setting_refuse(error, "MalformedXML", "The body is not a valid <%s> document", name);
+    return NULL;
+}

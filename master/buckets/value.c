@@ -1,0 +1,123 @@
+/* Encodes, parses and frees the settings of one bucket. */
+#include "master/buckets/value.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "master/buckets/versioning.h"
+
+const struct bucket_settings *bucket_settings_hold(const struct bucket_settings *settings)
+{
+    if (settings->references)
+        ((struct bucket_settings *)settings)->references++;
+    return settings;
+}
+
+void bucket_settings_release(const struct bucket_settings *settings)
+{
+    struct bucket_settings *owned = (struct bucket_settings *)settings;
+    if (!owned || !owned->references || --owned->references)
+        return;
+    for (enum setting i = 0; i < SETTING_COUNT; i++) {
+        if (owned->parsed[i] && setting_kind(i)->free)
+            setting_kind(i)->free(owned->parsed[i]);
+        free(owned->text[i]);
+    }
+    free(owned->copy);
+    free(owned);
+}
+
+void settings_encode(struct buf *out, uint64_t number, const char *const text[SETTING_COUNT])
+{
+    buf_addf(out, "{\"number\":%" PRIu64, number);
+    for (enum setting i = 0; i < SETTING_COUNT; i++) {
+        if (!text[i])
+            continue;
+        buf_addf(out, ",\"%s\":", setting_name(i));
+        json_add_string(out, text[i], strlen(text[i]));
+    }
+    buf_addc(out, '}');
+}
+
+static uint64_t number_of(const struct json *json)
+{
+    int64_t number = json_int(json_member(json, "number"), 0);
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+uint64_t settings_number(const char *json, size_t len)
+{
+    struct json *value = json_parse(json, len, NULL);
+    uint64_t number = number_of(value);
+    json_free(value);
+    return number;
+}
+
+const char *settings_in_copy(const char *copy, uint64_t *generation)
+{
+    char *end;
+    *generation = strtoull(copy, &end, 10);
+    return end + (*end == ' ');
+}
+
+struct decoding {
+    struct bucket_settings *settings;
+    struct setting_error *error;
+    bool out_of_memory;
+};
+
+static bool decode_setting(struct decoding *decoding, const char *name, const char *text)
+{
+    struct bucket_settings *settings = decoding->settings;
+    enum setting i = 0;
+    while (i < SETTING_COUNT && strcmp(setting_name(i), name) != 0)
+        i++;
+    if (i == SETTING_COUNT || !text || !setting_kind(i))
+        return setting_refuse(decoding->error, "NotImplemented",
+                              "This master does not implement the setting '%.40s'", name);
+    if (!(settings->text[i] = strdup(text))) {
+        decoding->out_of_memory = true;
+        return false;
+    }
+    if (setting_kind(i)->parse(settings->bucket, text, strlen(text), &settings->parsed[i],
+                               decoding->error))
+        return true;
+    if (settings->parsed[i] && setting_kind(i)->free)
+        setting_kind(i)->free(settings->parsed[i]);
+    settings->parsed[i] = NULL;
+    return false;
+}
+
+static void decode_member(void *arg, const char *name, const struct json *value)
+{
+    struct decoding *decoding = arg;
+    if (strcmp(name, "number") != 0 && !decode_setting(decoding, name, json_text(value)))
+        decoding->settings->unknown = true;
+}
+
+struct bucket_settings *settings_decode(const char *bucket, const char *json, size_t len,
+                                        struct setting_error *error)
+{
+    struct bucket_settings *settings = calloc(1, sizeof *settings);
+    if (!settings)
+        return NULL;
+    struct decoding decoding = {.settings = settings, .error = error};
+    struct json *value = json_parse(json, len, NULL);
+    settings->references = 1;
+    (void)snprintf(settings->bucket, sizeof settings->bucket, "%s", bucket);
+    settings->number = number_of(value);
+    if (settings->number)
+        json_each(value, decode_member, &decoding);
+    else
+        settings->unknown = !setting_refuse(error, "InternalError", "The settings are corrupt");
+    json_free(value);
+    settings->versioning = versioning_of(settings->parsed[SETTING_VERSIONING]);
+    if (!decoding.out_of_memory)
+        return settings;
+    bucket_settings_release(settings);
+    return NULL;
+}

@@ -1,0 +1,54 @@
+/* Parses the versioning state, and checks how it may change. */
+#include "master/buckets/versioning.h"
+
+#include <string.h>
+
+#include "common/format/xml.h"
+
+/* The parsed form points to one of these. */
+static enum versioning enabled = VERSIONING_ENABLED, suspended = VERSIONING_SUSPENDED;
+
+enum versioning versioning_of(const void *parsed)
+{
+    return parsed ? *(const enum versioning *)parsed : VERSIONING_NEVER;
+}
+
+static bool read_state(const struct xml *root, void **parsed, struct setting_error *error)
+{
+    const char *status = xml_text(root, "Status");
+    const char *mfa = xml_text(root, xml_child(root, "MFADelete") ? "MFADelete" : "MfaDelete");
+    if (!xml_has_shape(root, "Status? MfaDelete? MFADelete?") ||
+        (mfa && strcmp(mfa, "Enabled") != 0 && strcmp(mfa, "Disabled") != 0))
+        return setting_refuse(error, "MalformedXML",
+                              "<VersioningConfiguration> may contain only <Status>, and "
+                              "<MfaDelete> with the text Disabled");
+    if (mfa && !strcmp(mfa, "Enabled"))
+        return setting_refuse(error, "NotImplemented", "larder does not implement MFA delete");
+    if (!status)
+        return setting_refuse(error, "IllegalVersioningConfigurationException",
+                              "<Status> is missing; set it to Enabled or Suspended");
+    *parsed = !strcmp(status, "Enabled")     ? &enabled
+              : !strcmp(status, "Suspended") ? &suspended
+                                             : NULL;
+    return *parsed ||
+           setting_refuse(error, "MalformedXML", "<Status> must be Enabled or Suspended");
+}
+
+static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+                  struct setting_error *error)
+{
+    struct xml *root = setting_parse_xml("VersioningConfiguration", text, len, error);
+    bool valid = root && read_state(root, parsed, error);
+    xml_free(root);
+    return valid;
+}
+
+static bool check(const struct bucket_settings *before, const struct bucket_settings *after,
+                  struct setting_error *error)
+{
+    return before->versioning == VERSIONING_NEVER || after->versioning != VERSIONING_NEVER ||
+           setting_refuse(error, "InvalidBucketState",
+                          "Versioning can be suspended, but not turned off");
+}
+
+const struct setting_kind versioning_kind = {.parse = parse, .check = check};

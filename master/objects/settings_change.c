@@ -1,0 +1,342 @@
+/*
+ * A change of a bucket's settings takes these steps:
+ *
+ * 1. route() refuses the change if a shard is down, and passes it on if another shard stores the
+ *    bucket's settings.
+ * 2. A PUT overwrites the settings' object. Once the key is locked, merge() applies the change to
+ *    the current settings and validates the result, so concurrent changes do not undo each other.
+ * 3. add_copy() writes the index's copy in the commit that publishes the object.
+ * 4. spread() sends the copy to the other shards. If that fails, heartbeats finish the job.
+ */
+#include "master/objects/settings_change.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/format/index_keys.h"
+#include "common/http/http_client.h"
+#include "common/http/http_source.h"
+#include "master/buckets/table.h"
+#include "master/context.h"
+#include "master/objects/edit.h"
+#include "master/objects/put.h"
+#include "master/objects/shard_client.h"
+#include "master/shards/settings_copies.h"
+
+enum { RESPONSE_MS = 30000 };
+
+struct changing {
+    struct http_source source; /* Supplies `value` to the PUT. */
+    struct worker *worker;
+    char request_id[64];
+    char bucket[KEY_BUCKET_MAX + 1];
+    struct key key;
+    struct settings_change change; /* Owns its strings. */
+    settings_changed *done;
+    void *arg;
+    struct setting_error error;
+    struct loop_timer *timer;
+    void (*step)(struct changing *changing); /* What the timer runs next. */
+    enum status st;                          /* The result of the PUT. */
+    struct edit_flow flow;
+    struct put_operation put;
+    uint64_t base;    /* The number of the settings from which `value` was made. */
+    struct buf value; /* The new stored form, or the body for another shard. */
+    size_t sent;
+    const struct http_body_sink *sink; /* NULL unless the PUT is reading. */
+    void *sink_arg;
+};
+
+static void changing_free(struct changing *changing)
+{
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        free((char *)changing->change.text[i]);
+    loop_timer_free(changing->timer);
+    buf_free(&changing->value);
+    free(changing);
+}
+
+static void finish(void *arg, enum status st)
+{
+    struct changing *changing = arg;
+    changing->done(changing->arg, st, &changing->error);
+    changing_free(changing);
+}
+
+static void explain(struct changing *changing, const char *why)
+{
+    (void)snprintf(changing->error.why, sizeof changing->error.why, "%.*s",
+                   (int)sizeof changing->error.why - 1, why);
+}
+
+static void run_step(void *arg)
+{
+    struct changing *changing = arg;
+    changing->step(changing);
+}
+
+static void schedule(struct changing *changing, void (*step)(struct changing *changing))
+{
+    changing->step = step;
+    loop_timer_set(changing->timer, 0);
+}
+
+/* Returns the document that a setting has after the change, or NULL. */
+static const char *text_after(const struct settings_change *change,
+                              const struct bucket_settings *before, enum setting setting)
+{
+    const char *text = change->text[setting];
+    if (text)
+        return *text ? text : NULL;
+    return change->clear ? NULL : before->text[setting];
+}
+
+bool settings_change_is_void(const struct settings_change *change,
+                             const struct bucket_settings *settings)
+{
+    for (enum setting i = 0; i < SETTING_COUNT; i++) {
+        const char *before = settings->text[i], *after = text_after(change, settings, i);
+        if (before && after ? strcmp(before, after) != 0 : before != after)
+            return false;
+    }
+    return !settings->unknown;
+}
+
+/* --- The source of the PUT --- */
+
+static void deliver(struct changing *changing)
+{
+    const struct buf *value = &changing->value;
+    if (changing->sent < value->len)
+        changing->sent += changing->sink->data(changing->sink_arg, value->data + changing->sent,
+                                               value->len - changing->sent);
+    const struct http_body_sink *sink = changing->sink;
+    if (sink && changing->sent == value->len) {
+        changing->sink = NULL;
+        sink->end(changing->sink_arg, ST_OK);
+    }
+}
+
+static void source_resume(struct http_source *source)
+{
+    struct changing *changing = (struct changing *)source;
+    if (changing->sink)
+        schedule(changing, deliver);
+}
+
+static void source_read(struct http_source *source, const struct http_body_sink *sink, void *arg)
+{
+    struct changing *changing = (struct changing *)source;
+    changing->sink = sink;
+    changing->sink_arg = arg;
+    source_resume(source);
+}
+
+/* --- The PUT --- */
+
+static enum status validate(struct changing *changing, const struct bucket_settings *before)
+{
+    struct setting_error *error = &changing->error;
+    if (changing->value.len > SETTINGS_BYTES_MAX) {
+        (void)setting_refuse(error, "MaxMessageLengthExceeded",
+                             "The settings of a bucket may not exceed %d KiB in total",
+                             SETTINGS_BYTES_MAX / 1024);
+        return ST_BAD_REQUEST;
+    }
+    struct bucket_settings *after =
+        settings_decode(changing->bucket, changing->value.data, changing->value.len, error);
+    if (!after)
+        return ST_NO_MEMORY;
+    bool valid = !after->unknown;
+    for (enum setting i = 0; valid && !changing->change.clear && i < SETTING_COUNT; i++) {
+        const struct setting_kind *kind = setting_kind(i);
+        valid = !kind || !kind->check || kind->check(before, after, error);
+    }
+    bucket_settings_release(after);
+    return valid ? ST_OK : ST_BAD_REQUEST;
+}
+
+static const struct bucket_settings *current(const struct changing *changing)
+{
+    char path[KEY_BUCKET_MAX + 3];
+    int len = snprintf(path, sizeof path, "/%s/", changing->bucket);
+    return bucket_settings_of(changing->worker->master, path, (size_t)len);
+}
+
+/* Builds `value`. Returns ST_EXISTS if nothing would change. The number is at least the time,
+ * because a rebuilt index may not know all earlier numbers. */
+static enum status merge(struct changing *changing)
+{
+    const struct bucket_settings *before = current(changing);
+    const char *text[SETTING_COUNT];
+    if (before->unknown) {
+        explain(changing, SETTINGS_UNKNOWN);
+        return ST_LAGGING;
+    }
+    if (changing->value.len) /* The PUT has unlocked the key for a while. */
+        return before->number == changing->base ? ST_OK : ST_CONFLICT;
+    if (settings_change_is_void(&changing->change, before))
+        return ST_EXISTS;
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        text[i] = text_after(&changing->change, before, i);
+    uint64_t now = loop_wall_ms();
+    changing->base = before->number;
+    settings_encode(&changing->value, now > before->number ? now : before->number + 1, text);
+    changing->source.length = (int64_t)changing->value.len;
+    return buf_ok(&changing->value) ? validate(changing, before) : ST_NO_MEMORY;
+}
+
+static enum status check(void *arg)
+{
+    const struct edit *edit = arg;
+    enum status st = merge(edit->op.arg);
+    return st ? st : put_flow.check(arg);
+}
+
+static void add_copy(void *arg, struct index_change *change)
+{
+    const struct edit *edit = arg;
+    const struct changing *changing = edit->op.arg;
+    if (edit->rec.state == KEY_LIVE)
+        buckets_change_copy(change, changing->bucket, edit->rec.generation, changing->value.data);
+}
+
+static void spread_ended(void *arg, enum status st)
+{
+    if (st)
+        explain(arg, "The settings were saved, but not every shard has confirmed them yet. Send "
+                     "the request again");
+    finish(arg, st);
+}
+
+static void route(struct changing *changing);
+
+/* A change without effect is spread too, because it may repeat one that was not. */
+static void spread(struct changing *changing)
+{
+    enum status st = changing->st;
+    if (st == ST_WRONG_SHARD && changing->change.hops++ < SHARD_RPC_HOPS)
+        route(changing);
+    else if ((st && st != ST_EXISTS) ||
+             (st = settings_spread(changing->worker, changing->bucket, spread_ended, changing)))
+        finish(changing, st);
+}
+
+static void stored(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+{
+    struct changing *changing = arg;
+    if (why && st != ST_EXISTS && !changing->error.why[0])
+        explain(changing, why);
+    changing->st = st;
+    changing->sink = NULL;
+    schedule(changing, spread);
+}
+
+static enum status store(struct changing *changing)
+{
+    const struct edit_operation op = {
+        .request_id = changing->request_id, .put = &changing->put, .done = stored, .arg = changing};
+    if (changing->sent) /* The key moved away and back during an earlier attempt. */
+        return ST_WRONG_SHARD;
+    changing->source = (struct http_source){.read = source_read, .resume = source_resume};
+    changing->put = (struct put_operation){
+        .source = &changing->source, .type = "application/json", .overwrite = true};
+    changing->flow = put_flow;
+    changing->flow.check = check;
+    changing->flow.publish = add_copy;
+    return edit_submit(changing->worker, &changing->key, &changing->flow, &op);
+}
+
+/* --- Passing the change to another shard --- */
+
+static void passed_on(void *arg, struct http_call *call, enum status st)
+{
+    struct changing *changing = arg;
+    size_t len = 0;
+    int status = st ? 0 : http_call_status(call);
+    const char *body = st ? "" : http_call_body(call, &len);
+    struct json *json = json_parse(body, len, NULL);
+    (void)setting_refuse(&changing->error, string_member(json, "code"), "%s",
+                         string_member(json, "message"));
+    json_free(json);
+    finish(changing, status == 204             ? ST_OK
+                     : changing->error.code[0] ? ST_BAD_REQUEST
+                     : status == 507           ? ST_NO_SPACE
+                                               : ST_SHARD_UNAVAILABLE);
+}
+
+static enum status pass_on(struct changing *changing, unsigned shard)
+{
+    struct buf url = BUF_INIT;
+    enum status st = ST_NO_MEMORY;
+    buf_adds(&url, SETTINGS_CHANGE_PATH);
+    key_encode(&url, changing->bucket, strlen(changing->bucket));
+    buf_addf(&url, "?hops=%u%s", changing->change.hops + 1, changing->change.clear ? "&clear" : "");
+    settings_encode(&changing->value, 0, changing->change.text);
+    const struct http_call_spec spec = {.method = "PUT",
+                                        .url = buf_text(&url),
+                                        .has_body = true,
+                                        .body = changing->value.data,
+                                        .body_length = (int64_t)changing->value.len,
+                                        .done = passed_on,
+                                        .arg = changing,
+                                        .timeout_ms = RESPONSE_MS};
+    if (buf_ok(&url) && buf_ok(&changing->value) &&
+        shards_call(changing->worker, shard, &spec, &st))
+        st = ST_OK;
+    buf_free(&url);
+    return st;
+}
+
+/* Removing settings from a bucket that has none succeeds even while a shard is down. */
+static void route(struct changing *changing)
+{
+    struct shards *shards = changing->worker->master->shards;
+    const struct bucket_settings *known = current(changing);
+    unsigned other = shards_other(shards, &changing->key);
+    char why[SHARDS_WHY];
+    enum status st = ST_SHARD_UNAVAILABLE;
+    changing->error = (struct setting_error){0};
+    buf_clear(&changing->value);
+    if ((!known->number || changing->change.clear) &&
+        settings_change_is_void(&changing->change, known)) {
+        finish(changing, ST_OK);
+        return;
+    }
+    if (!settings_can_spread(shards, why))
+        explain(changing, why);
+    else if (!other)
+        st = store(changing);
+    else if (changing->change.hops < SHARD_RPC_HOPS)
+        st = pass_on(changing, other);
+    if (st)
+        finish(changing, st);
+}
+
+enum status settings_change(struct worker *worker, const char *request_id, const char *bucket,
+                            const struct settings_change *change, settings_changed *done, void *arg)
+{
+    struct changing *changing = malloc(sizeof *changing);
+    if (!changing)
+        return ST_NO_MEMORY;
+    *changing = (struct changing){.worker = worker,
+                                  .change = {.clear = change->clear, .hops = change->hops},
+                                  .done = done,
+                                  .arg = arg,
+                                  .timer = loop_timer_new(worker->loop, run_step, changing)};
+    bool allocated = changing->timer != NULL;
+    for (enum setting i = 0; allocated && i < SETTING_COUNT; i++)
+        allocated = !change->text[i] || (changing->change.text[i] = strdup(change->text[i]));
+    if (!allocated) {
+        changing_free(changing);
+        return ST_NO_MEMORY;
+    }
+    (void)snprintf(changing->request_id, sizeof changing->request_id, "%s", request_id);
+    (void)snprintf(changing->bucket, sizeof changing->bucket, "%s", bucket);
+    changing->key.len = (size_t)snprintf(changing->key.bytes, sizeof changing->key.bytes,
+                                         KEY_SETTINGS "%s", changing->bucket);
+    schedule(changing, route);
+    return ST_OK;
+}

@@ -1,0 +1,38 @@
+/* Changes the settings of a bucket (buckets/settings.h) on all masters and shards. */
+#ifndef LARDER_MASTER_SETTINGS_CHANGE_H
+#define LARDER_MASTER_SETTINGS_CHANGE_H
+
+#include "common/base/status.h"
+#include "master/buckets/settings.h"
+
+struct worker;
+
+/* A shard sends a change to the shard that stores the settings with a PUT of this path, followed by
+ * the bucket's name. The body has the stored form (buckets/value.h) of the change's `text`. */
+#define SETTINGS_CHANGE_PATH "/admin/settings/"
+
+/* One atomic change of any number of a bucket's settings. */
+struct settings_change {
+    /* The new document of each setting. NULL leaves the setting as it is, and "" removes it. */
+    const char *text[SETTING_COUNT];
+    bool clear;    /* All settings are removed first. */
+    unsigned hops; /* The number of shards that have passed the change on. */
+};
+
+/* Returns true if the change would leave these settings as they are. */
+bool settings_change_is_void(const struct settings_change *change,
+                             const struct bucket_settings *settings);
+
+/* ST_OK means that the change is durable and in force on every shard. If a kind's `parse` or
+ * `check` has refused it, the status is ST_BAD_REQUEST. `error` is never NULL, and is valid only
+ * during the call. Its code is empty unless the change was refused, and its text may be empty. */
+typedef void settings_changed(void *arg, enum status st, const struct setting_error *error);
+
+/* Applies a change to the named bucket, and calls `done` once. The arguments are copied. This
+ * master must be its shard's leader. Returns an error, and never calls `done`, if the change cannot
+ * start. */
+enum status settings_change(struct worker *worker, const char *request_id, const char *bucket,
+                            const struct settings_change *change, settings_changed *done,
+                            void *arg) MUST_CHECK;
+
+#endif

@@ -1,0 +1,160 @@
+/* Refills the outdated copies of bucket settings, one bucket at a time and in the order of names.
+ */
+#include "master/objects/settings_refill.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/log.h"
+#include "common/format/index_keys.h"
+#include "master/buckets/table.h"
+#include "master/context.h"
+#include "master/objects/reader.h"
+#include "master/objects/stored.h"
+#include "master/shards/settings_copies.h"
+
+enum { TICK_MS = 100, LOG_MS = 10000 };
+
+struct settings_refill {
+    struct worker *worker;
+    struct loop_timer *timer;
+    char bucket[KEY_BUCKET_MAX + 1]; /* The bucket that is being refilled, or was last. */
+    struct stored object;
+    struct http_source *reader;
+    struct buf json;
+    uint64_t log_ms; /* No failure is logged before this time. */
+    bool running, stopped;
+};
+
+static void refilled(void *arg, enum status st)
+{
+    struct settings_refill *refill = arg;
+    if (!st) {
+        log_event(LOG_INFO, "buckets", "event=settings-read bucket=\"%s\"", refill->bucket);
+    } else if (loop_now_ms() >= refill->log_ms) {
+        refill->log_ms = loop_now_ms() + LOG_MS;
+        log_event(LOG_ERROR, "buckets",
+                  "event=settings-unavailable bucket=\"%s\" error=\"%s\" advice=\"requests for "
+                  "this bucket are refused until its settings can be read from a volume; see "
+                  "larder-buckets(7)\"",
+                  refill->bucket, status_text(st));
+    }
+    refill->running = false;
+    if (!refill->stopped)
+        loop_timer_set(refill->timer, st ? TICK_MS : 0);
+}
+
+static size_t received(void *arg, const char *data, size_t len)
+{
+    struct settings_refill *refill = arg;
+    buf_add(&refill->json, data, len);
+    return len;
+}
+
+/* If the volumes have lost the newest object, the index's copy is newer than the one that was read.
+ * It then keeps its content. */
+static enum status adopt(struct settings_refill *refill)
+{
+    const struct bucket_settings *known =
+        buckets_find(refill->worker->master->buckets, refill->bucket, strlen(refill->bucket));
+    struct buf copy = BUF_INIT, line = BUF_INIT;
+    const char *json = buf_text(&refill->json);
+    uint64_t generation, number = settings_number(json, refill->json.len);
+    if (!number)
+        return ST_CORRUPT;
+    if (known && known->number > number)
+        json = settings_in_copy(known->copy, &generation);
+    buf_addf(&copy, "%" PRIu64 " %s", refill->object.rec.generation, json);
+    settings_add_line(&line, refill->bucket, buf_text(&copy));
+    enum status st = buf_ok(&copy) && buf_ok(&line)
+                         ? settings_adopt(refill->worker, line.data, refilled, refill)
+                         : ST_NO_MEMORY;
+    buf_free(&copy);
+    buf_free(&line);
+    return st;
+}
+
+static void ended(void *arg, enum status st)
+{
+    struct settings_refill *refill = arg;
+    reader_free(refill->reader);
+    refill->reader = NULL;
+    if (st || (st = adopt(refill)))
+        refilled(refill, st);
+}
+
+static void found(void *arg, enum status st)
+{
+    static const struct http_body_sink sink = {received, ended};
+    struct settings_refill *refill = arg;
+    const struct reader_spec spec = {.worker = refill->worker,
+                                     .request_id = "settings",
+                                     .object = &refill->object,
+                                     .length = refill->object.meta.size};
+    if (!st && (!spec.length || spec.length > SETTINGS_BYTES_MAX))
+        st = ST_CORRUPT;
+    if (st || !(refill->reader = reader_new(&spec))) {
+        refilled(refill, st ? st : ST_NO_MEMORY);
+        return;
+    }
+    buf_clear(&refill->json);
+    refill->reader->read(refill->reader, &sink, refill);
+}
+
+static void tick(void *arg)
+{
+    struct settings_refill *refill = arg;
+    const struct master *master = refill->worker->master;
+    const struct bucket_settings *next = NULL;
+    if (master->buckets->list->outdated && master_may_write(master))
+        next = bucket_settings_next(master, refill->bucket);
+    while (next && !next->outdated)
+        next = bucket_settings_next(master, next->bucket);
+    if (!next) {
+        refill->bucket[0] = '\0';
+        loop_timer_set(refill->timer, TICK_MS);
+        return;
+    }
+    struct key *key = &refill->object.key;
+    memcpy(refill->bucket, next->bucket, sizeof refill->bucket);
+    key->len = (size_t)snprintf(key->bytes, sizeof key->bytes, KEY_SETTINGS "%s", next->bucket);
+    refill->running = true;
+    stored_find_eager(refill->worker, &refill->object, found, refill);
+}
+
+struct settings_refill *settings_refill_new(struct worker *worker)
+{
+    struct settings_refill *refill = calloc(1, sizeof *refill);
+    if (!refill || !(refill->timer = loop_timer_new(worker->loop, tick, refill))) {
+        free(refill);
+        return NULL;
+    }
+    refill->worker = worker;
+    refill->log_ms = loop_now_ms() + SHARDS_WAIT_MS; /* The volumes have not been checked yet. */
+    loop_timer_set(refill->timer, 0);
+    return refill;
+}
+
+void settings_refill_stop(void *job)
+{
+    struct settings_refill *refill = job;
+    refill->stopped = true;
+    loop_timer_clear(refill->timer);
+}
+
+bool settings_refill_idle(const void *job)
+{
+    const struct settings_refill *refill = job;
+    return !refill->running;
+}
+
+void settings_refill_free(void *job)
+{
+    struct settings_refill *refill = job;
+    loop_timer_free(refill->timer);
+    reader_free(refill->reader);
+    stored_free(&refill->object);
+    buf_free(&refill->json);
+    free(refill);
+}

@@ -1,0 +1,33 @@
+/* Reads, changes and deletes the settings of the request's bucket (buckets/settings.h). */
+#ifndef LARDER_MASTER_S3_BUCKET_SETTINGS_H
+#define LARDER_MASTER_S3_BUCKET_SETTINGS_H
+
+#include "master/objects/settings_change.h"
+
+struct s3;
+
+/* Returns the settings of the request's bucket, as bucket_settings_of() does. */
+const struct bucket_settings *s3_settings(const struct s3 *s3);
+/* Returns the setting that the query names, or SETTING_COUNT if it names none that is implemented
+ * or the request is for an object. */
+enum setting s3_setting_of(const struct s3 *s3);
+
+/* The operation that stores the request's body as the setting that the query names. */
+void s3_put_setting(struct s3 *s3);
+/* Responds with the document of a setting that is configured. */
+void s3_send_setting(struct s3 *s3, enum setting setting);
+
+/* Reads and verifies the body, and passes it to `read` in the form in which it is stored. `text` is
+ * valid only during that call, and has not been through the kind's `parse` yet. If the body is too
+ * large or not well-formed, the request is refused instead. This uses s3_state(). */
+void s3_read_setting(struct s3 *s3, enum setting setting,
+                     void (*read)(struct s3 *s3, const char *text));
+/* Applies a change, which is copied, and responds with `status` or the error. */
+void s3_change_settings(struct s3 *s3, const struct settings_change *change, int status);
+/* Applies a change, and calls `then` if that succeeds. Otherwise the request is refused. */
+void s3_change_settings_then(struct s3 *s3, const struct settings_change *change,
+                             void (*then)(struct s3 *s3));
+/* Refuses the request with the error that a kind of setting has reported. */
+void s3_refuse_setting(struct s3 *s3, const struct setting_error *error);
+
+#endif
