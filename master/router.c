@@ -27,6 +27,7 @@
 #include "master/admin/replica_info.h"
 #include "master/api/account.h"
 #include "master/api/api.h"
+#include "master/api/settings_rpc.h"
 #include "master/context.h"
 #include "master/http/cors.h"
 #include "master/objects/edit.h"
@@ -137,6 +138,8 @@ static const struct route routes[] = {
      ON_ADMIN("key generation fingerprint missing corrupt ")},
     {POST, PERMIT_ADMIN, "/admin/reconcile", reconcile_start,
      ON_ADMIN("begin? end? renew? leave? ")},
+    {POST, PERMIT_ADMIN, SETTINGS_CHANGE_PATH, settings_rpc_change, ON_ADMIN("hops clear? ")},
+    {POST, PERMIT_ADMIN, SETTINGS_COPIES_PATH, .start = settings_rpc_copies},
     {POST, PERMIT_ADMIN, "/admin/take", .start = admin_take},
     /*
      * These two routes are open to anyone if there is no cluster secret, because volume servers

@@ -16,6 +16,7 @@
 #include "common/access/digests.h"
 #include "common/access/query_headers.h"
 #include "common/http/allow_list.h"
+#include "master/s3/bucket_settings.h"
 #include "master/s3/host.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -77,6 +78,7 @@ static const struct s3_operation operations[] = {
     {ON_BUCKET, HTTP_GET, "uploads", 0, s3_list_uploads, LISTING, ""},
     {ON_BUCKET, HTTP_GET, "versions", 0, s3_list_versions, LISTING, ""},
     {ON_BUCKET, HTTP_GET, NULL, 0, s3_list_objects, LISTING "list-type=1 list-type=2 ", ""},
+    {ON_BUCKET, HTTP_PUT, "tagging", WRITES, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "acl", WRITES, s3_put_acl, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, NULL, NO_BUCKET, s3_create_bucket, "",
      CHECKSUMS "x-amz-object-ownership=BucketOwnerEnforced x-amz-bucket-namespace=global "},

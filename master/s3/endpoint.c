@@ -26,6 +26,7 @@
 #include "master/context.h"
 #include "master/http/cors.h"
 #include "master/objects/stored.h"
+#include "master/s3/bucket_settings.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/host.h"
 #include "master/s3/operations.h"
@@ -73,7 +74,9 @@ static void bucket_checked(struct s3 *s3, enum status st)
 static void index_trusted(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
-    if (st || s3->operation->needs & NO_BUCKET)
+    if (!st && s3_settings(s3)->unknown)
+        s3_fail(s3, ST_LAGGING, SETTINGS_UNKNOWN);
+    else if (st || s3->operation->needs & NO_BUCKET)
         bucket_checked(s3, st);
     else
         s3_find_bucket_eager(s3, &s3->key, !s3_reads(s3), bucket_checked);
