@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "common/access/payload.h"
-#include "common/base/text.h"
+#include "common/format/xml.h"
 #include "master/context.h"
 #include "master/http/input.h"
 
@@ -131,28 +131,6 @@ void s3_xml_begin(struct s3 *s3, const char *root)
     buf_addf(&s3->xml, "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">", root);
 }
 
-/* Appends text with XML escapes. Invalid UTF-8 would make the whole document unreadable, so it is
- * replaced with U+FFFD. A client that needs the exact bytes can use encoding-type=url. */
-static void add_escaped(struct buf *out, const char *text, size_t len)
-{
-    size_t from = 0;
-    for (size_t i = 0; i < len;) {
-        unsigned char c = (unsigned char)text[i];
-        size_t plain =
-            c >= 0x80 ? text_utf8(text + i, len - i) : c >= ' ' && c != '<' && c != '>' && c != '&';
-        i += plain;
-        if (plain)
-            continue;
-        buf_add(out, text + from, i - from);
-        if (c >= ' ' && c < 0x80)
-            buf_adds(out, c == '<' ? "&lt;" : c == '>' ? "&gt;" : "&amp;");
-        else
-            buf_addf(out, "&#%d;", c < ' ' ? c : 0xfffd);
-        from = ++i;
-    }
-    buf_add(out, text + from, len - from);
-}
-
 static void add_tag(struct buf *out, const char *opening, const char *name)
 {
     char *at = buf_extend(out, strlen(opening) + strlen(name) + 1);
@@ -166,7 +144,7 @@ void s3_xml_bytes(struct s3 *s3, const char *name, const char *text, size_t len,
     if (as_url)
         key_encode(&s3->xml, text, len);
     else
-        add_escaped(&s3->xml, text, len);
+        xml_add_text(&s3->xml, text, len);
     add_tag(&s3->xml, "</", name);
 }
 

@@ -41,7 +41,9 @@ struct s3 {
     const struct s3_operation *operation;
     struct read_index_wait wait;
     struct payload *payload; /* The request body, or NULL until s3_open_payload(). */
-    struct buf document;     /* A copy of an XML body, if it is saved for s3_follow_key(). */
+    struct buf document;     /* The part of the body that has been read and saved for forwarding. */
+    struct form *form;       /* The upload form (form.h) that `head` was made from, or NULL. */
+    bool has_cors_rules;     /* The bucket's CORS rules apply instead of --cors. */
     char match[META_ETAG], none_match[META_ETAG]; /* Buffers for s3_quoted(). */
     void *state;                                  /* The operation's state; see s3_state(). */
     void (*clear)(void *state);
