@@ -14,10 +14,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/format/xml.h"
 #include "master/context.h"
 #include "master/objects/catalog.h"
 #include "master/objects/put.h"
 #include "master/objects/stored.h"
+#include "master/s3/bucket_settings.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
 #include "master/s3/host.h"
@@ -231,6 +233,20 @@ static bool is_valid_name(const struct s3 *s3)
            !strstr(name, "-.") && inet_pton(AF_INET, name, &address) != 1;
 }
 
+struct creation {
+    struct s3 *s3;
+    bool unsupported;                /* The configuration asks for a directory bucket. */
+    struct settings_change settings; /* The settings that the new bucket starts with. */
+    struct buf tag, tags;            /* The XML of the current tag, and of all tags so far. */
+};
+
+static void creation_clear(void *state)
+{
+    struct creation *creation = state;
+    buf_free(&creation->tag);
+    buf_free(&creation->tags);
+}
+
 static void created(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct s3 *s3 = arg;
@@ -240,10 +256,25 @@ static void created(void *arg, enum status st, const char *why, const char *md5 
     s3_respond_to_change(s3, 200);
 }
 
+static void mark_created(struct s3 *s3)
+{
+    change_marker(s3, true, created);
+}
+
+/* The settings are written first, so that the bucket never exists without them. */
+static void create(struct s3 *s3)
+{
+    const struct creation *creation = s3->state;
+    if (settings_change_is_void(&creation->settings, s3_settings(s3)))
+        mark_created(s3);
+    else
+        s3_change_settings_then(s3, &creation->settings, mark_created);
+}
+
 static void create_unless_in_host(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND || st == ST_LAGGING)
-        change_marker(s3, true, created);
+        create(s3);
     else if (s3_check(s3, st, NULL))
         s3_refuse(
             s3, S3_InvalidRequest,
@@ -258,11 +289,15 @@ static void create_unless_in_host(struct s3 *s3, enum status st)
  * before it uploads. */
 static void create_missing(struct s3 *s3, enum status st)
 {
+    const struct creation *creation = s3->state;
+    bool has_settings = !settings_change_is_void(&creation->settings, s3_settings(s3));
     struct key in_host;
     /* ST_LAGGING means that the master cannot confirm that the bucket is missing, for example in a
      * new store. Writing the marker is safe whether or not the bucket exists. If the index accepts
      * no writes, that write simply fails. */
-    if (st != ST_NOT_FOUND && st != ST_LAGGING)
+    if (!st && has_settings)
+        s3_refuse(s3, S3_BucketAlreadyOwnedByYou, NULL);
+    else if (st != ST_NOT_FOUND && (st != ST_LAGGING || (has_settings && s3_settings(s3)->number)))
         created(s3, st, NULL, NULL);
     else if (!s3_may(s3, RIGHT_WRITE, &s3->key))
         s3_fail(s3, ST_DENIED, NULL);
@@ -271,34 +306,40 @@ static void create_missing(struct s3 *s3, enum status st)
     else if (s3_bucket_suspected_in_host(s3, &in_host))
         s3_find_bucket_eager(s3, &in_host, false, create_unless_in_host);
     else
-        change_marker(s3, true, created);
+        create(s3);
 }
 
-struct creation {
-    struct s3 *s3;
-    bool unsupported; /* The configuration asks for more than a region. */
-};
-
-/* Accepts any region. The other elements ask for tags or a directory bucket, which are not
- * supported. */
+/* Accepts any region, and collects the tags. The other elements ask for a directory bucket, which
+ * is not supported. */
 static bool configuration_element(void *state, const char *name, const char *text)
 {
     struct creation *creation = state;
-    bool harmless = !strcmp(name, "CreateBucketConfiguration") ||
-                    !strcmp(name, "LocationConstraint") || !text[strspn(text, " \t\r\n")];
-    creation->unsupported |= !harmless;
+    if (!strcmp(name, "Key") || !strcmp(name, "Value")) {
+        xml_add_element(&creation->tag, &(struct xml){.name = name, .text = text});
+    } else if (!strcmp(name, "Tag")) {
+        buf_addf(&creation->tags, "%s<Tag>%s</Tag>", creation->tags.len ? "" : "<Tagging><TagSet>",
+                 buf_text(&creation->tag));
+        creation->tags.failed |= !buf_ok(&creation->tag);
+        buf_clear(&creation->tag);
+    } else if (strcmp(name, "CreateBucketConfiguration") != 0 &&
+               strcmp(name, "LocationConstraint") != 0 && text[strspn(text, " \t\r\n")]) {
+        creation->unsupported = true;
+    }
     return true;
 }
 
 static void configuration_read(void *state)
 {
-    const struct creation *creation = state;
+    struct creation *creation = state;
     struct s3 *s3 = creation->s3;
+    if (creation->tags.len) {
+        buf_adds(&creation->tags, "</TagSet></Tagging>");
+        creation->settings.text[SETTING_TAGS] = creation->tags.data;
+    }
     if (creation->unsupported)
         s3_refuse(s3, S3_NotImplemented,
-                  "larder has neither bucket tags nor directory buckets; leave out everything but "
-                  "<LocationConstraint>");
-    else
+                  "larder has no directory buckets; leave out <Location> and <Bucket>");
+    else if (s3_check(s3, buf_ok(&creation->tags) ? ST_OK : ST_NO_MEMORY, NULL))
         s3_find_bucket_eager(s3, &s3->key, s3_may(s3, RIGHT_WRITE, &s3->key), create_missing);
 }
 
@@ -321,16 +362,16 @@ void s3_create_bucket(struct s3 *s3)
         .checksums = true,
         .element = configuration_element,
         .done = configuration_read};
-    struct creation *creation = s3_state(s3, sizeof *creation, NULL);
+    struct creation *creation = s3_state(s3, sizeof *creation, creation_clear);
     if (creation && http_request_has_body(s3->req))
         s3_read_document(s3, &document);
     else if (creation)
         configuration_read(creation);
 }
 
-/* The state of DeleteBucket. Open uploads are aborted first, and the bucket marker is deleted last.
- * If the request fails halfway, the bucket therefore still exists, and the client can repeat the
- * request. */
+/* The state of DeleteBucket. Open uploads are aborted first, then the settings are cleared, and the
+ * bucket marker is deleted last. If the request fails halfway, the bucket therefore still exists,
+ * and the client can repeat the request. */
 struct deletion {
     struct s3 *s3;
     struct catalog uploads;
@@ -364,6 +405,11 @@ static void uploads_listed(void *arg, enum status st)
     removal_start(&deletion->removal);
 }
 
+static void delete_marker(struct s3 *s3)
+{
+    change_marker(s3, false, s3_deleted);
+}
+
 static void page_aborted(void *arg, enum status st)
 {
     struct deletion *deletion = arg;
@@ -375,7 +421,8 @@ static void page_aborted(void *arg, enum status st)
         buf_add(&page->start, page->next.data, page->next.len);
         catalog_start(page, deletion->s3->worker, uploads_listed, deletion);
     } else {
-        change_marker(deletion->s3, false, s3_deleted);
+        s3_change_settings_then(deletion->s3, &(struct settings_change){.clear = true},
+                                delete_marker);
     }
 }
 

@@ -15,6 +15,8 @@
     X(AuthorizationHeaderMalformed, 400, "the signature is malformed")                             \
     X(BadDigest, 400, "the body does not match its checksum")                                      \
     X(BadRequest, 400, "the request is malformed")                                                 \
+    X(BucketAlreadyOwnedByYou, 409,                                                                \
+      "the bucket exists with different settings; nothing was changed")                            \
     X(BucketNotEmpty, 409, "the bucket is not empty; delete its objects first")                    \
     X(EntityTooLarge, 400, "the object exceeds this store's size limit")                           \
     X(EntityTooSmall, 400, "each part except the last must be at least 5 MiB")                     \
