@@ -23,6 +23,7 @@
 #include "common/format/meta.h"
 #include "common/format/owner.h"
 #include "common/format/record.h"
+#include "common/format/version.h"
 #include "master/index/changes.h"
 
 struct entry;
@@ -105,6 +106,13 @@ void index_recheck_suspects(struct index *index);
  * Returns ST_NOT_FOUND if the index has no metadata for that version. */
 enum status index_get_meta(struct index *index, const struct key *key, const struct record *rec,
                            struct buf *text, struct meta *meta) MUST_CHECK;
+
+/* Returns false only if the key certainly has no history keys (version.h). Reads only memory. */
+bool index_may_have_history(const struct index *index, const struct key *key);
+/* Finds the newest of the key's version keys that is older than `generation`, without considering
+ * the null version. Returns ST_NOT_FOUND if there is none. May block on a disk read. */
+enum status index_version_before(struct index *index, const struct key *key, uint64_t generation,
+                                 struct version_id *id) MUST_CHECK;
 
 /*
  * Starts a thread that fills the key filter, and the record cache too if all records fit. Call this

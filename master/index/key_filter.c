@@ -12,8 +12,10 @@
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/table.h"
+#include "common/format/version.h"
 
 enum { WORDS = 8 }; /* The number of words in a block. */
 
@@ -69,13 +71,22 @@ static uint64_t bit_of(uint64_t choice, unsigned word)
     return UINT64_C(1) << (choice >> 6 * word & 63);
 }
 
-void key_filter_add(struct key_filter *key_filter, const char *key, size_t len)
+static void add(struct key_filter *key_filter, const char *key, size_t len)
 {
     uint64_t hash = hash_bytes(key_filter->seed, key, len);
     struct block *block = block_of(key_filter, hash);
     uint64_t choice = choice_of(hash);
     for (unsigned i = 0; i < WORDS; i++)
         (void)atomic_fetch_or_explicit(&block->words[i], bit_of(choice, i), memory_order_release);
+}
+
+/* A history key is also added without its tail, which records that its object has a history. */
+void key_filter_add(struct key_filter *key_filter, const char *key, size_t len)
+{
+    struct version_parts parts;
+    add(key_filter, key, len);
+    if (version_key_split(key, len, &parts))
+        add(key_filter, key, strlen(KEY_HISTORY) + parts.len);
 }
 
 void key_filter_complete(struct key_filter *key_filter)
@@ -101,4 +112,11 @@ bool key_filter_lacks(const struct key_filter *key_filter, const char *key, size
         missing |=
             bit_of(choice, i) & ~atomic_load_explicit(&block->words[i], memory_order_acquire);
     return missing != 0;
+}
+
+bool key_filter_lacks_history(const struct key_filter *key_filter, const struct key *key)
+{
+    char bytes[sizeof KEY_HISTORY + KEY_CAPACITY];
+    memcpy(mempcpy(bytes, KEY_HISTORY, strlen(KEY_HISTORY)), key->bytes, key->len);
+    return key_filter_lacks(key_filter, bytes, strlen(KEY_HISTORY) + key->len);
 }

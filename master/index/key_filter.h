@@ -15,6 +15,7 @@
 
 #include "common/base/attr.h"
 
+struct key;
 struct key_filter;
 
 /* Creates a filter of the given size. With ten bits per key, about 1% of missing keys are false
@@ -32,5 +33,8 @@ void key_filter_disable(struct key_filter *key_filter);
 
 /* Returns true if the key is certainly not in the index. */
 bool key_filter_lacks(const struct key_filter *key_filter, const char *key, size_t len) MUST_CHECK;
+/* Returns true if the index certainly has no history key (common/format/version.h) for `key`. */
+bool key_filter_lacks_history(const struct key_filter *key_filter,
+                              const struct key *key) MUST_CHECK;
 
 #endif

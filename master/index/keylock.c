@@ -77,7 +77,7 @@ static struct held **lock_and_find(struct keylock *locks, const struct key *key)
     return link;
 }
 
-static bool try_lock(struct keylock *locks, const struct key *key, bool background)
+static bool try_lock(struct keylock *locks, const struct key *key, bool background, bool guarded)
 {
     struct held *held = malloc(sizeof *held + key->len);
     if (!held)
@@ -89,7 +89,7 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
      * table's lock. Another thread may close a set of keys, and then call keylock_each() to see
      * which of them are still locked. If closed() were called earlier, a key could pass the check
      * first and be locked only after that search. */
-    bool taken = !*link && !(locks->closed && locks->closed(locks->closed_arg, key));
+    bool taken = !*link && !(guarded && locks->closed && locks->closed(locks->closed_arg, key));
     if (taken) {
         *link = held;
         locks->count++;
@@ -102,12 +102,17 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
 
 bool keylock_try(struct keylock *locks, const struct key *key)
 {
-    return try_lock(locks, key, false);
+    return try_lock(locks, key, false, true);
 }
 
 bool keylock_try_background(struct keylock *locks, const struct key *key)
 {
-    return try_lock(locks, key, true);
+    return try_lock(locks, key, true, true);
+}
+
+bool keylock_try_nested(struct keylock *locks, const struct key *key)
+{
+    return try_lock(locks, key, false, false);
 }
 
 bool keylock_is_background(struct keylock *locks, const struct key *key)

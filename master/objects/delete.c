@@ -1,7 +1,8 @@
 /*
  * The edit that deletes an object. After edit.c has locked the key, it has these steps:
  *
- * 1. delete_begin() commits a tombstone to the index. From then on, the key is not found.
+ * 1. delete_locked() commits a tombstone to the index, and another for the sidecar if the object
+ *    has one. From then on, the key is not found.
  * 2. delete_recorded() removes the replicas. If a replica remains, for example on an offline
  *    volume, the tombstone is also written to the available volumes. A rebuild of the index then
  *    does not bring the object back.
@@ -12,15 +13,16 @@
  * tombstone, the edit fails with ST_UNAVAILABLE, but the key stays deleted and the janitor
  * continues the work.
  */
+#include "master/objects/delete.h"
+
 #include "common/base/log.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/purge.h"
-#include "master/objects/edit.h"
+#include "master/objects/history_change.h"
 #include "master/volumes/volumes.h"
 
-static void delete_recorded(void *arg, enum status st);
-static void delete_purged(void *arg);
+static void delete_purged(struct edit *edit);
 static void delete_finished(void *arg, enum status st);
 
 static enum status delete_check(void *arg)
@@ -34,48 +36,84 @@ static enum status delete_check(void *arg)
     return ST_OK;
 }
 
-static void delete_begin(void *arg)
+static void delete_locked(void *arg, enum status st)
 {
     struct edit *edit = arg;
-    enum status st = record_mark_deleted(&edit->rec);
+    if (!st)
+        st = record_mark_deleted(&edit->rec);
     if (st)
         edit_end(edit, st, NULL);
     else
         edit_publish(edit, CHANGES_DELETE, NULL, delete_recorded);
 }
 
-const struct edit_flow delete_flow = {
-    .size = sizeof(struct edit), .check = delete_check, .begin = delete_begin};
-
-static void delete_recorded(void *arg, enum status st)
+static void delete_begin(void *arg)
 {
-    struct edit *edit = arg;
-    if (!st)
-        st = purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
-                         delete_purged, edit);
+    history_lock_for_delete_eager(arg, delete_locked);
+}
+
+const struct edit_flow delete_flow = {
+    .size = sizeof(struct deletion), .check = delete_check, .begin = delete_begin};
+
+/* Returns record number `i` of the edit, or NULL if there are not that many. The first is that of
+ * the edit's own key, and the others are those of the history keys that it has changed. */
+static struct record *record_at(struct edit *edit, size_t i, const struct key **key)
+{
+    struct edit_version *version = i ? history_record(edit, i - 1) : NULL;
+    *key = version ? &version->key : &edit->key;
+    return version ? &version->rec : i ? NULL : &edit->rec;
+}
+
+static void purge_next(void *arg)
+{
+    struct deletion *deletion = arg;
+    struct edit *edit = &deletion->edit;
+    const struct key *key;
+    struct record *rec = record_at(edit, deletion->purged++, &key);
+    while (rec && !rec->has_tombstone)
+        rec = record_at(edit, deletion->purged++, &key);
+    if (!rec) {
+        delete_purged(edit);
+        return;
+    }
+    enum status st =
+        purge_start(edit->worker, edit->op.request_id, key, rec, false, purge_next, edit);
     if (st)
         edit_end(edit, st, NULL);
 }
 
-/* Commits what is left of the record. The commit is synced only if some volume stores the
- * tombstone. If a power failure loses an unsynced commit, the key is still deleted by the first
- * commit, and the janitor repeats the removal of the replicas. */
-static void delete_purged(void *arg)
+void delete_recorded(void *deletion, enum status st)
 {
-    struct edit *edit = arg;
-    if (!edit->rec.has_tombstone)
-        record_move(&edit->rec, KEY_ABSENT);
-    edit_commit(edit, edit->rec.holder_count == 0, delete_finished);
+    if (st)
+        edit_end(deletion, st, NULL);
+    else
+        purge_next(deletion);
+}
+
+/* Commits what is left of the records. The commit is synced only if some volume stores a tombstone.
+ * If a power failure loses an unsynced commit, the key is still deleted by the first commit, and
+ * the janitor repeats the removal of the replicas. */
+static void delete_purged(struct edit *edit)
+{
+    const struct key *key;
+    struct record *rec;
+    size_t holders = 0;
+    for (size_t i = 0; (rec = record_at(edit, i, &key)); i++) {
+        if (rec->state == KEY_DELETED && !rec->has_tombstone)
+            record_move(rec, KEY_ABSENT);
+        holders += rec->holder_count;
+    }
+    edit_commit(edit, holders == 0, delete_finished);
 }
 
 /* Returns whether losing the index would undo the deletion, because replicas remain and no volume
  * stores the tombstone. Replicas on WebDAV volumes do not count, since those volumes cannot store
  * tombstones. */
-static bool at_risk(const struct edit *edit)
+static bool at_risk(const struct edit *edit, const struct record *rec)
 {
     struct volumes *volumes = edit->worker->master->volumes;
-    for (size_t i = 0; i < edit->rec.garbage.count && !edit->rec.holder_count; i++)
-        if (volumes_kind(volumes, edit->rec.garbage.list[i].place) == VOLUME_LARDER)
+    for (size_t i = 0; i < rec->garbage.count && rec->has_tombstone && !rec->holder_count; i++)
+        if (volumes_kind(volumes, rec->garbage.list[i].place) == VOLUME_LARDER)
             return true;
     return false;
 }
@@ -84,9 +122,12 @@ static bool at_risk(const struct edit *edit)
 static void delete_finished(void *arg, enum status st UNUSED)
 {
     struct edit *edit = arg;
-    bool risk = at_risk(edit);
-    if (risk)
+    const struct key *key;
+    const struct record *rec = &edit->rec;
+    for (size_t i = 1; rec && !at_risk(edit, rec); i++)
+        rec = record_at(edit, i, &key);
+    if (rec)
         log_event(LOG_WARN, "delete", "request=%s event=no-tombstone copies=%zu",
-                  edit->op.request_id, edit->rec.garbage.count);
-    edit_end(edit, risk ? ST_UNAVAILABLE : ST_OK, NULL);
+                  edit->op.request_id, rec->garbage.count);
+    edit_end(edit, rec ? ST_UNAVAILABLE : ST_OK, NULL);
 }

@@ -2,7 +2,8 @@
  * The steps that all edits share, before and after the flow does its own work:
  *
  * 1. edit_try() waits until temporary obstacles are gone.
- * 2. edit_lock() locks the key, reads its record, and runs the flow's `check`.
+ * 2. edit_lock() locks the key, reads its record, and runs the flow's `check`. Versioning may
+ *    replace the flow at this point (history.h).
  * 3. edit_check_conditions() evaluates If-Match and similar conditions, which may need requests to
  *    the volume servers.
  * 4. edit_begin() hands over to the flow.
@@ -30,6 +31,8 @@
 #include "master/copies/fanout.h"
 #include "master/index/keylock.h"
 #include "master/objects/health.h"
+#include "master/objects/history.h"
+#include "master/objects/history_change.h"
 #include "master/repair/late_md5.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
@@ -156,6 +159,40 @@ static void md5_awaited(void *arg, enum status st)
         edit_restart(edit);
 }
 
+/* Gives the edit another flow. Returns its new address, or NULL if out of memory. */
+static struct edit *change_flow(struct edit *edit, const struct edit_flow *flow)
+{
+    struct edit *changed = calloc(1, flow->size);
+    if (!changed)
+        return NULL;
+    loop_timer_free(edit->timer); /* It points to the old address. */
+    *changed = *edit;
+    changed->timer = NULL;
+    changed->flow = flow;
+    free(edit);
+    return changed;
+}
+
+static void edit_check(struct edit *edit, enum status st)
+{
+    const struct edit_flow *flow = edit->flow;
+    if (!st)
+        st = history_prepare(edit, &flow);
+    if (!st && flow != edit->flow) {
+        struct edit *changed = change_flow(edit, flow);
+        st = changed ? ST_OK : ST_NO_MEMORY;
+        edit = changed ? changed : edit;
+    }
+    if (!st)
+        st = flow->check(edit);
+    if (st == ST_NOT_FOUND)
+        st = shards_miss(edit->worker->master->shards);
+    if (st)
+        edit_end(edit, st, NULL);
+    else
+        edit_check_conditions(edit);
+}
+
 static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
@@ -164,8 +201,8 @@ static void edit_lock(struct edit *edit)
         edit_end(edit, ST_UNAVAILABLE, NULL);
         return;
     }
-    edit->locked = keylock_try(master->locks, &edit->key);
-    if (!edit->locked && !shards_may_change(master->shards, &edit->key)) {
+    edit->locked = (edit->op.nested ? keylock_try_nested : keylock_try)(master->locks, &edit->key);
+    if (!edit->locked && !edit->op.nested && !shards_may_change(master->shards, &edit->key)) {
         edit_wrong_shard(edit);
         return;
     }
@@ -185,14 +222,7 @@ static void edit_lock(struct edit *edit)
                  "later; 'larder status' shows the cause");
         return;
     }
-    if (!st)
-        st = edit->flow->check(edit);
-    if (st == ST_NOT_FOUND)
-        st = shards_miss(master->shards);
-    if (st)
-        edit_end(edit, st, NULL);
-    else
-        edit_check_conditions(edit);
+    edit_check(edit, st);
 }
 
 /*
@@ -205,8 +235,20 @@ static void edit_lock(struct edit *edit)
  * the ETag from the index, so a match with that ETag is enough too.
  *
  * The key is locked, so a condition that holds now still holds when the change is committed.
- * If-Modified-Since is ignored. An unlinked key counts as having no object.
+ * If-Modified-Since is ignored. An unlinked key counts as having no object, and so does a delete
+ * marker.
  */
+
+/* These two return what the conditions apply to: the named version, or else the current one. */
+static const struct key *subject_key(const struct edit *edit)
+{
+    return edit->named ? &edit->named->key : &edit->key;
+}
+
+static const struct record *subject_record(const struct edit *edit)
+{
+    return edit->named ? &edit->named->rec : &edit->rec;
+}
 
 static bool is_any(const char *tags)
 {
@@ -225,46 +267,49 @@ static void add_condition(struct edit *edit, const char *name, const char *value
  * edit_heads_done() relies on that order. */
 static enum status send_heads(struct edit *edit)
 {
+    const struct record *rec = subject_record(edit);
     struct volumes *volumes = edit->worker->master->volumes;
     struct fanout_item items[2 * RECORD_REPLICAS_MAX];
     const char *places[RECORD_REPLICAS_MAX];
     size_t replicas = 0;
     size_t count = 0;
-    for (size_t i = 0; i < edit->rec.place_count; i++)
-        if (volume_readable(volumes_state(volumes, edit->rec.places[i])))
-            places[replicas++] = edit->rec.places[i];
+    for (size_t i = 0; i < rec->place_count; i++)
+        if (volume_readable(volumes_state(volumes, rec->places[i])))
+            places[replicas++] = rec->places[i];
     if (!replicas)
         return ST_UNAVAILABLE;
     const char *end = edit->conditions.data + edit->conditions.len;
     for (const char *header = edit->conditions.data; header < end; header += strlen(header) + 1)
         for (size_t i = 0; i < replicas; i++)
             items[count++] = (struct fanout_item){.place = places[i],
-                                                  .generation = edit->rec.generation,
-                                                  .naming = edit->rec.naming,
+                                                  .generation = rec->generation,
+                                                  .naming = rec->naming,
                                                   .header = header};
-    return fanout_start(edit->worker, edit->op.request_id, "HEAD", &edit->key, items, count,
+    return fanout_start(edit->worker, edit->op.request_id, "HEAD", subject_key(edit), items, count,
                         HEAD_TIMEOUT_MS, edit_heads_done, edit);
 }
 
 static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
 {
+    const struct record *rec = subject_record(edit);
     struct buf text = BUF_INIT;
     struct meta meta;
     char etag[META_ETAG];
     if (!tags || is_any(tags))
         return tags != NULL;
-    bool known = !index_get_meta(edit->worker->master->index, &edit->key, &edit->rec, &text, &meta);
+    bool known = !index_get_meta(edit->worker->master->index, subject_key(edit), rec, &text, &meta);
     if (known)
-        meta_etag(&meta, edit->rec.md5, etag);
+        meta_etag(&meta, rec->md5, etag);
     buf_free(&text);
     return known && conditions_match(tags, etag, weak);
 }
 
 static void edit_check_conditions(struct edit *edit)
 {
+    const struct record *rec = subject_record(edit);
     const char *match = edit->op.match;
     const char *none_match = edit->op.none_match;
-    bool exists = edit->rec.state == KEY_LIVE;
+    bool exists = rec->state == KEY_LIVE && !naming_is_marker(rec->naming);
     bool fails = exists ? index_has_tag(edit, none_match, true) : match != NULL;
     enum status st = fails ? ST_CONDITION : ST_OK;
     if (fails && !exists && shards_miss(edit->worker->master->shards) == ST_LAGGING)
@@ -331,8 +376,12 @@ static void begin_change(struct edit *edit, void (*committed)(void *edit, enum s
 {
     index_change_begin(&edit->change, edit->worker->loop, committed, edit);
     edit->change.at_end_of_iteration = true;
+    /* The key's own record comes last, because it was read first and so decides the term. */
+    if (edit->history)
+        history_add_changes(edit, &edit->change);
     index_change_record(&edit->change, &edit->key, &edit->rec);
-    if (edit->rec.state == KEY_DELETED)
+    /* A version that has left the key must not leave its metadata behind. */
+    if (edit->rec.state == KEY_DELETED || (edit->history && !edit->rec.place_count))
         index_change_meta(&edit->change, &edit->key, &edit->rec, NULL);
 }
 
@@ -347,7 +396,7 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
                   void (*committed)(void *edit, enum status st))
 {
     begin_change(edit, committed);
-    if (meta)
+    if (meta || edit->history)
         index_change_meta(&edit->change, &edit->key, &edit->rec, meta);
     if (edit->flow->publish)
         edit->flow->publish(edit, &edit->change);
@@ -356,10 +405,27 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
     index_commit(edit->worker->master->index, &edit->change);
 }
 
+static void unlock(struct edit *edit)
+{
+    if (edit->history)
+        history_release(edit);
+    if (edit->locked)
+        keylock_release(edit->worker->master->locks, &edit->key);
+    edit->locked = false;
+}
+
+static void forget_named(struct edit *edit)
+{
+    if (edit->named)
+        record_free(&edit->named->rec);
+    free(edit->named);
+    edit->named = NULL;
+}
+
 void edit_yield(struct edit *edit)
 {
-    keylock_release(edit->worker->master->locks, &edit->key);
-    edit->locked = false;
+    unlock(edit);
+    forget_named(edit);
     buf_clear(&edit->conditions);
     record_free(&edit->rec);
 }
@@ -370,10 +436,13 @@ void edit_end(struct edit *edit, enum status st, const char *why)
 {
     struct master *master = edit->worker->master;
     char text[HEALTH_TEXT];
-    if (edit->locked)
-        keylock_release(master->locks, &edit->key);
+    unlock(edit);
     if (!st)
         shards_note_write(master->shards);
+    if (!st && edit->op.result)
+        *edit->op.result = edit->result;
+    if (!why)
+        why = edit->why;
     /* The master refuses writes until a quorum of the volumes has responded since startup
      * (trust.c). Report that as the cause. health_explain() would blame the volumes that are down,
      * although the others might be enough for a write. */
@@ -388,6 +457,7 @@ void edit_end(struct edit *edit, enum status st, const char *why)
     loop_timer_free(edit->timer);
     buf_free(&edit->conditions);
     index_change_free(&edit->change);
+    forget_named(edit);
     record_free(&edit->rec);
     free(edit);
 }

@@ -21,6 +21,7 @@
 #include "master/index/index.h"
 
 struct edit_flow;
+struct history_change;
 struct loop_timer;
 struct put_operation;
 struct worker;
@@ -99,6 +100,9 @@ struct edit {
     /* The version that `op.version` names, or NULL. It is set before the flow's `check` is called.
      * Only the object's own key is locked, so the version's replicas may still change. */
     struct edit_version *named;
+    struct history_change *history; /* the history keys that the edit changes, or NULL */
+    struct version_result result;   /* what `op.result` receives */
+    const char *why;                /* explains an error if edit_end() is given no explanation */
     /* The remaining members are private to edit.c. */
     const struct edit_flow *flow;
     bool locked;      /* This edit holds the key's lock. */
@@ -126,6 +130,8 @@ struct edit_flow {
 
 /* The kinds of edit, each of which has its own file in this directory. */
 extern const struct edit_flow put_flow, delete_flow, unlink_flow, rebalance_flow;
+/* In a bucket with versioning, these replace delete_flow and unlink_flow automatically. */
+extern const struct edit_flow delete_version_flow, delete_marker_flow, unlink_marker_flow;
 
 /* Starts an edit of a key on this shard. The key is copied. If it belongs to another shard, the
  * edit ends with ST_WRONG_SHARD. Returns ST_NO_MEMORY, and never calls `done`, if the edit cannot

@@ -10,7 +10,10 @@
  *    If the volumes copy an existing object themselves (volume_copy.h), the source is not read.
  * 5. put_replicated() runs when every volume has responded or has been dropped. If the key was
  *    unlinked, the steps under "Replacing a hidden object" follow.
- * 6. put_publish() commits the new record, which makes the object visible.
+ * 6. put_publish() commits the new record, which makes the object visible. In a bucket with
+ *    versioning, the same commit moves the previous record to its version key (history_change.h).
+ *
+ * A delete marker is stored by the same steps, as an empty object that ends up under a version key.
  *
  * A PUT fails if its source fails or a digest does not match, if too few volumes store the object
  * or they disagree about its contents, if the index cannot be written, or if too many old versions
@@ -37,6 +40,8 @@
 #include "master/copies/purge.h"
 #include "master/copies/replicate.h"
 #include "master/objects/edit.h"
+#include "master/objects/history.h"
+#include "master/objects/history_change.h"
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
 #include "master/objects/volume_copy.h"
@@ -58,9 +63,11 @@ enum {
 struct put {
     struct edit edit;
     struct put_operation op;
-    int64_t length;      /* the object's size, or -1 if it is not known in advance */
-    uint64_t generation; /* the generation of the new version */
-    enum naming naming;  /* the naming scheme of the new version's files */
+    int64_t length;           /* the object's size, or -1 if it is not known in advance */
+    uint64_t generation;      /* the generation of the new version */
+    enum naming naming;       /* the naming scheme of the new version's files */
+    struct history_mode mode; /* the bucket's settings when the PUT began */
+    enum { OBJECT, DELETE_MARKER, UNLINK_MARKER } stores;
     struct ranked *ranked;
     /* The candidate locations, which point into `ranked`, and their zones. The first --replicas are
      * followed by spares, which replace any that fail. */
@@ -138,7 +145,8 @@ enum status copy_object_headers(struct put_operation *put, const struct stored *
 static bool undoes_change(const struct put *put)
 {
     const struct stored *original = put->op.original;
-    return original && !strcmp(original->key.bytes, put->edit.key.bytes) &&
+    return original && original->version.kind == VERSION_NONE &&
+           !strcmp(original->key.bytes, put->edit.key.bytes) &&
            !stored_is_current(original, &put->edit.rec);
 }
 
@@ -146,13 +154,40 @@ static enum status put_check(void *arg)
 {
     struct put *put = arg;
     const struct config *config = put->edit.worker->master->config;
-    if (put->lock != RELOCKING)
+    enum status st = ST_OK;
+    if (put->lock != RELOCKING) {
         put->op = *put->edit.op.put;
+        st = history_mode(&put->edit, &put->mode);
+    }
     put->length = put->op.source ? put->op.source->length : 0;
-    enum status st = undoes_change(put) ? ST_CONFLICT : put->op.refusal;
+    if (!st)
+        st = undoes_change(put) ? ST_CONFLICT : put->op.refusal;
     bool too_large =
         config->max_value && put->length > 0 && (uint64_t)put->length > config->max_value;
     return too_large ? ST_TOO_LARGE : st;
+}
+
+static bool is_versioned(const struct put *put)
+{
+    return put->mode.versioning != VERSIONING_NEVER;
+}
+
+/* Returns the naming of a new version in a bucket with versioning. An unlink must not destroy
+ * anything, so its marker never replaces the null version. */
+static enum naming versioned_naming(const struct put *put)
+{
+    bool enabled = put->mode.versioning == VERSIONING_ENABLED;
+    if (put->stores == OBJECT)
+        return enabled ? NAMING_VERSION : NAMING_LARDER;
+    return enabled || put->stores == UNLINK_MARKER ? NAMING_MARKER : NAMING_NULL_MARKER;
+}
+
+static enum status next_generation(const struct put *put, uint64_t now_ms, uint64_t *generation)
+{
+    if (is_versioned(put))
+        return history_next_generation(&put->edit, versioned_naming(put), now_ms, generation);
+    *generation = record_next_generation(&put->edit.rec, now_ms);
+    return ST_OK;
 }
 
 static enum spread_fit can_store(const void *arg, const struct ranked *volume)
@@ -225,7 +260,8 @@ static enum status add_intent(struct put *put, uint64_t generation)
     enum status st = ST_OK;
     put->generation = generation;
     memset(put->asked, 0, sizeof put->asked);
-    put->naming = name_choose_naming(&put->edit.key, generation);
+    put->naming =
+        is_versioned(put) ? versioned_naming(put) : name_choose_naming(&put->edit.key, generation);
     for (size_t i = 0; i < put->candidate_count && !st; i++)
         st = record_add_garbage(&put->edit.rec, generation, put->naming, put->candidates[i]);
     return st;
@@ -234,8 +270,9 @@ static enum status add_intent(struct put *put, uint64_t generation)
 static void put_save_intent(struct put *put, enum status st)
 {
     struct record *rec = &put->edit.rec;
-    if (!st)
-        st = add_intent(put, record_next_generation(rec, loop_wall_ms()));
+    uint64_t generation;
+    if (!st && !(st = next_generation(put, loop_wall_ms(), &generation)))
+        st = add_intent(put, generation);
     if (rec->state == KEY_ABSENT)
         record_move(rec, KEY_PENDING);
     if (st)
@@ -515,10 +552,14 @@ static void request_lock(struct put *put)
 static void put_relocked(struct put *put)
 {
     const struct record *rec = &put->edit.rec;
-    bool intact = loop_wall_ms() < put->due && set_due(put, 0) == put->candidate_count &&
-                  !(rec->has_tombstone && rec->tombstone >= put->generation);
+    bool intact =
+        loop_wall_ms() < put->due && set_due(put, 0) == put->candidate_count &&
+        !(naming_is_null(put->naming) && rec->has_tombstone && rec->tombstone >= put->generation);
+    uint64_t next = 0;
+    enum status st = next_generation(put, 0, &next);
     put->lock = LOCKED;
-    put->overtaken = record_next_generation(rec, 0) > put->generation + 1;
+    put->overtaken = next > put->generation + 1;
+    put->failure = put->failure ? put->failure : st;
     if (put->failure || !intact) {
         put_end(put, put->failure ? put->failure : ST_CONFLICT);
     } else if (rec->state == KEY_LIVE && !put->op.overwrite) {
@@ -669,9 +710,10 @@ static enum status describe_staged(struct put *put)
 }
 
 /*
- * Returns whether the PUT replaces a hidden object and can use generation 0. There are two cases in
- * which it cannot:
+ * Returns whether the PUT replaces a hidden object and can use generation 0. There are three cases
+ * in which it cannot:
  *
+ * - The bucket has versioning.
  * - The key has a tombstone. A tombstone marks all generations up to its own as deleted, which
  *   includes generation 0.
  * - Another PUT has yielded the key. That PUT's files would be removed together with the hidden
@@ -680,7 +722,7 @@ static enum status describe_staged(struct put *put)
 static bool should_stage(const struct put *put)
 {
     const struct record *rec = &put->edit.rec;
-    if (rec->state != KEY_UNLINKED || rec->has_tombstone)
+    if (rec->state != KEY_UNLINKED || rec->has_tombstone || is_versioned(put))
         return false;
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *copy = &rec->garbage.list[i];
@@ -756,7 +798,10 @@ static enum status update_record(struct put *put)
     const char *stored[RECORD_REPLICAS_MAX];
     size_t count = 0;
     size_t kept = 0;
-    enum status st = retire_old_version(put);
+    enum status st =
+        is_versioned(put) ? history_displace(&put->edit, put->naming) : retire_old_version(put);
+    if (st)
+        return st;
     for (size_t i = 0; i < put->candidate_count; i++) {
         const char *place = put->candidates[i];
         enum replica_end end = put->rep ? result_of(put, i) : put->staged_ends[i];
@@ -769,8 +814,7 @@ static enum status update_record(struct put *put)
         if (end != REPLICA_FAILED)
             record_drop_garbage(rec, put->generation, place);
     }
-    if (!st)
-        st = record_set_places(rec, stored, count);
+    st = record_set_places(rec, stored, count);
     record_move(rec, KEY_LIVE);
     rec->generation = put->generation;
     rec->naming = put->naming;
@@ -785,10 +829,25 @@ static enum status update_record(struct put *put)
     return st;
 }
 
+/* Watchers are notified only if the marker hides an object. */
+static void publish_marker(struct put *put, const struct meta *meta, bool was_live)
+{
+    enum status st = history_file_marker(&put->edit, meta);
+    if (st)
+        put_end(put, st);
+    else if (was_live)
+        edit_publish(&put->edit, CHANGES_DELETE, NULL, put_committed);
+    else
+        edit_commit(&put->edit, false, put_committed);
+}
+
 static void put_publish(struct put *put)
 {
-    enum changes_event event = put->edit.rec.state == KEY_LIVE ? CHANGES_OVERWRITE : CHANGES_PUT;
+    bool was_live = put->edit.rec.state == KEY_LIVE;
     enum status st = update_record(put);
+    if (is_versioned(put))
+        put->edit.result = (struct version_result){version_id_of(put->generation, put->naming),
+                                                   put->stores != OBJECT};
     struct buf lines = BUF_INIT;
     meta_add_type(&lines, put->op.type);
     if (put->op.headers)
@@ -800,9 +859,35 @@ static void put_publish(struct put *put)
                               .headers = buf_text(&lines)};
     if (st || !buf_ok(&lines))
         put_end(put, st ? st : ST_NO_MEMORY);
+    else if (put->stores != OBJECT)
+        publish_marker(put, &meta, was_live);
     else
-        edit_publish(&put->edit, event, &meta, put_committed);
+        edit_publish(&put->edit, was_live ? CHANGES_OVERWRITE : CHANGES_PUT, &meta, put_committed);
     buf_free(&lines);
+}
+
+/* The files' names and headers were chosen for the settings at the start of the PUT. */
+static enum status check_mode(struct put *put)
+{
+    struct history_mode mode;
+    enum status st = history_mode(&put->edit, &mode);
+    if (st || (mode.versioning == put->mode.versioning && mode.lock_stamp == put->mode.lock_stamp))
+        return st;
+    buf_adds(
+        &put->why,
+        "the bucket's versioning or object lock setting changed during the request. Try again");
+    return ST_BUSY;
+}
+
+static void put_history_locked(void *arg, enum status st)
+{
+    struct put *put = arg;
+    if (st || (st = check_mode(put)))
+        put_end(put, st);
+    else if (should_stage(put))
+        put_staged(put);
+    else
+        put_publish(put);
 }
 
 static void put_replicated(void *arg, enum status st)
@@ -819,10 +904,11 @@ static void put_replicated(void *arg, enum status st)
         put_end(put, st);
     } else if (put->overtaken) {
         put_to_next_generation(put);
-    } else if (should_stage(put)) {
-        put_staged(put);
-    } else {
+    } else if (put->reader) {
         put_publish(put);
+    } else {
+        history_lock_for_put_eager(&put->edit, is_versioned(put), put->generation, put->naming,
+                                   put_history_locked);
     }
 }
 
@@ -830,7 +916,8 @@ static void put_committed(void *arg, enum status st)
 {
     struct put *put = arg;
     const struct record *rec = &put->edit.rec;
-    if (!st && rec->place_count < put->edit.worker->master->config->replicas)
+    if (!st && put->stores == OBJECT &&
+        rec->place_count < put->edit.worker->master->config->replicas)
         log_event(LOG_WARN, "put", "request=%s event=few-copies stored=%zu wanted=%u",
                   put->edit.op.request_id, rec->place_count,
                   put->edit.worker->master->config->replicas);
@@ -869,3 +956,41 @@ const struct edit_flow put_flow = {.size = sizeof(struct put),
                                    .check = put_check,
                                    .begin = put_begin,
                                    .free = put_free};
+
+/* --- Delete markers --- */
+
+/* The native API, whose edits are exclusive, reports a missing key as it does without versioning.
+ * --protect refuses only a marker that would destroy the current object. */
+static enum status marker_check(struct put *put)
+{
+    const struct edit *edit = &put->edit;
+    bool live = edit->rec.state == KEY_LIVE;
+    bool exists = live || (edit->rec.state == KEY_UNLINKED && put->stores == DELETE_MARKER);
+    put->op.overwrite = true;
+    enum status st = history_mode(&put->edit, &put->mode);
+    if (!st && !exists && edit->op.exclusive)
+        st = ST_NOT_FOUND;
+    if (!st && live && edit->worker->master->config->protect && naming_is_null(edit->rec.naming) &&
+        naming_is_null(versioned_naming(put)))
+        st = ST_PROTECTED;
+    return st;
+}
+
+static enum status delete_marker_check(void *arg)
+{
+    struct put *put = arg;
+    put->stores = DELETE_MARKER;
+    return marker_check(put);
+}
+
+static enum status unlink_marker_check(void *arg)
+{
+    struct put *put = arg;
+    put->stores = UNLINK_MARKER;
+    return marker_check(put);
+}
+
+const struct edit_flow delete_marker_flow = {
+    .size = sizeof(struct put), .check = delete_marker_check, .begin = put_begin, .free = put_free};
+const struct edit_flow unlink_marker_flow = {
+    .size = sizeof(struct put), .check = unlink_marker_check, .begin = put_begin, .free = put_free};

@@ -4,6 +4,7 @@
 #include "master/api/api.h"
 #include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_health.h"
+#include "tests/flow/fake_history.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_keylock.h"

@@ -8,6 +8,7 @@
 #include "master/objects/volume_copy.h"
 #include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_health.h"
+#include "tests/flow/fake_history.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_keylock.h"

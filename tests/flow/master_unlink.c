@@ -3,6 +3,7 @@
 #include "master/objects/edit.h"
 #include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_health.h"
+#include "tests/flow/fake_history.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_keylock.h"

@@ -1,0 +1,175 @@
+/* This file reads the versions of a locked key, and decides how versioning affects an edit. */
+#include "master/objects/history.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/table.h"
+#include "master/context.h"
+
+enum status history_mode(struct edit *edit, struct history_mode *mode)
+{
+    *mode = (struct history_mode){.versioning = VERSIONING_NEVER};
+    if (key_is_internal(edit->key.bytes, edit->key.len))
+        return ST_OK;
+    const struct bucket_settings *settings =
+        bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len);
+    const char *lock = settings->text[SETTING_OBJECT_LOCK];
+    if (settings->unknown) {
+        edit->why = SETTINGS_UNKNOWN;
+        return ST_LAGGING;
+    }
+    mode->versioning = settings->versioning;
+    mode->lock_stamp = lock ? hash_bytes(0, lock, strlen(lock)) : 0;
+    /* Only a delete by ID may destroy a version, even if the bucket's settings have been lost. */
+    if (mode->versioning == VERSIONING_NEVER && !naming_is_null(edit->rec.naming))
+        mode->versioning = VERSIONING_SUSPENDED;
+    return ST_OK;
+}
+
+/* Reads the record under the version key for `id`. Returns ST_NOT_FOUND if it has no version. */
+static enum status read_version(const struct edit *edit, struct version_id id,
+                                struct edit_version *found)
+{
+    record_init(&found->rec);
+    if (version_key(&found->key, &edit->key, id))
+        return ST_NOT_FOUND;
+    return index_get(edit->worker->master->index, &found->key, &found->rec);
+}
+
+enum status history_before(const struct edit *edit, uint64_t generation, struct edit_version *found)
+{
+    struct index *index = edit->worker->master->index;
+    struct version_id id = {VERSION_NONE, 0};
+    record_init(&found->rec);
+    if (!index_may_have_history(index, &edit->key))
+        return ST_NOT_FOUND;
+    enum status st = index_version_before(index, &edit->key, generation, &id);
+    if (st && st != ST_NOT_FOUND)
+        return st;
+    /* The null version's key does not show its generation, so it is always a candidate. */
+    st = read_version(edit, (struct version_id){VERSION_NULL, 0}, found);
+    if (st && st != ST_NOT_FOUND)
+        return st;
+    if (!st && found->rec.generation < generation && found->rec.generation >= id.generation)
+        return ST_OK;
+    record_free(&found->rec);
+    return id.kind == VERSION_NONE ? ST_NOT_FOUND : read_version(edit, id, found);
+}
+
+/* Gets the generation of the version that history_before() finds. */
+static enum status generation_before(const struct edit *edit, uint64_t generation, uint64_t *before)
+{
+    struct edit_version version;
+    enum status st = history_before(edit, generation, &version);
+    *before = version.rec.generation;
+    record_free(&version.rec);
+    return st;
+}
+
+/* If the object's own key has a version, that is the newest. Otherwise the newest is a marker. */
+enum status history_is_newest(const struct edit *edit, bool *newest)
+{
+    const struct record *named = &edit->named->rec;
+    uint64_t generation = edit->rec.generation;
+    enum status st = ST_OK;
+    *newest = false;
+    if (!edit->rec.place_count && !naming_is_marker(named->naming))
+        return ST_OK;
+    if (!edit->rec.place_count)
+        st = generation_before(edit, UINT64_MAX, &generation);
+    *newest = !st && generation == named->generation;
+    return st;
+}
+
+enum status history_next_generation(const struct edit *edit, enum naming naming, uint64_t now_ms,
+                                    uint64_t *generation)
+{
+    uint64_t newest = 0;
+    enum status st = edit->rec.place_count ? ST_OK : generation_before(edit, UINT64_MAX, &newest);
+    if (st && st != ST_NOT_FOUND)
+        return st;
+    *generation = record_next_generation(&edit->rec, 0);
+    *generation = *generation > newest ? *generation : newest + 1;
+    *generation = *generation > now_ms ? *generation : now_ms;
+    /* Skip the ID of a deleted version whose tombstone is still there. This looks up one key at a
+     * time, because a scan of the work would have to pass the entries of all recent writes. */
+    for (st = ST_OK; !st && !naming_is_null(naming); ++*generation) {
+        struct edit_version used;
+        record_init(&used.rec);
+        st = version_key(&used.key, &edit->key, version_id_of(*generation, naming));
+        if (!st)
+            st = index_get_all(edit->worker->master->index, &used.key, &used.rec);
+        bool is_unused = used.rec.state == KEY_ABSENT;
+        record_free(&used.rec);
+        if (is_unused)
+            break;
+    }
+    return st;
+}
+
+static enum status find_named(struct edit *edit)
+{
+    const struct record *rec = &edit->rec;
+    if (!(edit->named = calloc(1, sizeof *edit->named)))
+        return ST_NO_MEMORY;
+    if (!rec->place_count ||
+        !version_id_equal(edit->op.version, version_id_of(rec->generation, rec->naming)))
+        return read_version(edit, edit->op.version, edit->named);
+    edit->named->key = edit->key;
+    return index_get_all(edit->worker->master->index, &edit->key, &edit->named->rec);
+}
+
+/* Compares the generation and time that the caller saw with those of a record. */
+static enum status check_identity(const struct edit *edit, const struct key *key,
+                                  const struct record *rec)
+{
+    const struct version_seen *seen = edit->op.seen;
+    struct buf text = BUF_INIT;
+    struct meta meta;
+    if (rec->state != KEY_LIVE || rec->generation != seen->generation)
+        return ST_CONDITION;
+    if (!seen->time_ms)
+        return ST_OK;
+    enum status st = index_get_meta(edit->worker->master->index, key, rec, &text, &meta);
+    buf_free(&text);
+    return st == ST_NOT_FOUND || (!st && meta.time_ms != seen->time_ms) ? ST_CONDITION : st;
+}
+
+static enum status check_seen(const struct edit *edit)
+{
+    const struct version_seen *seen = edit->op.seen;
+    const struct edit_version *named = edit->named;
+    uint64_t older;
+    bool newest;
+    if (!named)
+        return check_identity(edit, &edit->key, &edit->rec);
+    enum status st = check_identity(edit, &named->key, &named->rec);
+    if (st || (st = history_is_newest(edit, &newest)))
+        return st;
+    if (newest ? seen->noncurrent : seen->alone)
+        return ST_CONDITION;
+    if (!seen->alone)
+        return ST_OK;
+    st = generation_before(edit, named->rec.generation, &older);
+    return st == ST_NOT_FOUND ? ST_OK : st ? st : ST_CONDITION;
+}
+
+enum status history_prepare(struct edit *edit, const struct edit_flow **flow)
+{
+    struct history_mode mode;
+    enum status st = edit->op.version.kind == VERSION_NONE ? ST_OK : find_named(edit);
+    if (!st && edit->op.seen)
+        st = check_seen(edit);
+    if (st || (*flow != &delete_flow && *flow != &unlink_flow) || (st = history_mode(edit, &mode)))
+        return st;
+    if (edit->named && *flow == &unlink_flow) {
+        edit->why = "a version cannot be unlinked. Delete it instead, or unlink the key";
+        return ST_BAD_REQUEST;
+    }
+    if (edit->named)
+        *flow = &delete_version_flow;
+    else if (mode.versioning != VERSIONING_NEVER)
+        *flow = *flow == &delete_flow ? &delete_marker_flow : &unlink_marker_flow;
+    return ST_OK;
+}

@@ -1,0 +1,417 @@
+/*
+ * This file moves records between an object's own key and its version keys. No file moves. It keeps
+ * these invariants:
+ *
+ * 1. The object's own key holds the newest version, unless that is a delete marker. Every version
+ *    has exactly one record.
+ * 2. A record moves with its metadata, its repair flags and all garbage of its generation.
+ * 3. The garbage and the tombstone of a destroyed null version belong to the object's own key. Any
+ *    other version leaves them under its version key.
+ * 4. A sidecar is deleted in the same commit as its version.
+ *
+ * An edit locks its own key first and then the history keys. Background jobs lock only one key at a
+ * time, so waiting for a history key cannot deadlock.
+ */
+#include "master/objects/history_change.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/loop.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/index/keylock.h"
+#include "master/objects/history.h"
+#include "master/volumes/volumes.h"
+
+enum {
+    /* An edit changes at most two version keys and one sidecar. */
+    SLOTS_MAX = 3,
+    RETRY_MS = 5,
+    WAIT_MS = 15000 /* A repair keeps a version locked while it copies the file. */
+};
+
+struct slot {
+    struct version_id id;
+    struct edit_version version;
+    /* The metadata of a version that moves to or from this key. `headers` is NULL if it has none.
+     */
+    struct meta meta;
+    struct buf text;
+    bool filled; /* This edit has moved a version here. */
+};
+
+struct history_change {
+    struct slot slots[SLOTS_MAX];
+    size_t count;
+    size_t locked;              /* The first `locked` slots are locked, and have been read. */
+    struct version_id promoted; /* the version that becomes current after a delete, if any */
+    history_locked *done;
+    struct loop_timer *timer;
+    uint64_t deadline_ms;
+};
+
+static const struct version_id null_id = {VERSION_NULL, 0};
+
+static struct version_id id_of(const struct record *rec)
+{
+    return version_id_of(rec->generation, rec->naming);
+}
+
+/* --- Locking --- */
+
+static struct slot *find_slot(const struct edit *edit, struct version_id id)
+{
+    for (size_t i = 0; edit->history && i < edit->history->count; i++)
+        if (version_id_equal(edit->history->slots[i].id, id))
+            return &edit->history->slots[i];
+    return NULL;
+}
+
+static enum status want(struct edit *edit, struct version_id id)
+{
+    if (find_slot(edit, id))
+        return ST_OK;
+    if (!edit->history && !(edit->history = calloc(1, sizeof *edit->history)))
+        return ST_NO_MEMORY;
+    assert(edit->history->count < SLOTS_MAX);
+    struct slot *slot = &edit->history->slots[edit->history->count++];
+    slot->id = id;
+    return version_key(&slot->version.key, &edit->key, id);
+}
+
+/* Wants a history key only if it has a record. *generation is then set to that of the record. */
+static enum status want_existing(struct edit *edit, struct version_id id, uint64_t *generation)
+{
+    struct index *index = edit->worker->master->index;
+    struct edit_version found;
+    if (key_is_internal(edit->key.bytes, edit->key.len) ||
+        !index_may_have_history(index, &edit->key) || version_key(&found.key, &edit->key, id))
+        return ST_NOT_FOUND;
+    enum status st = index_get(index, &found.key, &found.rec);
+    *generation = found.rec.generation;
+    record_free(&found.rec);
+    return st ? st : want(edit, id);
+}
+
+static enum status doom_sidecar(struct edit *edit, uint64_t generation)
+{
+    enum status st =
+        want_existing(edit, (struct version_id){VERSION_SIDECAR, generation}, &generation);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+static void lock_slots(void *arg);
+
+static enum status retry_later(struct edit *edit)
+{
+    struct history_change *history = edit->history;
+    if (loop_now_ms() >= history->deadline_ms) {
+        edit->why = "a version of the object is being repaired or moved. Try again later";
+        return ST_BUSY;
+    }
+    if (!history->timer && !(history->timer = loop_timer_new(edit->worker->loop, lock_slots, edit)))
+        return ST_NO_MEMORY;
+    loop_timer_set(history->timer, RETRY_MS);
+    return ST_OK;
+}
+
+/* A sidecar is locked only in order to delete it, so that is done here. */
+static void lock_slots(void *arg)
+{
+    struct edit *edit = arg;
+    struct master *master = edit->worker->master;
+    struct history_change *history = edit->history;
+    enum status st = ST_OK;
+    while (!st && history->locked < history->count) {
+        struct slot *slot = &history->slots[history->locked];
+        if (!keylock_try_nested(master->locks, &slot->version.key)) {
+            if (!(st = retry_later(edit)))
+                return;
+            break;
+        }
+        history->locked++;
+        st = index_get_all(master->index, &slot->version.key, &slot->version.rec);
+        if (!st && slot->id.kind == VERSION_SIDECAR && slot->version.rec.place_count)
+            st = record_mark_deleted(&slot->version.rec);
+    }
+    history->done(edit, st);
+}
+
+static void lock_wanted_eager(struct edit *edit, enum status st, history_locked *locked)
+{
+    if (st || !edit->history) {
+        locked(edit, st);
+        return;
+    }
+    edit->history->done = locked;
+    edit->history->deadline_ms = loop_now_ms() + WAIT_MS;
+    lock_slots(edit);
+}
+
+/* --- Moving records --- */
+
+/* Gives a record without a version the state that its work implies. */
+static void settle(struct record *rec)
+{
+    if (!rec->place_count)
+        rec->state = rec->has_tombstone   ? KEY_DELETED
+                     : rec->garbage.count ? KEY_PENDING
+                                          : KEY_ABSENT;
+}
+
+/* Leaves only the record's garbage and tombstone. */
+static enum status clear_version(struct record *rec)
+{
+    enum status st = record_set_places(rec, NULL, 0);
+    rec->generation = rec->md5_pending = rec->since = 0;
+    rec->naming = NAMING_LARDER;
+    rec->md5[0] = 0;
+    rec->under_replicated = rec->suspect = false;
+    settle(rec);
+    return st;
+}
+
+static enum status move_garbage(struct record *to, struct record *from)
+{
+    enum status st = ST_OK;
+    for (size_t i = from->garbage.count; i-- > 0 && !st;) {
+        const struct garbage_entry *file = &from->garbage.list[i];
+        if (file->generation == from->generation &&
+            !(st = record_add_late_garbage(to, file->generation, file->naming, file->place,
+                                           file->due)))
+            record_drop_garbage(from, file->generation, file->place);
+    }
+    return st;
+}
+
+/* A sweep (repair/sweep.h) that looks for the keys of a lost or draining volume misses a record
+ * that moves to a key which it has already passed. The record is therefore checked here. */
+static void flag_for_repair(const struct edit *edit, struct record *rec)
+{
+    const struct master *master = edit->worker->master;
+    size_t kept = 0;
+    for (size_t i = 0; i < rec->place_count; i++) {
+        kept += volumes_keeps(master->volumes, rec->places[i]);
+        rec->suspect |= volumes_in_doubt(master->volumes, rec->places[i], 0);
+    }
+    rec->under_replicated |=
+        kept < rec->place_count || kept < master->config->replicas ||
+        volumes_can_spread(master->volumes, &edit->key, (const char *const *)rec->places,
+                           rec->place_count, master->config->replicas);
+    if ((rec->under_replicated || rec->suspect) && !rec->since)
+        rec->since = loop_wall_ms();
+}
+
+static enum status move_version(const struct edit *edit, struct record *to, struct record *from)
+{
+    if (to->place_count || !from->place_count) /* The index violates invariant 1. */
+        return ST_CORRUPT;
+    enum status st = record_set_places(to, (const char *const *)from->places, from->place_count);
+    if (st || (st = move_garbage(to, from)))
+        return st;
+    to->state = from->state;
+    to->generation = from->generation;
+    to->naming = from->naming;
+    memcpy(to->md5, from->md5, sizeof to->md5);
+    to->bad = from->bad;
+    to->under_replicated = from->under_replicated;
+    to->suspect = from->suspect;
+    to->since = from->since;
+    to->md5_pending = from->md5_pending;
+    to->inherited |= from->inherited;
+    flag_for_repair(edit, to);
+    return clear_version(from);
+}
+
+/* Reads the metadata of the version that is about to move to or from `slot`. */
+static enum status read_meta(const struct edit *edit, struct slot *slot, const struct key *key,
+                             const struct record *rec)
+{
+    enum status st =
+        index_get_meta(edit->worker->master->index, key, rec, &slot->text, &slot->meta);
+    if (st)
+        slot->meta.headers = NULL;
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+/* Moves the version in edit->rec to its version key. */
+static enum status move_to_history(struct edit *edit, struct slot *slot)
+{
+    slot->filled = true;
+    return move_version(edit, &slot->version.rec, &edit->rec);
+}
+
+/* Turns the null version in `from`, which may be edit->rec, into garbage of the object's own key.
+ */
+static enum status discard_null(struct edit *edit, struct record *from, uint64_t due)
+{
+    enum status st = from == &edit->rec ? ST_OK : move_garbage(&edit->rec, from);
+    for (size_t i = 0; i < from->place_count && !st; i++)
+        st = record_add_late_garbage(&edit->rec, from->generation, from->naming, from->places[i],
+                                     due);
+    return st ? st : clear_version(from);
+}
+
+/* Covers the files of all null versions with the key's tombstone, and lets them go at once. */
+static enum status entomb_nulls(struct record *rec)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < rec->garbage.count && !st; i++)
+        if (naming_is_null(rec->garbage.list[i].naming)) {
+            rec->garbage.list[i].due = 0;
+            st = record_entomb(rec, rec->garbage.list[i].generation);
+        }
+    settle(rec);
+    return st;
+}
+
+/* --- Adding a version --- */
+
+/* A hidden object dates from before versioning was enabled, and counts as deleted. */
+static bool survives(const struct record *current, enum naming naming)
+{
+    return current->state == KEY_LIVE &&
+           !(naming_is_null(current->naming) && naming_is_null(naming));
+}
+
+void history_lock_for_put_eager(struct edit *edit, bool versioned, uint64_t generation,
+                                enum naming naming, history_locked *locked)
+{
+    const struct record *current = &edit->rec;
+    uint64_t null_generation;
+    enum status st = ST_OK;
+    if (survives(current, naming))
+        st = want(edit, id_of(current));
+    else if (current->place_count)
+        st = doom_sidecar(edit, current->generation);
+    if (!st && versioned && naming_is_null(naming)) {
+        st = want_existing(edit, null_id, &null_generation);
+        st = st == ST_NOT_FOUND ? ST_OK : st ? st : doom_sidecar(edit, null_generation);
+    }
+    if (!st && naming_is_marker(naming))
+        st = want(edit, version_id_of(generation, naming));
+    lock_wanted_eager(edit, st, locked);
+}
+
+/* A new null version needs no tombstone for the old one, because the higher generation wins. */
+enum status history_displace(struct edit *edit, enum naming naming)
+{
+    struct record *current = &edit->rec;
+    struct slot *null = find_slot(edit, null_id);
+    uint64_t due = loop_wall_ms() + edit->worker->master->config->grace_ms;
+    enum status st = ST_OK;
+    if (null && naming_is_null(naming) && null->version.rec.place_count)
+        st = discard_null(edit, &null->version.rec, due);
+    if (st || !current->place_count)
+        return st;
+    if (!survives(current, naming)) {
+        st = discard_null(edit, current, due);
+        return st || naming_is_null(naming) ? st : entomb_nulls(current);
+    }
+    struct slot *slot = find_slot(edit, id_of(current));
+    st = read_meta(edit, slot, &edit->key, current);
+    return st ? st : move_to_history(edit, slot);
+}
+
+enum status history_file_marker(struct edit *edit, const struct meta *meta)
+{
+    struct slot *slot = find_slot(edit, id_of(&edit->rec));
+    slot->meta = (struct meta){.time_ms = meta->time_ms, .headers = ""};
+    return move_to_history(edit, slot);
+}
+
+/* --- Destroying a version --- */
+
+static bool names_current(const struct edit *edit)
+{
+    return edit->named->key.len == edit->key.len;
+}
+
+/* Wants the version that becomes current when edit->named is destroyed, if there is one. */
+static enum status want_promoted(struct edit *edit)
+{
+    struct edit_version next;
+    bool newest;
+    enum status st = history_is_newest(edit, &newest);
+    if (st || !newest)
+        return st;
+    st = history_before(edit, edit->named->rec.generation, &next);
+    if (!st && !naming_is_marker(next.rec.naming) && !(st = want(edit, id_of(&next.rec))))
+        edit->history->promoted = id_of(&next.rec);
+    record_free(&next.rec);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+void history_lock_for_delete_eager(struct edit *edit, history_locked *locked)
+{
+    const struct edit_version *named = edit->named;
+    enum status st = doom_sidecar(edit, named ? named->rec.generation : edit->rec.generation);
+    if (!st && named && !(names_current(edit) && naming_is_null(named->rec.naming)))
+        st = want(edit, edit->op.version);
+    if (!st && named)
+        st = want_promoted(edit);
+    lock_wanted_eager(edit, st, locked);
+}
+
+static enum status destroy_named(struct edit *edit)
+{
+    struct slot *slot = find_slot(edit, edit->op.version);
+    struct record *rec = names_current(edit) ? &edit->rec : &slot->version.rec;
+    enum status st = ST_OK;
+    if (!rec->place_count)
+        return ST_NOT_FOUND;
+    if (naming_is_null(rec->naming)) {
+        st = discard_null(edit, rec, 0);
+        return st ? st : entomb_nulls(&edit->rec);
+    }
+    if (names_current(edit))
+        st = move_to_history(edit, slot);
+    return st ? st : record_mark_deleted(&slot->version.rec);
+}
+
+enum status history_destroy(struct edit *edit, const struct meta **promoted)
+{
+    struct slot *next = edit->history ? find_slot(edit, edit->history->promoted) : NULL;
+    enum status st = destroy_named(edit);
+    *promoted = NULL;
+    if (st || !next || (st = read_meta(edit, next, &next->version.key, &next->version.rec)))
+        return st;
+    if (next->meta.headers)
+        *promoted = &next->meta;
+    return move_version(edit, &edit->rec, &next->version.rec);
+}
+
+/* --- Committing --- */
+
+struct edit_version *history_record(const struct edit *edit, size_t i)
+{
+    return edit->history && i < edit->history->locked ? &edit->history->slots[i].version : NULL;
+}
+
+void history_add_changes(const struct edit *edit, struct index_change *change)
+{
+    for (size_t i = 0; i < edit->history->locked; i++) {
+        const struct slot *slot = &edit->history->slots[i];
+        const struct edit_version *version = &slot->version;
+        index_change_record(change, &version->key, &version->rec);
+        if (!version->rec.place_count)
+            index_change_meta(change, &version->key, &version->rec, NULL);
+        else if (slot->filled && slot->meta.headers)
+            index_change_meta(change, &version->key, &version->rec, &slot->meta);
+    }
+}
+
+void history_release(struct edit *edit)
+{
+    struct history_change *history = edit->history;
+    for (size_t i = 0; i < history->locked; i++) {
+        keylock_release(edit->worker->master->locks, &history->slots[i].version.key);
+        record_free(&history->slots[i].version.rec);
+        buf_free(&history->slots[i].text);
+    }
+    loop_timer_free(history->timer);
+    free(history);
+    edit->history = NULL;
+}

@@ -1,0 +1,41 @@
+/*
+ * This module changes the history keys of an edit's key (common/format/version.h). It locks them,
+ * and modifies their records in memory. Every commit of the edit then writes those records together
+ * with edit->rec, so a version moves atomically. The locks are released when the edit ends.
+ */
+#ifndef LARDER_MASTER_HISTORY_CHANGE_H
+#define LARDER_MASTER_HISTORY_CHANGE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "master/objects/edit.h"
+
+/* Receives the edit once the history keys are locked, or with the error that prevented that. */
+typedef void history_locked(void *edit, enum status st);
+
+/* Locks what must change if the key gets a new version with this generation and naming. If the
+ * bucket has no versioning, that is at most the current object's sidecar. */
+void history_lock_for_put_eager(struct edit *edit, bool versioned, uint64_t generation,
+                                enum naming naming, history_locked *locked);
+/* Takes the current version out of edit->rec, for a new one with this naming. It becomes
+ * noncurrent, except that a null version becomes garbage if the new version is null too. */
+enum status history_displace(struct edit *edit, enum naming naming) MUST_CHECK;
+/* Moves the delete marker that edit->rec has just received to its version key. */
+enum status history_file_marker(struct edit *edit, const struct meta *meta) MUST_CHECK;
+
+/* Locks what must change if edit->named is destroyed, or the current object if none is named. */
+void history_lock_for_delete_eager(struct edit *edit, history_locked *locked);
+/* Marks edit->named as deleted. If it was the newest version and the next one is an object, that
+ * one moves to edit->rec, and *promoted points to its metadata or is NULL if there is none. */
+enum status history_destroy(struct edit *edit, const struct meta **promoted) MUST_CHECK;
+
+/* Returns the locked record number `i`, or NULL if there are not that many. */
+struct edit_version *history_record(const struct edit *edit, size_t i);
+
+/* These two are for edit.c. The first adds the locked records to a commit. */
+void history_add_changes(const struct edit *edit, struct index_change *change);
+void history_release(struct edit *edit);
+
+#endif

@@ -1,0 +1,67 @@
+/* The history of a key in a bucket without versioning: it has no versions and no sidecar. */
+#ifndef LARDER_TESTS_FLOW_FAKE_HISTORY_H
+#define LARDER_TESTS_FLOW_FAKE_HISTORY_H
+
+#include "master/index/keylock.h"
+#include "master/objects/history.h"
+#include "master/objects/history_change.h"
+#include "tests/flow/fake_base.h"
+
+bool keylock_try_nested(struct keylock *locks, const struct key *key)
+{
+    return keylock_try(locks, key);
+}
+
+enum status history_mode(struct edit *edit UNUSED, struct history_mode *mode)
+{
+    *mode = (struct history_mode){.versioning = VERSIONING_NEVER};
+    return ST_OK;
+}
+
+enum status history_prepare(struct edit *edit UNUSED, const struct edit_flow **flow UNUSED)
+{
+    return ST_OK;
+}
+
+enum status history_next_generation(const struct edit *edit UNUSED, enum naming naming UNUSED,
+                                    uint64_t now_ms UNUSED, uint64_t *generation UNUSED)
+{
+    return ST_INTERNAL;
+}
+
+void history_lock_for_put_eager(struct edit *edit, bool versioned UNUSED,
+                                uint64_t generation UNUSED, enum naming naming UNUSED,
+                                history_locked *locked)
+{
+    locked(edit, ST_OK);
+}
+
+void history_lock_for_delete_eager(struct edit *edit, history_locked *locked)
+{
+    locked(edit, ST_OK);
+}
+
+enum status history_displace(struct edit *edit UNUSED, enum naming naming UNUSED)
+{
+    return ST_INTERNAL;
+}
+
+enum status history_file_marker(struct edit *edit UNUSED, const struct meta *meta UNUSED)
+{
+    return ST_INTERNAL;
+}
+
+struct edit_version *history_record(const struct edit *edit UNUSED, size_t i UNUSED)
+{
+    return NULL;
+}
+
+void history_add_changes(const struct edit *edit UNUSED, struct index_change *change UNUSED)
+{
+}
+
+void history_release(struct edit *edit UNUSED)
+{
+}
+
+#endif
