@@ -15,8 +15,8 @@
  *
  * KEY may itself contain \x01, so history keys are split by length. All functions are thread-safe.
  */
-#ifndef LARDER_COMMON_VERSION_H
-#define LARDER_COMMON_VERSION_H
+#ifndef LARDER_COMMON_FORMAT_VERSION_H
+#define LARDER_COMMON_FORMAT_VERSION_H
 
 #include <stdbool.h>
 #include <stddef.h>
