@@ -53,6 +53,7 @@
       "the signed URL has expired, or its X-Amz-Expires is not between 1 and 604800 seconds")      \
     X(ST_EXISTS, 403, "the key exists, and this master runs without --overwrite")                  \
     X(ST_PROTECTED, 403, "the key must be unlinked before it can be deleted (--protect)")          \
+    X(ST_OBJECT_LOCKED, 403, "the version is protected by an object lock")                         \
     X(ST_FORBIDDEN, 403, "only a master of this volume may make this request")                     \
     X(ST_NOT_FOUND, 404, "not found")                                                              \
     X(ST_METHOD, 405, "the request method is not supported here")                                  \
