@@ -24,6 +24,7 @@ struct edit_flow;
 struct history_change;
 struct loop_timer;
 struct put_operation;
+struct sidecar_operation;
 struct worker;
 
 /* Receives the result of an edit, once, after the key has been unlocked. `why` is a message for the
@@ -67,8 +68,9 @@ struct edit_operation {
     const char *request_id; /* the request's ID, for log lines */
     /* The values of If-Match, If-None-Match and If-Unmodified-Since. Each may be NULL. */
     const char *match, *none_match, *unmodified;
-    const struct put_operation *put;    /* the object that put_flow stores */
-    struct rebalance_result *rebalance; /* receives the outcome of rebalance_flow */
+    const struct put_operation *put;         /* the object that put_flow stores */
+    const struct sidecar_operation *sidecar; /* the change that sidecar_flow makes */
+    struct rebalance_result *rebalance;      /* receives the outcome of rebalance_flow */
     /* The version that delete_flow destroys. The edit's key is always the object's own. Conditions
      * apply to this version, and the edit fails with ST_NOT_FOUND if it does not exist. If no
      * version is named and the bucket has versioning, delete_flow and unlink_flow add a delete
