@@ -252,6 +252,8 @@ static enum status put_restore_entries(struct checkpoint_load *load)
      * entry, it was taken from that first index, so the ID in its header is the store's ID. */
     if (!st && load->head.store[0])
         st = put(load, INDEX_STORE, strlen(INDEX_STORE), load->head.store, IDENTITY_SIZE);
+    if (!st && load->head.has_versions)
+        st = put(load, INDEX_ID, strlen(INDEX_ID), INDEX_ID_VERSIONS, strlen(INDEX_ID_VERSIONS));
     len = snprintf(text, sizeof text, "{\"made\":%" PRIu64 ",\"sequence\":%" PRIu64 "}",
                    load->head.made_ms, load->head.sequence);
     return st ? st : put(load, INDEX_RESTORED, strlen(INDEX_RESTORED), text, (size_t)len);

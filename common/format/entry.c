@@ -5,6 +5,8 @@
 
 #include "common/base/buf.h"
 #include "common/base/md5.h"
+#include "common/format/index_keys.h"
+#include "common/format/version.h"
 
 /* The offsets of the header's fields. The digest covers the fields before it and the operations. */
 enum { MAGIC = 0, FIRST = 8, COUNT = 16, LENGTH = 20, TERM = 24, TOKEN = 32, DIGEST = 48 };
@@ -12,7 +14,8 @@ enum { OP_HEAD = 8 };
 
 #define OP_REMOVE UINT32_MAX
 
-static const char magic[8] = {'l', 'a', 'r', 'd', 'e', 'r', 'L', '1'};
+/* The magic string is followed by the digit from format_of(). */
+static const char magic[7] = {'l', 'a', 'r', 'd', 'e', 'r', 'L'};
 
 /* --- Little-endian numbers --- */
 
@@ -65,7 +68,37 @@ bool entry_next_op(const char **at, const char *end, struct entry_op *op)
     return true;
 }
 
+static bool contains(const char *bytes, size_t len, const char *text)
+{
+    return memmem(bytes, len, text, strlen(text)) != NULL;
+}
+
+/* A record has spaces only around its words, and quotes inside a setting are escaped, so neither
+ * text can occur by chance. */
+bool entry_op_uses_versions(const struct entry_op *op)
+{
+    struct version_parts parts;
+    if (!op->value || op->key_len < 2)
+        return false;
+    if (op->key[0] != '/')
+        return memcmp(op->key, INDEX_BUCKET, 2) == 0 &&
+               contains(op->value, op->value_len, ",\"versioning\":");
+    if (version_key_split(op->key, op->key_len, &parts))
+        return parts.id.kind != VERSION_SIDECAR;
+    return op->value_len && op->value[0] == 'L' && contains(op->value, op->value_len, " version ");
+}
+
 /* --- Entries --- */
+
+static char format_of(const struct entry *entry)
+{
+    const char *at = entry->ops;
+    struct entry_op op;
+    while (entry->ops_len && entry_next_op(&at, entry->ops + entry->ops_len, &op))
+        if (entry_op_uses_versions(&op))
+            return '2';
+    return '1';
+}
 
 enum status entry_encode(struct buf *out, const struct entry *entry)
 {
@@ -74,6 +107,7 @@ enum status entry_encode(struct buf *out, const struct entry *entry)
     if (entry->ops_len > ENTRY_OPS_MAX)
         return ST_TOO_LARGE;
     memcpy(head + MAGIC, magic, sizeof magic);
+    head[MAGIC + sizeof magic] = format_of(entry);
     put_number(head + FIRST, entry->first, 8);
     put_number(head + COUNT, entry->count, 4);
     put_number(head + LENGTH, entry->ops_len, 4);
@@ -116,7 +150,7 @@ enum status entry_decode(struct entry *entry, const char *bytes, size_t len)
         return st;
     bool valid = memcmp(digest, bytes + DIGEST, sizeof digest) == 0 && entry->count &&
                  entry->first && entry->first <= UINT64_MAX - entry->count &&
-                 operations_are_valid(entry);
+                 operations_are_valid(entry) && bytes[MAGIC + sizeof magic] == format_of(entry);
     return valid ? ST_OK : ST_CORRUPT;
 }
 

@@ -55,5 +55,8 @@ void entry_add_op(struct buf *ops, const char *prefix, const char *key, size_t k
 /* Reads the operation at *at, and advances *at. Returns false at the end, or if the operation is
  * truncated. In the second case, *at differs from `end`. */
 bool entry_next_op(const char **at, const char *end, struct entry_op *op);
+/* Returns true if the operation enables versioning for a bucket, or stores a version that a release
+ * without versioning does not know. Such releases cannot decode an entry that has one. */
+bool entry_op_uses_versions(const struct entry_op *op);
 
 #endif

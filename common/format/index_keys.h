@@ -43,6 +43,11 @@
  * they are reconciled. */
 #define INDEX_RESTORED "!mrestored"
 
+/* Follows the ID in the value of INDEX_ID once versioning has been used. Releases without
+ * versioning would destroy versions, and refuse an index whose ID has the wrong length. In a
+ * restored index, the value is only this suffix until a master has chosen an ID. */
+#define INDEX_ID_VERSIONS " versions"
+
 /* The value of INDEX_RESTORED if the index turned out to be an outdated copy. larder-files(5),
  * 'Index', lists the other values. */
 #define INDEX_OUTDATED "{}"

@@ -144,6 +144,7 @@ enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
     }
     st = index_snapshot_take(snapshots->index, &snapshot->index, &snapshot->header.sequence);
     index_id(snapshots->index, snapshot->header.store);
+    snapshot->header.has_versions = index_has_versions(snapshots->index);
     snapshot->header.made_ms = loop_wall_ms();
     if (st)
         snapshots_release(snapshots, snapshot, false);

@@ -107,6 +107,9 @@ void index_recheck_suspects(struct index *index);
 enum status index_get_meta(struct index *index, const struct key *key, const struct record *rec,
                            struct buf *text, struct meta *meta) MUST_CHECK;
 
+/* Returns true once the index has received a version, or a bucket's versioning setting. Releases
+ * without versioning cannot open it from then on. Thread-safe, and reads only memory. */
+bool index_has_versions(const struct index *index);
 /* Returns false only if the key certainly has no history keys (version.h). Reads only memory. */
 bool index_may_have_history(const struct index *index, const struct key *key);
 /* Finds the newest of the key's version keys that is older than `generation`, without considering

@@ -227,6 +227,8 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
         bool is_key = op.key_len && *op.key == '/';
         if (!is_key && apply_internal(index, &op))
             continue;
+        if (!index->has_versions && entry_op_uses_versions(&op))
+            index->has_versions = true;
         note_bucket(index, &op, is_key ? KEY_SETTINGS : INDEX_BUCKET);
         if (is_key && op.value && index->key_filter)
             key_filter_add(index->key_filter, op.key, op.key_len);
@@ -345,7 +347,11 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
 {
     struct changes *changes = index->options.changes;
     index_put_number(index, INDEX_SEQUENCE, sequence);
+    if (index->has_versions && !index->id_marked)
+        index_put_id(index, index->id);
     enum status st = index_write(index, sync);
+    if (!st)
+        index->id_marked = index->has_versions;
     if (index->suspects_next)
         index->suspicions++;
     index->suspects_next = false;

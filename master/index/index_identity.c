@@ -41,6 +41,14 @@ void index_put_number(struct index *index, const char *key, uint64_t number)
     index_put_text(index, key, text);
 }
 
+void index_put_id(struct index *index, const char *id)
+{
+    char text[IDENTITY_SIZE + sizeof INDEX_ID_VERSIONS];
+    (void)snprintf(text, sizeof text, "%.*s%s", IDENTITY_SIZE, id,
+                   index->has_versions ? INDEX_ID_VERSIONS : "");
+    index_put_text(index, INDEX_ID, text);
+}
+
 static void remove_value(struct index *index, const char *key)
 {
     ldb_batch_delete(index->batch, key, strlen(key));
@@ -144,13 +152,21 @@ static enum status load_identity(struct index *index, struct buf *text)
         index->born_ms = loop_wall_ms();
         index_put_number(index, INDEX_BORN, index->born_ms);
     }
-    if (load_text(index, INDEX_ID, text, &st)) {
+    bool exists = load_text(index, INDEX_ID, text, &st);
+    const char *suffix = strchr(buf_text(text), ' ');
+    index->id_marked = suffix && strcmp(suffix, INDEX_ID_VERSIONS) == 0;
+    index->has_versions = index->id_marked;
+    if (index->id_marked) {
+        buf_truncate(text, (size_t)(suffix - text->data));
+        exists = text->len > 0;
+    }
+    if (exists) {
         if (text->len != IDENTITY_SIZE)
             return ST_CORRUPT;
         memcpy(index->id, text->data, sizeof index->id);
     } else if (!st) {
         st = durable_new_identity(index->id);
-        index_put_text(index, INDEX_ID, index->id);
+        index_put_id(index, index->id);
     }
     return st;
 }
@@ -314,6 +330,11 @@ uint64_t index_restored_made_ms(const struct index *index)
 bool index_restored(const struct index *index)
 {
     return index->restored;
+}
+
+bool index_has_versions(const struct index *index)
+{
+    return index->has_versions;
 }
 
 bool index_outdated(const struct index *index)

@@ -237,7 +237,7 @@ enum status index_adopt(struct index *index, const char *id, uint64_t born_ms)
     if (strlen(id) != IDENTITY_SIZE)
         return ST_CORRUPT;
     (void)pthread_mutex_lock(&index->write_lock);
-    index_put_text(index, INDEX_ID, id);
+    index_put_id(index, id);
     index_put_number(index, INDEX_BORN, born_ms);
     /* This also writes INDEX_SYNCED, the sequence number from which the next start applies the log
      * again. Without that entry, the next start would trust INDEX_SEQUENCE. That is unsafe before

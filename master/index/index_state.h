@@ -26,6 +26,7 @@ struct index {
     _Atomic uint64_t owning_ms;
     _Atomic uint64_t restored_made_ms; /* When the restored backup was made, or 0 if unknown. */
     _Atomic bool restored;
+    _Atomic bool has_versions; /* See index_has_versions(). */
     /* The index is marked as restored because an operator restored a backup or asked for a
      * reconciliation; see index_outdated(). */
     _Atomic bool requested;
@@ -86,6 +87,7 @@ struct index {
     bool shards_changed; /* options.shards needs to be called. */
     bool buckets_stale;  /* options.buckets needs to be called for all buckets. */
     struct buf buckets;  /* The buckets that the batch concerns, each followed by a NUL. */
+    bool id_marked;      /* The stored INDEX_ID ends with INDEX_ID_VERSIONS. */
     bool suspects_next;  /* Writing the batch must increment `suspicions`. */
     bool restored_next;  /* The value that `restored` has once the batch is written. */
     _Atomic uint64_t space_ok_until_ms; /* Until this loop_now_ms(), free space is not rechecked. */
@@ -115,6 +117,8 @@ enum status index_open_db(struct index *index) MUST_CHECK;
 /* These two functions add an internal entry to the batch. */
 void index_put_text(struct index *index, const char *key, const char *text);
 void index_put_number(struct index *index, const char *key, uint64_t number);
+/* Adds INDEX_ID to the batch, with INDEX_ID_VERSIONS if the index has versions. */
+void index_put_id(struct index *index, const char *id);
 /* Reads the entries that describe the index, and durably creates any that are missing. On a single
  * master, also starts a new epoch. */
 enum status index_load(struct index *index) MUST_CHECK;
