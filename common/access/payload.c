@@ -23,6 +23,7 @@ enum proof { NO_PROOF, BODY_HASH, CHUNK_SIGNATURES, TRAILER_SIGNATURE, ALL_SIGNE
 struct payload {
     struct http_source source;
     struct http_request *req;
+    struct http_source *origin; /* If not NULL, it supplies the body instead of `req`. */
     /* The caller's sink, or NULL once its `end` has been called. */
     const struct http_body_sink *sink;
     void *arg;
@@ -188,13 +189,18 @@ static void source_read(struct http_source *source, const struct http_body_sink 
     p->begun = true;
     p->sink = sink;
     p->arg = arg;
-    http_request_read_body(p->req, &request_sink, p);
+    if (p->origin)
+        p->origin->read(p->origin, &request_sink, p);
+    else
+        http_request_read_body(p->req, &request_sink, p);
 }
 
 static void source_resume(struct http_source *source)
 {
     struct payload *p = (struct payload *)source;
-    if (p->sink)
+    if (p->sink && p->origin)
+        p->origin->resume(p->origin);
+    else if (p->sink)
         http_request_resume_body(p->req);
 }
 
@@ -295,6 +301,11 @@ enum status payload_new(struct payload **out, struct http_request *req,
     else
         *out = p;
     return st;
+}
+
+void payload_read_from(struct payload *p, struct http_source *origin)
+{
+    p->origin = origin;
 }
 
 struct http_source *payload_source(struct payload *p)

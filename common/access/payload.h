@@ -27,6 +27,9 @@ struct signer;
 enum status payload_new(struct payload **out, struct http_request *req,
                         const struct http_head *head, const struct signer *signer, bool checksums,
                         const char **why) MUST_CHECK;
+/* Makes the payload read from `origin` instead of the request. `origin` must outlive the reading.
+ */
+void payload_read_from(struct payload *p, struct http_source *origin);
 /* Returns the source from which the body is read. If the source's `length` is known, the sink never
  * receives more than that many bytes. */
 struct http_source *payload_source(struct payload *p);

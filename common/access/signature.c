@@ -402,6 +402,18 @@ static enum status check_any(struct check *c)
     return strcasecmp(scheme, "Basic") == 0 ? check_basic(c, rest) : ST_AUTHORIZATION;
 }
 
+/* Refuses an unknown access key, and zeroes the signer after any failure. */
+static enum status conclude(struct signer *signer, enum status st)
+{
+    if (!signer->account && (st == ST_OK || st == ST_SIGNATURE || st == ST_BODY_SIGNED))
+        st = ST_NO_ACCOUNT;
+    if (st) {
+        account_release(signer->account);
+        *signer = (struct signer){0};
+    }
+    return st;
+}
+
 enum status signature_check(struct credentials *credentials, const struct http_head *head,
                             const struct signature_context *context, struct signer *signer)
 {
@@ -411,12 +423,52 @@ enum status signature_check(struct credentials *credentials, const struct http_h
     char scratch[HTTP_HEAD_MAX];
     struct check c = {credentials, head,          context, signer, (time_t)(context->now_ms / 1000),
                       scratch,     sizeof scratch};
-    enum status st = check_any(&c);
-    if (!signer->account && (st == ST_OK || st == ST_SIGNATURE || st == ST_BODY_SIGNED))
-        st = ST_NO_ACCOUNT;
-    if (st) {
-        account_release(signer->account);
-        *signer = (struct signer){0};
-    }
-    return st;
+    return conclude(signer, check_any(&c));
+}
+
+/* --- Forms, which sign only their policy --- */
+
+static enum status check_v4_form(struct check *c, const struct form_signature *form)
+{
+    struct signer *s = c->signer;
+    char *scope = c->scratch;
+    time_t when;
+    snprintf(scope, c->scratch_left, "%s", form->credential);
+    const char *access_key = strsep(&scope, "/");
+    if (!scope || strcmp(form->algorithm, V4) != 0 || !parse_time(form->date, &when) ||
+        !set_date(s, when) || !set_scope(s, scope))
+        return ST_AUTHORIZATION;
+    if (!derive_key(s, find_secret(c, access_key)) ||
+        !crypto_hmac(CRYPTO_SHA256, s->key, sizeof s->key, form->policy, strlen(form->policy),
+                     s->last))
+        return ST_NO_MEMORY;
+    return matches(s, form->signature) ? ST_OK : ST_SIGNATURE;
+}
+
+static enum status check_v2_form(struct check *c, const struct form_signature *form)
+{
+    const char *secret = find_secret(c, form->credential);
+    char given[SHA1_SIZE];
+    unsigned char expected[SHA1_SIZE];
+    c->signer->version2 = true;
+    if (base64_decode(given, sizeof given, form->signature, strlen(form->signature)) != SHA1_SIZE)
+        return ST_SIGNATURE;
+    if (!crypto_hmac(CRYPTO_SHA1, secret, strlen(secret), form->policy, strlen(form->policy),
+                     expected))
+        return ST_NO_MEMORY;
+    return crypto_equal(given, expected, sizeof expected) ? ST_OK : ST_SIGNATURE;
+}
+
+enum status signature_check_form(struct credentials *credentials, const struct form_signature *form,
+                                 struct signer *signer)
+{
+    *signer = (struct signer){0};
+    if (!credentials)
+        return ST_OK;
+    char scratch[HTTP_HEAD_MAX];
+    struct check c = {.credentials = credentials,
+                      .signer = signer,
+                      .scratch = scratch,
+                      .scratch_left = sizeof scratch};
+    return conclude(signer, form->algorithm ? check_v4_form(&c, form) : check_v2_form(&c, form));
 }

@@ -49,6 +49,16 @@ enum status signature_check(struct credentials *credentials, const struct http_h
                             const struct signature_context *context,
                             struct signer *signer) MUST_CHECK;
 
+/* The fields with which an upload form is signed. For version 2, `algorithm` and `date` are NULL,
+ * and `credential` is the access key. */
+struct form_signature {
+    const char *policy, *signature, *credential, *algorithm, *date;
+};
+
+/* Works like signature_check() for a form. The caller must still check the policy itself. */
+enum status signature_check_form(struct credentials *credentials, const struct form_signature *form,
+                                 struct signer *signer) MUST_CHECK;
+
 /* Checks the signature `given` of the next chunk, or of the trailers. `digest` is the SHA-256 of
  * the signed bytes. Returns ST_OK, ST_SIGNATURE or ST_NO_MEMORY. */
 enum status signature_check_chunk(struct signer *signer, bool trailer,

@@ -92,8 +92,8 @@ struct http_body_sink {
     void (*end)(void *arg, enum status st);
 };
 
-/* Starts reading the body, and sends 100 Continue if the client is waiting for it. Call it at most
- * once per request. `sink` must outlive the request. If there is no body, only `end` is called. */
+/* Starts reading the body, and sends 100 Continue if the client is waiting for it. A later call may
+ * replace a full sink. `sink` must outlive the request. Without a body, only `end` is called. */
 void http_request_read_body(struct http_request *req, const struct http_body_sink *sink, void *arg);
 /* Lets the server receive the body straight into the sink's memory, which saves a copy. Call this
  * after http_request_read_body(). Before it reads from the socket, the server may call `space`,

@@ -9,6 +9,7 @@
 
 #include "common/access/payload.h"
 #include "master/objects/reader.h"
+#include "master/s3/form.h"
 #include "master/s3/s3.h"
 
 /* --- Requests --- */
@@ -28,6 +29,8 @@ bool s3_open_payload(struct s3 *s3, bool of_body)
 {
     const char *why;
     enum status st = payload_new(&s3->payload, s3->req, s3->head, &s3->signer, of_body, &why);
+    if (!st && s3->form)
+        payload_read_from(s3->payload, form_source(s3->form));
     return s3_check(s3, st, why);
 }
 

@@ -7,6 +7,7 @@
 #include "common/access/payload.h"
 #include "common/base/log.h"
 #include "master/context.h"
+#include "master/s3/form.h"
 #include "master/s3/host.h"
 #include "master/s3/probe.h"
 #include "master/s3/s3.h"
@@ -120,7 +121,8 @@ void s3_fail(struct s3 *s3, enum status st, const char *why)
         why = shards_why_untrusted(s3->worker->master->shards, text);
     if (st == ST_CHECKSUM && !why && s3->payload)
         why = payload_why(s3->payload);
-    s3_refuse(s3, s3_error_of(st), why ? why : s3_status_text(st));
+    enum s3_error error = s3->form ? form_error(s3->form, &why) : S3_OK;
+    s3_refuse(s3, error ? error : s3_error_of(st), why ? why : s3_status_text(st));
 }
 
 bool s3_check(struct s3 *s3, enum status st, const char *why)

@@ -1,0 +1,26 @@
+/*
+ * Checks the fields of an upload form against its policy, a JSON document in base64 that says what
+ * the form may contain (larder-forms(7)). The function does not block, and may run on any thread.
+ */
+#ifndef LARDER_COMMON_FORM_POLICY_H
+#define LARDER_COMMON_FORM_POLICY_H
+
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct buf;
+
+struct form_verdict {
+    uint64_t min_size, max_size; /* The sizes that the file may have. */
+    char why[320];               /* The reason for a refusal. */
+};
+
+/* `fields` has the format of multipart.h, and includes "bucket". Returns ST_BAD_REQUEST if the
+ * policy is malformed, ST_DENIED if it has expired or does not allow the fields, or
+ * ST_NO_MEMORY. The policy's signature is not checked here. */
+enum status form_policy_check(const char *policy, const struct buf *fields, uint64_t now_ms,
+                              struct form_verdict *verdict) MUST_CHECK;
+
+#endif

@@ -1,0 +1,39 @@
+/*
+ * Uploads from HTML forms (PostObject). A form is translated into the PutObject request that it
+ * stands for, which then takes the same route as any other.
+ */
+#ifndef LARDER_MASTER_S3_FORM_H
+#define LARDER_MASTER_S3_FORM_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "master/s3/errors.h"
+
+struct form;
+struct http_source;
+struct s3;
+
+/* Returns whether the request is a POST whose query selects no operation. It is a form if its
+ * target is a bucket. */
+bool s3_may_be_form(const struct s3 *s3) MUST_CHECK;
+/*
+ * Reads the fields, and checks their signature and their policy. Unless it refuses the request, it
+ * then calls `ready` with the struct s3, in which it has set these members:
+ *
+ * - `head` is the equivalent PUT.
+ * - `signer` is the account that signed the form. It stays zero for an unsigned form.
+ * - `document` is the part of the body that has been read, which forwarding must send first.
+ */
+void s3_read_form(struct s3 *s3, void (*ready)(void *s3));
+
+/* Returns the source of the file's bytes. */
+struct http_source *form_source(struct form *form);
+/* Returns the error that made that source fail and sets *why, or returns S3_OK. */
+enum s3_error form_error(const struct form *form, const char **why);
+/* Prepares the response that the form asks for after a successful upload, and returns its status.
+ */
+int s3_form_result(struct s3 *s3, const char *md5);
+void form_free(struct form *form); /* Accepts NULL. */
+
+#endif

@@ -1,0 +1,34 @@
+/* Streams the file of an upload form from the request's body, and enforces its size range. */
+#ifndef LARDER_MASTER_S3_FORM_FILE_H
+#define LARDER_MASTER_S3_FORM_FILE_H
+
+#include "common/http/http_source.h"
+#include "common/http/multipart.h"
+#include "master/s3/errors.h"
+
+struct form_file {
+    struct http_source source;
+    struct multipart parser;
+    uint64_t min_size, max_size;
+    /* If the source has failed because of the form's content, this is the error for the client. */
+    enum s3_error error;
+    char why[256];
+    /* The remaining members are private. */
+    struct http_request *req;
+    const struct http_body_sink *sink; /* NULL once its `end` has been called. */
+    void *arg;
+    bool *freed; /* Set while the sink's `data` runs, to detect that it has freed the file. */
+    bool begun;
+    uint64_t size;
+};
+
+/* Prepares `source`. The request's body must be paused one byte before the file. */
+void form_file_open(struct form_file *file, struct http_request *req);
+/* Sets `error` and `why` to describe an error of the parser. */
+void form_file_explain(struct form_file *file, enum multipart_result result);
+/* Returns whether a file of at least `size` bytes is too large, and sets `error` and `why` if so.
+ */
+bool form_file_exceeds(struct form_file *file, uint64_t size) MUST_CHECK;
+void form_file_free(struct form_file *file);
+
+#endif
