@@ -3,7 +3,8 @@
  * share, and then starts the operation.
  *
  * 1. endpoint_open() recognizes health probes (probe.h), checks the signature, parses the bucket
- *    and key, chooses the operation, and checks the account's permissions.
+ *    and key, chooses the operation, and checks the account's permissions. An upload form is
+ *    first translated into a PUT (form.h).
  * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
  *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
  * 3. index_current() waits if the index still has to be checked against the volume servers, and
@@ -28,6 +29,7 @@
 #include "master/objects/stored.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/dispatch.h"
+#include "master/s3/form.h"
 #include "master/s3/host.h"
 #include "master/s3/operations.h"
 #include "master/s3/probe.h"
@@ -131,7 +133,7 @@ static bool authenticate(struct s3 *s3)
                                               .basic = s3->hops || http_request_is_private(s3->req),
                                               .why = why};
     enum status st =
-        signature_check(s3->worker->master->credentials, s3->sent, &context, &s3->signer);
+        signature_check(s3->worker->master->credentials, s3->head, &context, &s3->signer);
     return s3_check(s3, st, why[0] ? why : NULL);
 }
 
@@ -175,20 +177,9 @@ static bool choose_operation(struct s3 *s3)
     return s3_dispatch(s3);
 }
 
-static void endpoint_open(struct s3 *s3)
+static void route(struct s3 *s3)
 {
     char version[8];
-    /* If `hops` is not 0, s3_unwrap() has already set `host_bucket` to the bucket that the first
-     * master found in the host name. */
-    if (!s3->hops)
-        s3_bucket_of_host(s3->worker->master->config->s3_domain, s3->head, s3->host_bucket);
-    s3->probe = s3_probe_of(s3);
-    if (s3->probe && !s3->probe->may_be_object) {
-        s3_probe_respond(s3);
-        return;
-    }
-    if (!authenticate(s3) || !merge_query_headers(s3))
-        return;
     if (!choose_operation(s3))
         return;
     long version_len =
@@ -201,6 +192,31 @@ static void endpoint_open(struct s3 *s3)
         warn_of_encryption(s3);
         serve_or_forward(s3);
     }
+}
+
+/* Continues with the PUT that a form stands for. An unsigned form is an anonymous request. */
+static void form_read(void *arg)
+{
+    struct s3 *s3 = arg;
+    if (s3->signer.account || authenticate(s3))
+        route(s3);
+}
+
+static void endpoint_open(struct s3 *s3)
+{
+    /* If `hops` is not 0, s3_unwrap() has already set `host_bucket` to the bucket that the first
+     * master found in the host name. */
+    if (!s3->hops)
+        s3_bucket_of_host(s3->worker->master->config->s3_domain, s3->head, s3->host_bucket);
+    s3->probe = s3_probe_of(s3);
+    if (s3->probe && !s3->probe->may_be_object) {
+        s3_probe_respond(s3);
+        return;
+    }
+    if (s3_may_be_form(s3) && !read_target(s3) && s3->bucket_len && s3->key.len == s3->bucket_len)
+        s3_read_form(s3, form_read);
+    else if (authenticate(s3) && merge_query_headers(s3))
+        route(s3);
 }
 
 void s3_handle(struct http_request *req, void *arg)

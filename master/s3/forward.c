@@ -216,6 +216,8 @@ static void begin(struct forward *forward, unsigned shard)
     struct master *master = s3->worker->master;
     char text[HEALTH_TEXT], why[SHARDS_WHY];
     forward->shard = shard;
+    forward->piece = s3->document;
+    s3->document = (struct buf)BUF_INIT;
     if (s3->hops >= SHARD_RPC_HOPS) {
         s3_fail(s3, ST_SHARD_UNAVAILABLE, NULL);
     } else if (shard && !shards_address(master->shards, shard, forward->address)) {
@@ -265,8 +267,6 @@ void s3_follow_key(struct s3 *s3, const struct key *key)
     if (!forward)
         return;
     forward->ended = was_read;
-    forward->piece = s3->document;
-    s3->document = (struct buf)BUF_INIT;
     shards_locate_eager(s3->worker, &key_copy, located, forward);
 }
 

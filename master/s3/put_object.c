@@ -27,6 +27,7 @@
 #include "master/objects/stored.h"
 #include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
+#include "master/s3/form.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -99,7 +100,7 @@ static void respond(const struct writing *writing, const char *md5)
         else if (checksum->algorithm)
             http_reply_header(s3->req, checksum_header(checksum->algorithm), checksum->base64);
     }
-    s3_respond_to_change(s3, 200);
+    s3_respond_to_change(s3, s3->form ? s3_form_result(s3, md5) : 200);
 }
 
 static void part_checked(void *arg, enum status st)

@@ -12,6 +12,7 @@
 #include "common/format/xml.h"
 #include "master/context.h"
 #include "master/http/input.h"
+#include "master/s3/form.h"
 
 #define END_OF_YEAR_9999 253402300799 /* Clients cannot parse a later time. */
 
@@ -60,6 +61,7 @@ void s3_free(struct s3 *s3)
     drop_state(s3);
     buf_free(&s3->document);
     payload_free(s3->payload);
+    form_free(s3->form);
     account_release(s3->signer.account);
     loop_timer_free(s3->timer);
     buf_free(&s3->xml);
