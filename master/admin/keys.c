@@ -89,8 +89,7 @@ static void add_garbage(struct buf *out, const struct garbage_list *garbage)
     for (size_t i = 0; i < garbage->count; i++) {
         const struct garbage_entry *copy = &garbage->list[i];
         buf_addf(out, "%s{\"generation\":%" PRIu64 ",\"naming\":\"%s\",\"volume\":\"%s\"}",
-                 i ? "," : "", copy->generation, copy->naming == NAMING_MKV ? "mkv" : "larder",
-                 copy->place);
+                 i ? "," : "", copy->generation, naming_text(copy->naming), copy->place);
     }
     buf_addc(out, ']');
 }
@@ -127,8 +126,7 @@ static void add_record(const struct master *master, struct buf *out, const struc
     buf_adds(out, "{\"key\":");
     add_encoded(out, key->bytes, key->len);
     buf_addf(out, ",\"state\":\"%s\",\"generation\":%" PRIu64 ",\"naming\":\"%s\",\"md5\":\"%s\"",
-             key_state_text(rec->state), rec->generation,
-             rec->naming == NAMING_MKV ? "mkv" : "larder", rec->md5);
+             key_state_text(rec->state), rec->generation, naming_text(rec->naming), rec->md5);
     add_strings(out, "volumes", rec->places, rec->place_count);
     add_wanted(master, out, key);
     add_available(master, out, rec);

@@ -24,6 +24,8 @@ static void setup(void)
     fake_server("b:1");
     (void)fake_answer("http://m:1/admin/volumes", 200,
                       "{\"volumes\":[{\"name\":\"a:1\"},{\"name\":\"b:1\"}]}");
+    (void)fake_answer("http://m:1/admin/keys?limit=1000&start=/admin/s3/h", 200,
+                      "{\"next\":\"\",\"records\":[]}");
 }
 
 static void teardown(void)

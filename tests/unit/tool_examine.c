@@ -69,7 +69,8 @@ static void compare_as(const struct info *record)
     const struct option_list without = {(char **)(void *)&unseen, unseen != NULL};
     struct inventory *inventory;
     ck_assert_int_eq(inventory_new(&inventory, &nothing, &without), ST_OK);
-    ck_assert_int_eq(examine_compare(inventory, record, &group, &findings), ST_OK);
+    const struct version_records records = {record ? &record->record : NULL, NULL};
+    ck_assert_int_eq(examine_compare(inventory, records, &group, &findings), ST_OK);
     inventory_free(inventory);
 }
 

@@ -55,7 +55,8 @@ static enum status parse_state(const struct json *json, struct record *record)
 static enum naming parse_naming(const struct json *json)
 {
     const char *text = json_text(json_member(json, "naming"));
-    return text && strcmp(text, "mkv") == 0 ? NAMING_MKV : NAMING_LARDER;
+    enum naming naming;
+    return text && naming_parse(text, &naming) ? naming : NAMING_LARDER;
 }
 
 /* Passes each replica location in `list` to `add`, such as record_add_place(), which copies the
@@ -216,6 +217,14 @@ struct keylist *keylist_new_restored(struct client *client, bool work)
     if (list)
         list->query = work ? "&own&restored&work" : "&own&restored";
     return list;
+}
+
+void keylist_seek(struct keylist *list, const char *start)
+{
+    json_free(list->page);
+    list->page = NULL;
+    buf_clear(&list->next);
+    key_encode(&list->next, start, strlen(start));
 }
 
 void keylist_free(struct keylist *list)

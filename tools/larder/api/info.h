@@ -71,6 +71,8 @@ struct keylist *keylist_new(struct client *client, const void *start, size_t len
  * the index was restored from a backup and is not trusted yet. If `work` is set, the listing
  * contains the keys for which the janitor has work, including keys that clients cannot see. */
 struct keylist *keylist_new_restored(struct client *client, bool work) MUST_CHECK;
+/* Continues the listing at the first key that is not less than `start`. */
+void keylist_seek(struct keylist *list, const char *start);
 void keylist_free(struct keylist *list);
 
 /* Frees the contents of `info`, which must be initialized, and reads the next record into it. Call

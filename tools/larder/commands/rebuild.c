@@ -23,7 +23,10 @@
 #include "common/format/owner.h"
 #include "common/format/placement.h"
 #include "common/format/record.h"
+#include "common/format/version.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/info.h"
+#include "tools/larder/recovery/history.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/members.h"
 #include "tools/larder/recovery/newindex.h"
@@ -56,7 +59,8 @@ struct rebuild {
     char *old; /* The path to which the old index was moved, or NULL if there was none. */
 
     /* The counts for the summary. rebuild_report() describes each of them. */
-    uint64_t live, unlinked, deleted, under_replicated, garbage, corrupt;
+    uint64_t live, unlinked, deleted, noncurrent, markers, internal;
+    uint64_t under_replicated, garbage, corrupt;
     uint64_t conflicts, fell_back, lost, quarantined;
     struct buf notes;  /* Lines about the keys that need attention. */
     size_t note_count; /* The number of lines in `notes`. */
@@ -201,16 +205,36 @@ static enum status rebuild_scan(struct rebuild *rebuild)
 
 /* --- Writing the index --- */
 
-/* Adds a resolved key to the summary. */
-static void count_key(struct rebuild *rebuild, const struct key *key,
-                      const struct resolution *resolution)
+/* Writes a record to the new index, and counts it. */
+static enum status store_record(void *arg, const struct history_entry *entry)
 {
-    const struct record *record = &resolution->record;
-    rebuild->live += record->state == KEY_LIVE;
-    rebuild->unlinked += record->state == KEY_UNLINKED;
-    rebuild->deleted += record->state == KEY_DELETED;
+    struct rebuild *rebuild = arg;
+    const struct key *key = entry->key;
+    const struct record *record = entry->record;
+    struct version_parts parts;
+    bool is_version =
+        version_key_split(key->bytes, key->len, &parts) && parts.id.kind != VERSION_SIDECAR;
+    if (!info_is_visible(record))
+        rebuild->deleted += record->state == KEY_DELETED;
+    else if (is_version && naming_is_marker(record->naming))
+        rebuild->markers++;
+    else if (is_version)
+        rebuild->noncurrent++;
+    else if (key_is_internal(key->bytes, key->len))
+        rebuild->internal++;
+    else if (record->state == KEY_LIVE)
+        rebuild->live++;
+    else
+        rebuild->unlinked++;
     rebuild->under_replicated += record->under_replicated;
     rebuild->garbage += record->garbage.count;
+    return newindex_add(rebuild->index, key, record);
+}
+
+/* Adds the problems of a resolved key to the summary. */
+static void count_problems(struct rebuild *rebuild, const struct key *key,
+                           const struct resolution *resolution)
+{
     rebuild->corrupt += resolution->corrupt;
     rebuild->conflicts += resolution->conflict;
     rebuild->fell_back += resolution->fell_back;
@@ -241,7 +265,8 @@ static enum status rebuild_write(struct rebuild *rebuild)
                                             rebuild->replicas, 0};
     struct resolver *resolver = resolver_new(&options);
     struct scan_reader *reader = scan_reader_new(rebuild->scan);
-    const struct shard_map *map = rebuild->topology.map;
+    struct history history = {
+        .resolver = resolver, .map = rebuild->topology.map, .store = store_record, .arg = rebuild};
     struct progress *progress =
         progress_new("writing the index", "files", rebuild->found.files + 1);
     struct scan_group group = {0};
@@ -250,24 +275,22 @@ static enum status rebuild_write(struct rebuild *rebuild)
     while (!st && !(st = interrupt_seen() ? ST_CLOSED : scan_next(reader, &group))) {
         struct resolution resolution;
         files += group.files.count;
-        if (map && !shard_map_holds(map, group.key.bytes, group.key.len))
+        if (!history_is_held(history.map, &group.key))
             continue;
-        st = resolve(resolver, &group, NULL, &resolution);
+        st = history_add(&history, &group, NULL, &resolution);
         if (!st)
-            st = newindex_add(rebuild->index, &group.key, &resolution.record);
-        if (!st)
-            count_key(rebuild, &group.key, &resolution);
-        record_free(&resolution.record);
+            count_problems(rebuild, &group.key, &resolution);
         if (files >= PROGRESS_FILES) {
             progress_add(progress, files);
             files = 0;
         }
     }
+    st = history_finish(&history, st == ST_NOT_FOUND ? ST_OK : st);
     scan_group_free(&group);
     progress_free(progress);
     scan_reader_free(reader);
     resolver_free(resolver);
-    return st == ST_NOT_FOUND ? ST_OK : st;
+    return st;
 }
 
 /* Writes the store's ID, its epochs, the shard map and the volumes to the new index. A volume in
@@ -322,6 +345,10 @@ static void rebuild_report(const struct rebuild *rebuild)
             shards);
     progress_row(16, "live keys", rebuild->live, "");
     progress_row(16, "unlinked keys", rebuild->unlinked, "");
+    progress_row(16, "noncurrent", rebuild->noncurrent, "earlier versions of objects");
+    progress_row(16, "delete markers", rebuild->markers, "versions that record a deletion");
+    progress_row(16, "internal keys", rebuild->internal,
+                 "buckets, their settings, uploads, and changes to tags and locks");
     progress_row(16, "deleted keys", rebuild->deleted,
                  "keys that may still have replicas to remove");
     progress_row(16, "files", rebuild->found.files, "");

@@ -27,6 +27,7 @@
 #include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
+#include "common/format/version.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/wait.h"
@@ -66,7 +67,7 @@ struct verify {
     struct reconciler *reconciler; /* The reconciliation in progress, or NULL if none is needed. */
     struct throttle *throttle;
     struct progress *progress;
-    uint64_t keys; /* The number of live and unlinked keys. Only the main thread updates it. */
+    uint64_t keys; /* The number of live and unlinked keys, counting each version. */
 
     struct workers *workers;  /* The threads that read replicas in the first check, with --deep. */
     struct findings findings; /* The main thread's findings for the current key. */
@@ -89,12 +90,26 @@ struct checker {
 
 /* --- Output --- */
 
+/* Appends the key of the object to which a home key (history.h) belongs, and writes the ID of the
+ * version, or "". A sidecar is shown under its own key, because it has no ID. */
+static void add_key(struct buf *out, const struct key *home, char version[VERSION_ID_TEXT])
+{
+    struct version_parts parts;
+    if (version_key_split(home->bytes, home->len, &parts) && parts.id.kind == VERSION_SIDECAR)
+        parts = (struct version_parts){.key = home->bytes, .len = home->len};
+    key_encode(out, parts.key, parts.len);
+    (void)version_id_text(parts.id, version);
+}
+
 /* Appends a finding as a JSON object. The key is percent-encoded, because it may contain any
  * bytes. */
 static void add_json(struct buf *out, const struct key *key, const struct finding *finding)
 {
+    char version[VERSION_ID_TEXT];
     buf_adds(out, "{\"key\":\"");
-    key_encode(out, key->bytes, key->len);
+    add_key(out, key, version);
+    if (version[0])
+        buf_addf(out, "\",\"version\":\"%s", version);
     buf_addf(out, "\",\"problem\":\"%s\",\"volume\":", problem_name(finding->problem));
     json_add_string(out, finding->place, strlen(finding->place));
     buf_addf(out, ",\"generation\":%" PRIu64 ",\"detail\":", finding->generation);
@@ -106,11 +121,14 @@ static void add_json(struct buf *out, const struct key *key, const struct findin
  * and search. */
 static void add_line(struct buf *out, const struct key *key, const struct finding *finding)
 {
+    char version[VERSION_ID_TEXT];
     buf_addf(out, "%-9s ", problem_name(finding->problem));
-    key_encode(out, key->bytes, key->len);
+    add_key(out, key, version);
     if (finding->place[0])
         buf_addf(out, " on %s", finding->place);
-    if (finding->generation)
+    if (version[0])
+        buf_addf(out, ", version %s", version);
+    else if (finding->generation)
         buf_addf(out, ", generation %" PRIu64, finding->generation);
     buf_addf(out, ": %s\n", finding->detail);
 }
@@ -333,11 +351,11 @@ static void check_again(void *state, void *item)
 
 /* Compares a key's record with its scanned files. With --deep, a key without differences is handed
  * to a worker, which reads its replicas. */
-static enum status compare_key(void *arg, const struct info *info, struct scan_group *group)
+static enum status compare_key(void *arg, struct version_records records, struct scan_group *group)
 {
     struct verify *verify = arg;
-    bool visible = info && info_is_visible(&info->record);
-    enum status st = examine_compare(verify->inventory, info, group, &verify->findings);
+    bool visible = history_find(&group->key, records);
+    enum status st = examine_compare(verify->inventory, records, group, &verify->findings);
     if (!st && (verify->findings.count || verify->findings.differs_from_record))
         st = add_suspect(verify, &group->key);
     else if (!st && verify->deep && visible)
@@ -357,7 +375,7 @@ static enum status verify_compare(struct verify *verify)
         progress_new(verify->deep ? "reading" : "comparing", "files", verify->found.files + 1);
     enum status st = ST_NO_MEMORY;
     if (verify->progress && (verify->workers || !verify->deep))
-        st = merge_run(keylist_new(verify->client, "/", 1), verify->scan, compare_key, verify);
+        st = merge_run(verify->client, false, verify->scan, compare_key, verify);
     workers_finish(verify->workers);
     if (!st)
         st = record_failure(verify, ST_OK);
@@ -511,7 +529,8 @@ static const char summary[] =
     "  few        the object is under-replicated\n"
     "  tombstone  a volume records an existing object as deleted\n\n"
     "With --json, prints one JSON document with the following members:\n"
-    "  findings   a list with the key, problem, volume, generation and detail of each problem\n"
+    "  findings   a list with the key, problem, volume, generation and detail of each problem,\n"
+    "             and the version if the object has a version ID\n"
     "  problems   the count for each PROBLEM\n"
     "  ok         true if the check is complete and found no problems\n"
     "It also has the counts keys, files, bytes, strays, unchecked and repaired, and the\n"

@@ -70,7 +70,7 @@ static struct scan_file *find_replica(const struct scan_group *group, const stru
 /* The inputs and results of one comparison. */
 struct comparison {
     const struct inventory *inventory;
-    const struct record *record; /* The key's record, or NULL if the index has none. */
+    const struct record *record; /* The one that has the version's replicas, or NULL. */
     const struct scan_group *group;
     struct findings *findings;
     enum status st; /* ST_NO_MEMORY if an allocation failed. It is checked once, at the end. */
@@ -112,7 +112,8 @@ static bool check_replica(struct comparison *comparison, const struct scan_file 
     if (file->has_expected && file->expected != file->size)
         add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
                     "%" PRIu64 " bytes, but should have %" PRIu64, file->size, file->expected);
-    else if (file->size == 0 && !file->has_expected && strcmp(md5, MD5_OF_EMPTY) != 0)
+    else if (file->size == 0 && !file->has_expected && !naming_is_marker(file->naming) &&
+             strcmp(md5, MD5_OF_EMPTY) != 0)
         add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
                     "empty, but the object is not");
     else if (md5[0] && file->md5[0] && strcmp(md5, file->md5) != 0)
@@ -220,10 +221,9 @@ static void check_tombstones(struct comparison *comparison)
 
 /* Returns whether the record lists the file as a replica or as garbage. Returns false if there is
  * no record. */
-static bool is_accounted_for(const struct comparison *comparison, const struct scan_file *file)
+static bool is_accounted_for(const struct key *key, const struct record *record,
+                             const struct scan_file *file)
 {
-    const struct record *record = comparison->record;
-    const struct key *key = &comparison->group->key;
     if (info_is_visible(record) && is_version(key, file, record->generation, record->naming) &&
         record_has_place(record, file->place))
         return true;
@@ -236,18 +236,21 @@ static bool is_accounted_for(const struct comparison *comparison, const struct s
     return false;
 }
 
-enum status examine_compare(const struct inventory *inventory, const struct info *info,
+enum status examine_compare(const struct inventory *inventory, struct version_records records,
                             const struct scan_group *group, struct findings *findings)
 {
-    struct comparison comparison = {inventory, info ? &info->record : NULL, group, findings, ST_OK};
+    struct comparison comparison = {inventory, history_find(&group->key, records), group, findings,
+                                    ST_OK};
     *findings = (struct findings){.list = findings->list, .capacity = findings->capacity};
-    if (info_is_visible(comparison.record)) {
+    if (comparison.record) {
+        findings->at_alternate = comparison.record != records.home;
         check_replicas(&comparison);
         check_tombstones(&comparison);
     }
     for (size_t i = 0; i < group->files.count; i++) {
         const struct scan_file *file = &group->files.items[i];
-        if (!is_accounted_for(&comparison, file))
+        if (!is_accounted_for(&group->key, records.home, file) &&
+            !is_accounted_for(&group->key, records.alternate, file))
             add_finding(&comparison, PROBLEM_EXTRA, file->place, file->generation,
                         "%" PRIu64 " bytes that the index does not refer to", file->size);
     }
@@ -426,38 +429,78 @@ static enum status refresh_tombstones(struct examiner *examiner, const struct re
     return st;
 }
 
-/* Initializes `info` and fetches the key's record. A key that the master does not have gets an
- * absent record. */
-static enum status fetch_record(struct examiner *examiner, const struct key *key, struct info *info)
+/* The records of a version's home key and alternate key, as the master reported them. */
+struct fetched {
+    struct info home, alternate;
+};
+
+static struct version_records records_of(const struct fetched *fetched)
 {
-    info_init(info);
-    enum status st = info_fetch(examiner->client, key, info);
+    return (struct version_records){&fetched->home.record, &fetched->alternate.record};
+}
+
+/* Fetches the records into a zeroed struct. A key that the master does not have gets an absent
+ * record. The alternate key is read only if the version is not under its home key. */
+static enum status fetch_records(struct examiner *examiner, const struct key *key,
+                                 struct fetched *fetched)
+{
+    struct key alternate;
+    enum status st = info_fetch(examiner->client, key, &fetched->home);
+    if ((!st || st == ST_NOT_FOUND) && !history_find(key, records_of(fetched)) &&
+        history_alternate_key(&alternate, key))
+        st = info_fetch(examiner->client, &alternate, &fetched->alternate);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
-/* Makes one attempt to examine a key. Returns ST_BUSY if the record changed during the attempt. */
+/* Returns whether an alternate record says anything about the files of the current group. */
+static bool is_relevant(const struct examiner *examiner, const struct record *alternate)
+{
+    const struct scan_group *group = &examiner->scanned;
+    for (size_t i = 0; i < group->files.count; i++)
+        if (is_accounted_for(&group->key, alternate, &group->files.items[i]))
+            return true;
+    return history_find(&group->key, (struct version_records){NULL, alternate});
+}
+
+/* Returns whether the version changed between two reads. A change to another version of the same
+ * object does not count. */
+static bool has_changed(const struct examiner *examiner, const struct fetched *before,
+                        const struct fetched *after)
+{
+    return !info_same(&before->home, &after->home) ||
+           (!info_same(&before->alternate, &after->alternate) &&
+            (is_relevant(examiner, &before->alternate.record) ||
+             is_relevant(examiner, &after->alternate.record)));
+}
+
+/* Makes one attempt to examine a key. Returns ST_BUSY if a record changed during the attempt. */
 static enum status examine_once(struct examiner *examiner, const struct key *key,
                                 struct findings *findings)
 {
-    struct info before, after;
-    info_init(&after);
+    static const struct record absent;
+    struct fetched before = {0}, after = {0};
     scan_group_clear(&examiner->fresh);
     examiner->fresh.key = *key;
-    enum status st = fetch_record(examiner, key, &before);
+    enum status st = fetch_records(examiner, key, &before);
+    const struct record *record = history_find(key, records_of(&before));
+    record = record ? record : &absent;
     if (!st)
-        st = refresh_files(examiner, &before.record, examiner->options.deep);
-    if (!st && !examiner->options.deep && needs_reading(&examiner->fresh, &before.record))
-        st = refresh_files(examiner, &before.record, true);
+        st = refresh_files(examiner, record, examiner->options.deep);
+    if (!st && !examiner->options.deep && needs_reading(&examiner->fresh, record))
+        st = refresh_files(examiner, record, true);
     if (!st)
-        st = refresh_tombstones(examiner, &before.record);
+        st = refresh_tombstones(examiner, record);
     if (!st)
-        st = fetch_record(examiner, key, &after);
-    if (!st && !info_same(&before, &after))
+        st = fetch_records(examiner, key, &after);
+    if (!st && has_changed(examiner, &before, &after))
         st = ST_BUSY;
     if (!st)
-        st = examine_compare(examiner->options.inventory, &after, &examiner->fresh, findings);
-    info_free(&before);
-    info_free(&after);
+        st = examine_compare(examiner->options.inventory, records_of(&after), &examiner->fresh,
+                             findings);
+    info_free(&before.home);
+    info_free(&before.alternate);
+    info_free(&after.home);
+    info_free(&after.alternate);
     return st;
 }
 
@@ -476,10 +519,19 @@ enum status examiner_run(struct examiner *examiner, const struct key *key,
     return st;
 }
 
+/* Returns the key of the record that `findings` describes. `alternate` provides the memory. */
+static const struct key *record_key(const struct key *home, const struct findings *findings,
+                                    struct key *alternate)
+{
+    return findings->at_alternate && history_alternate_key(alternate, home) ? alternate : home;
+}
+
 bool examiner_report(struct examiner *examiner, const struct key *key,
                      const struct findings *findings, bool print_error)
 {
+    struct key alternate;
     struct buf path = BUF_INIT;
+    key = record_key(key, findings, &alternate);
     buf_addf(&path,
              "/admin/findings?generation=%" PRIu64 "&missing=%" PRIu64 "&corrupt=%" PRIu64
              "&fingerprint=%s&key=",
@@ -498,7 +550,9 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
 bool examiner_repair(struct examiner *examiner, const struct key *key,
                      const struct findings *findings)
 {
+    struct key alternate;
     bool repairable = false;
+    key = record_key(key, findings, &alternate);
     for (size_t i = 0; i < findings->count; i++)
         repairable |= findings->list[i].problem != PROBLEM_EXTRA &&
                       findings->list[i].problem != PROBLEM_TOMBSTONE;

@@ -1,6 +1,6 @@
 /*
- * Compares one key's record with its files on the volumes, for `larder verify`. There are two ways
- * to do that:
+ * Compares one version's record with its files on the volumes, for `larder verify`. Keys are home
+ * keys (history.h). There are two ways to compare:
  *
  * - examine_compare() uses the files that an earlier scan of the volumes found (scan.h).
  * - examiner_run() fetches the current record and checks the files again, so it is safe to use
@@ -17,9 +17,9 @@
 #include "common/base/status.h"
 #include "common/format/placement.h"
 #include "common/format/record.h"
+#include "tools/larder/recovery/history.h"
 
 struct examiner;
-struct info;
 struct inventory;
 struct key;
 struct scan;
@@ -57,13 +57,14 @@ struct findings {
     char fingerprint[MD5_HEX + 1]; /* The result of record_fingerprint() for the examined record. */
     struct bad_replicas bad;
     bool differs_from_record;
+    bool at_alternate; /* Whether the examined record is under the alternate key. */
 };
 
-/* Replaces `findings` with the differences between a record and the files in `group`. `info` is
- * NULL if the index does not have the key. Replicas at locations that the user excluded with
+/* Replaces `findings` with the differences between the records and the files in `group`.
+ * Replicas at locations that the user excluded with
  * --without are not checked. Does no I/O. Returns ST_NO_MEMORY if memory ran out, in which case the
  * findings may be incomplete. */
-enum status examine_compare(const struct inventory *inventory, const struct info *info,
+enum status examine_compare(const struct inventory *inventory, struct version_records records,
                             const struct scan_group *group, struct findings *findings) MUST_CHECK;
 
 struct examine_options {

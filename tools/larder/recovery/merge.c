@@ -1,50 +1,170 @@
 /*
- * Merges a list of the index's keys with a scan of the volumes. Both are sorted by key, so only one
- * page of records and the files of one key are in memory at a time.
+ * Merges the records of an index with a scan of the volumes. Both are sorted by key, so only one
+ * page of records and the files of one version are in memory at a time.
+ *
+ * The index sorts all history keys into one range, whereas the scan has them after their objects.
+ * Their records are therefore first copied into the scan, which sorts them.
  *
  * The scan is made before the keys are listed, and clients may write in between. A key that appears
  * on only one side is therefore not proof of a problem.
  */
 #include "tools/larder/recovery/merge.h"
 
+#include "common/format/version.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/scan.h"
+#include "tools/larder/terminal/interrupt.h"
 
-/* Handles the result of reading one side. ST_NOT_FOUND sets `*ended` and is not an error. */
-static enum status check_end(enum status st, bool *ended)
+struct merger {
+    struct keylist *list;
+    struct scan_reader *reader;
+    merge_visit *visit;
+    void *arg;
+    struct info info;        /* The next record of the list. */
+    struct scan_group group; /* The next group of the scan. */
+    struct key object;       /* The key of the object to which `group` belongs. */
+    bool list_ended, scan_ended;
+};
+
+static int compare_keys(const struct key *a, const struct key *b)
 {
-    *ended = st == ST_NOT_FOUND;
-    return *ended ? ST_OK : st;
+    return key_order(a->bytes, a->len, b->bytes, b->len);
 }
 
-enum status merge_run(struct keylist *list, const struct scan *scan, merge_visit *visit, void *arg)
+static bool is_history(const struct key *key)
 {
-    struct scan_reader *reader = scan_reader_new(scan);
-    struct scan_group group = {0}, empty = {0};
+    struct version_parts parts;
+    return version_key_split(key->bytes, key->len, &parts);
+}
+
+/* Copies records into the scan, and frees `list`. If `work` is set, it copies the records without
+ * a version, which other listings omit. Otherwise it copies those of history keys. */
+static enum status copy_records(struct keylist *list, struct scan *scan, bool work)
+{
     struct info info;
-    bool list_ended = false, scan_ended = false;
-    /* Negative if only the list has the current key, positive if only the scan has it, and 0 if
-     * both have it. Each side that has the key advances in the next iteration. */
-    int order = 0;
     info_init(&info);
-    enum status st = list && reader ? ST_OK : ST_NO_MEMORY;
-    while (!st) {
-        if (order <= 0)
-            st = check_end(keylist_next(list, &info), &list_ended);
-        if (!st && order >= 0)
-            st = check_end(scan_next(reader, &group), &scan_ended);
-        if (st || (list_ended && scan_ended))
-            break;
-        if (list_ended || scan_ended)
-            order = list_ended ? 1 : -1;
-        else
-            order = key_order(info.key.bytes, info.key.len, group.key.bytes, group.key.len);
-        empty.key = info.key;
-        st = visit(arg, order <= 0 ? &info : NULL, order >= 0 ? &group : &empty);
-    }
+    enum status st = list ? ST_OK : ST_NO_MEMORY;
+    if (list && !work)
+        keylist_seek(list, KEY_HISTORY);
+    while (!st && !(st = interrupt_seen() ? ST_CLOSED : keylist_next(list, &info)) &&
+           (work || is_history(&info.key)))
+        if (!work || !info_is_visible(&info.record))
+            st = scan_add_record(scan, &info.key, &info.record);
     info_free(&info);
-    scan_group_free(&group);
-    scan_reader_free(reader);
     keylist_free(list);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+static enum status next_record(struct merger *merger)
+{
+    enum status st = keylist_next(merger->list, &merger->info);
+    if (!st && is_history(&merger->info.key)) {
+        keylist_seek(merger->list, KEY_HISTORY "0"); /* '0' is the character after '/'. */
+        st = keylist_next(merger->list, &merger->info);
+    }
+    merger->list_ended = st == ST_NOT_FOUND;
+    return merger->list_ended ? ST_OK : st;
+}
+
+static enum status next_group(struct merger *merger)
+{
+    enum status st = scan_next(merger->reader, &merger->group);
+    if (!st)
+        (void)version_key_object(&merger->object, &merger->group.key);
+    merger->scan_ended = st == ST_NOT_FOUND;
+    return merger->scan_ended ? ST_OK : st;
+}
+
+static const struct record *if_present(const struct record *record)
+{
+    return record->state == KEY_ABSENT ? NULL : record;
+}
+
+/* Visits a version of which the scan has nothing. */
+static enum status visit_unscanned(const struct merger *merger, const struct key *home,
+                                   struct version_records records)
+{
+    struct scan_group empty = {.key = *home};
+    return merger->visit(merger->arg, records, &empty);
+}
+
+/* Visits all versions of an object. `current` is the listed record of its key, or NULL. */
+static enum status visit_object(struct merger *merger, const struct key *object,
+                                const struct record *current)
+{
+    struct scan_group *group = &merger->group;
+    enum status st = ST_OK;
+    if (!merger->scan_ended && compare_keys(&group->key, object) == 0) {
+        const struct version_records records = {current ? current : if_present(&group->record),
+                                                if_present(&group->null_record)};
+        st = merger->visit(merger->arg, records, group);
+        if (!st)
+            st = next_group(merger);
+    } else if (current) {
+        st = visit_unscanned(merger, object, (struct version_records){current, NULL});
+    }
+    /* The current version must be visited even if all its files are gone. */
+    struct key home;
+    bool unvisited = info_is_visible(current) && !naming_is_null(current->naming);
+    if (!st && unvisited)
+        st = version_key(&home, object, version_id_of(current->generation, current->naming));
+    while (!st) {
+        bool more = !merger->scan_ended && compare_keys(&merger->object, object) == 0;
+        int order = !unvisited ? 1 : more ? compare_keys(&home, &group->key) : -1;
+        unvisited = unvisited && order > 0;
+        if (order < 0)
+            st = visit_unscanned(merger, &home, (struct version_records){NULL, current});
+        if (st || !more)
+            break;
+        struct key alternate;
+        const struct version_records records = {
+            if_present(&group->record),
+            history_alternate_key(&alternate, &group->key) ? current : NULL};
+        st = merger->visit(merger->arg, records, group);
+        if (!st)
+            st = next_group(merger);
+    }
+    return st;
+}
+
+static enum status visit_all(struct merger *merger)
+{
+    enum status st = next_record(merger);
+    if (!st)
+        st = next_group(merger);
+    while (!st && !(merger->list_ended && merger->scan_ended)) {
+        bool listed = !merger->list_ended &&
+                      (merger->scan_ended || compare_keys(&merger->info.key, &merger->object) <= 0);
+        const struct key object = listed ? merger->info.key : merger->object;
+        st = visit_object(merger, &object, listed ? &merger->info.record : NULL);
+        if (!st && listed)
+            st = next_record(merger);
+    }
+    return st;
+}
+
+static struct keylist *list_keys(struct client *client, bool restored)
+{
+    return restored ? keylist_new_restored(client, false) : keylist_new(client, "/", 1);
+}
+
+enum status merge_run(struct client *client, bool restored, struct scan *scan, merge_visit *visit,
+                      void *arg)
+{
+    struct merger merger = {.visit = visit, .arg = arg};
+    scan_forget_records(scan);
+    enum status st = copy_records(list_keys(client, restored), scan, false);
+    if (!st && restored)
+        st = copy_records(keylist_new_restored(client, true), scan, true);
+    if (st || (st = scan_flush(scan)))
+        return st;
+    info_init(&merger.info);
+    merger.list = list_keys(client, restored);
+    merger.reader = scan_reader_new(scan);
+    st = merger.list && merger.reader ? visit_all(&merger) : ST_NO_MEMORY;
+    info_free(&merger.info);
+    scan_group_free(&merger.group);
+    scan_reader_free(merger.reader);
+    keylist_free(merger.list);
     return st;
 }

@@ -1,24 +1,28 @@
-/* Pairs each record of the index with the files that a scan found for the same key. */
+/* Pairs the records of the index with the files that a scan found for the same version. */
 #ifndef LARDER_TOOLS_MERGE_H
 #define LARDER_TOOLS_MERGE_H
 
+#include <stdbool.h>
+
 #include "common/base/attr.h"
 #include "common/base/status.h"
+#include "tools/larder/recovery/history.h"
 
-struct info;
-struct keylist;
+struct client;
 struct scan;
 struct scan_group;
 
-/* Processes one key. `info` is NULL if the list does not have the key. If the scan does not have
- * it, `group` is empty except for the key. Both are valid only during the call, which may reorder
- * the group's files. */
-typedef enum status merge_visit(void *arg, const struct info *info, struct scan_group *group);
+/* Processes one version, whose home key (history.h) is that of `group`. If the scan does not have
+ * the version, `group` is empty except for the key. The arguments are valid only during the call,
+ * which may reorder the group's files. */
+typedef enum status merge_visit(void *arg, struct version_records records,
+                                struct scan_group *group);
 
-/* Calls `visit`, in key order, for every key that is in `list` or in `scan`, and then frees `list`.
- * Stops at the first error and returns it. If the list or the scan cannot be read, an error has
- * been printed. Returns ST_NO_MEMORY if `list` is NULL. */
-enum status merge_run(struct keylist *list, const struct scan *scan, merge_visit *visit,
+/* Calls `visit`, in the order of the scan, for every version that is in the index or in `scan`. If
+ * `restored` is set, it reads only the master's own index, and includes the records that have only
+ * work for the janitor. Stops at the first error and returns it. If the index or the scan cannot be
+ * read, an error has been printed. */
+enum status merge_run(struct client *client, bool restored, struct scan *scan, merge_visit *visit,
                       void *arg) MUST_CHECK;
 
 #endif

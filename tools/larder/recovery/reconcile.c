@@ -1,7 +1,7 @@
 /*
  * Reconciles restored indexes with the volumes, for `larder verify --repair`.
  *
- * For each index, visit_all_keys() and visit_work() pass every key to resolve(). The records that
+ * For each index, the merge passes every version to history_add(). The records that
  * have changed are sent to the master in batches. A reconciliation can be interrupted and repeated,
  * because each record is sent in full and the master refuses writes until the end.
  *
@@ -26,6 +26,7 @@
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/recovery/history.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/merge.h"
 #include "tools/larder/recovery/resolve.h"
@@ -61,13 +62,9 @@ struct reconciler {
     char header[64]; /* The Larder-Repair header that identifies the lease. */
     struct thread thread;
     /* The remaining members are used by reconcile_run(). */
-    struct client *client;       /* The current target's client. */
-    const struct shard_map *map; /* The current target's shard map, or NULL without shards. */
-    struct resolver *resolver;
+    struct client *client; /* The current target's client. */
+    struct history history;
     struct progress *progress;
-    struct keylist *work;  /* The keys with pending work, which are read alongside the merge. */
-    struct info next_work; /* The current record of `work`. */
-    enum status work_st;   /* The result of the last read from `work`. */
 
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
     uint64_t counts[RESOLVE_CHANGES];
@@ -323,10 +320,11 @@ static void add_text(struct buf *out, const char *name, bool present, struct buf
 }
 
 /* Adds a record to the batch, and sends the batch if it is full. */
-static enum status add_record(struct reconciler *reconciler, const struct key *key,
-                              const struct resolution *resolution)
+static enum status add_record(void *arg, const struct history_entry *entry)
 {
-    const struct record *record = &resolution->record;
+    struct reconciler *reconciler = arg;
+    const struct key *key = entry->key;
+    const struct record *record = entry->record;
     struct buf *out = &reconciler->batch;
     struct buf value = BUF_INIT, work = BUF_INIT;
     buf_adds(out, out->len ? ",{\"key\":\"" : "{\"key\":\"");
@@ -336,8 +334,8 @@ static enum status add_record(struct reconciler *reconciler, const struct key *k
     add_text(out, "value", present, &value);
     present = record_encode_work(record, &work);
     add_text(out, "work", present, &work);
-    buf_adds(out, resolution->reread ? ",\"reread\":true}" : "}");
-    return out->len < BATCH_BYTES && buf_ok(out) ? ST_OK : send_batch(reconciler);
+    buf_adds(out, entry->reread ? ",\"reread\":true}" : "}");
+    return (out->len < BATCH_BYTES || entry->more) && buf_ok(out) ? ST_OK : send_batch(reconciler);
 }
 
 /* --- One key --- */
@@ -355,90 +353,25 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     buf_free(&key);
 }
 
-/* Resolves one key, whose current record is `known`, and adds the new record to the batch. Nothing
- * is sent if the result is uncertain. An unchanged record, which is the usual case, is sent only if
- * the master must read the key's stored headers again. */
-static enum status visit(struct reconciler *reconciler, const struct record *known,
-                         struct scan_group *group)
+/* Resolves one version, and adds the records that have changed to the batch. */
+static enum status visit(void *arg, struct version_records records, struct scan_group *group)
 {
+    struct reconciler *reconciler = arg;
     struct resolution resolution;
     progress_add(reconciler->progress, group->files.count);
     /* Other shards' keys are skipped. The master drops them from this index at the end. */
-    if (reconciler->map && !shard_map_holds(reconciler->map, group->key.bytes, group->key.len))
+    if (!history_is_held(reconciler->history.map, &group->key))
         return interrupt_seen() ? ST_CLOSED : ST_OK;
-    enum status st = resolve(reconciler->resolver, group, known, &resolution);
-    if (!st && (resolution.change != RESOLVE_SAME || resolution.reread) &&
-        resolution.change != RESOLVE_KEPT)
-        st = add_record(reconciler, &group->key, &resolution);
+    enum status st = history_add(&reconciler->history, group, &records, &resolution);
+    /* An object's key is visited even if the object never had a null version. */
+    bool exists = resolution.change != RESOLVE_SAME || history_find(&group->key, records);
     if (!st && resolution.quarantined)
         count_quarantined(reconciler, group);
-    else if (!st)
+    else if (!st && exists)
         reconciler->counts[resolution.change]++;
     reconciler->corrupt += resolution.corrupt;
     reconciler->conflicts += resolution.conflict;
-    record_free(&resolution.record);
     return interrupt_seen() && !st ? ST_CLOSED : st;
-}
-
-/* Visits one key of the merge. The list of keys omits deleted keys and unfinished writes, so the
- * record of an unlisted key is looked up in the list of keys with pending work. */
-static enum status visit_merged(void *arg, const struct info *info, struct scan_group *group)
-{
-    struct reconciler *reconciler = arg;
-    if (info)
-        return visit(reconciler, &info->record, group);
-    struct info *next = &reconciler->next_work;
-    struct record absent;
-    int order = 1;
-    record_init(&absent);
-    while (!reconciler->work_st && (order = strcmp(next->key.bytes, group->key.bytes)) < 0)
-        reconciler->work_st = keylist_next(reconciler->work, next);
-    if (reconciler->work_st && reconciler->work_st != ST_NOT_FOUND)
-        return reconciler->work_st;
-    return visit(reconciler, order ? &absent : &next->record, group);
-}
-
-/* --- All keys --- */
-
-/* Visits every key that is live or unlinked in the index, or was found by the scan, and sends the
- * changes. */
-static enum status visit_all_keys(struct reconciler *reconciler, const struct scan *scan)
-{
-    reconciler->work = keylist_new_restored(reconciler->client, true);
-    if (!reconciler->work)
-        return ST_NO_MEMORY;
-    reconciler->work_st = ST_OK;
-    info_init(&reconciler->next_work);
-    enum status st =
-        merge_run(keylist_new_restored(reconciler->client, false), scan, visit_merged, reconciler);
-    info_free(&reconciler->next_work);
-    keylist_free(reconciler->work);
-    return st ? st : send_batch(reconciler);
-}
-
-/* Visits the keys that have only pending work: no object in the index, and no file or tombstone on
- * any volume. Call this after visit_all_keys() has sent its last batch, so that the master no
- * longer lists work that those batches have removed. */
-static enum status visit_work(struct reconciler *reconciler, const struct scan *scan)
-{
-    struct scan_group group = {0};
-    struct info info;
-    info_init(&info);
-    struct keylist *list = keylist_new_restored(reconciler->client, true);
-    struct scan_reader *reader = scan_reader_new(scan);
-    enum status st = list && reader ? ST_OK : ST_NO_MEMORY;
-    while (!st && !(st = keylist_next(list, &info))) {
-        if (info_is_visible(&info.record))
-            continue;
-        st = scan_lookup(reader, &info.key, &group);
-        if (!st && group.files.count + group.tombstones.count == 0)
-            st = visit(reconciler, &info.record, &group);
-    }
-    info_free(&info);
-    scan_group_free(&group);
-    scan_reader_free(reader);
-    keylist_free(list);
-    return st == ST_NOT_FOUND ? send_batch(reconciler) : st;
 }
 
 /* --- Running the reconciliation --- */
@@ -489,31 +422,33 @@ static enum status make_resolver(struct reconciler *reconciler)
         .replicas = (unsigned)json_int(json_member(status, "replicas"), 0),
         .index_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0)};
     json_free(status);
-    reconciler->resolver = st ? NULL : resolver_new(&options);
-    return st || reconciler->resolver ? st : ST_NO_MEMORY;
+    reconciler->history.resolver = st ? NULL : resolver_new(&options);
+    return st || reconciler->history.resolver ? st : ST_NO_MEMORY;
 }
 
 /* Reconciles one index, and lets its master accept writes again. */
 static enum status repair(struct reconciler *reconciler, const struct target *target,
-                          const struct scan *scan)
+                          struct scan *scan)
 {
     reconciler->client = target->client;
-    reconciler->map =
+    reconciler->history = (struct history){.store = add_record, .arg = reconciler};
+    reconciler->history.map =
         target->shard ? topology_report(reconciler->options.topology, target->shard)->map : NULL;
     enum status st = make_resolver(reconciler);
     if (!st)
-        st = visit_all_keys(reconciler, scan);
+        st = merge_run(reconciler->client, true, scan, visit, reconciler);
+    st = history_finish(&reconciler->history, st);
     if (!st)
-        st = visit_work(reconciler, scan);
+        st = send_batch(reconciler);
     if (!st)
         st = post(reconciler->client, "/admin/reconcile?end", NULL, "enable writes");
     if (!st && target->shard)
         say("Shard %u has recovered its keys.\n", target->shard);
-    resolver_free(reconciler->resolver);
+    resolver_free(reconciler->history.resolver);
     return st;
 }
 
-enum status reconcile_run(struct reconciler *reconciler, const struct scan *scan, uint64_t files,
+enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint64_t files,
                           bool *healthy)
 {
     bool writes = true;

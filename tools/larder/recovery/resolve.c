@@ -20,6 +20,7 @@
 
 #include "common/format/placement.h"
 #include "common/format/shares.h"
+#include "common/format/version.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/scan.h"
@@ -124,6 +125,8 @@ static int compare_files(const void *a, const void *b, void *arg)
  * content. */
 static bool is_intact(const struct scan_file *file)
 {
+    if (naming_is_marker(file->naming))
+        return file->size == 0;
     return file->has_expected ? file->expected == file->size : file->size > 0;
 }
 
@@ -321,9 +324,9 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     }
     record->state = is_unlinked ? KEY_UNLINKED : KEY_LIVE;
     record->generation = chosen->generation;
-    record->naming = resolution->none_intact    ? chosen->naming
-                     : mkv_names > larder_names ? NAMING_MKV
-                                                : NAMING_LARDER;
+    record->naming = chosen->naming;
+    if (!resolution->none_intact && mkv_names + larder_names)
+        record->naming = mkv_names > larder_names ? NAMING_MKV : NAMING_LARDER;
     /* A key that was deleted and written again can have the same generation and MD5 as before, but
      * different stored headers. So the headers must be read again, unless some replica is older
      * than the earlier index. */
@@ -331,6 +334,8 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     for (size_t i = 0; i < version->count; i++)
         resolution->reread &= is_newer(&version->files[i], resolver->options.index_ms);
     const char *md5 = chosen->md5[0] || !known ? chosen->md5 : known->md5;
+    if (naming_is_marker(record->naming))
+        md5 = MD5_OF_EMPTY; /* A WebDAV volume does not report it. */
     memcpy(record->md5, md5, strlen(md5) + 1);
     record->md5_pending =
         known && known->md5_pending ? known->md5_pending : md5_pending_since(version);
@@ -443,16 +448,21 @@ static bool is_excluded(const struct resolver *resolver, const char *place)
 static enum status add_excluded_garbage(const struct resolver *resolver, const struct key *key,
                                         struct record *record)
 {
+    struct version_parts parts;
+    bool is_history = version_key_split(key->bytes, key->len, &parts);
+    enum naming naming = parts.id.kind == VERSION_OBJECT   ? NAMING_VERSION
+                         : parts.id.kind == VERSION_MARKER ? NAMING_MARKER
+                                                           : NAMING_LARDER;
     enum status st = ST_OK;
     for (size_t i = 0; i < resolver->volume_count && record->has_tombstone && !st; i++) {
         const char *place = resolver->ranked[i].name;
         if (!is_excluded(resolver, place))
             continue;
-        st = record_add_garbage(record, record->tombstone, NAMING_LARDER, place);
+        st = record_add_garbage(record, record->tombstone, naming, place);
         /* The volume may also have a file with a minikeyvalue name, which only generation 0 can
          * have. If the tombstone's generation is 0, that file cannot be added as well, because the
          * garbage list allows only one entry per location and generation. */
-        if (!st && record->tombstone > 0 && !name_is_same_in_both(key))
+        if (!st && !is_history && record->tombstone > 0 && !name_is_same_in_both(key))
             st = record_add_garbage(record, 0, NAMING_MKV, place);
     }
     return st;
@@ -463,13 +473,15 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
  *
  * - A replica of the visible version stays a replica. Other replicas become garbage.
  * - Garbage stays garbage, unless it has the visible generation. Such a file was being written when
- *   the index was saved, and may be a replica by now.
+ *   the index was saved, and may be a replica by now. The same is true of a version's file that
+ *   is listed under its object's key.
  * - A location that had a tombstone file, or may have had one, is added to the record's `maybes`,
  *   so that the janitor later asks it to remove that file.
  */
-static enum status keep_excluded(const struct resolver *resolver, const struct record *known,
-                                 struct record *record)
+static enum status keep_excluded(const struct resolver *resolver, const struct key *key,
+                                 const struct record *known, struct record *record)
 {
+    bool is_internal = key_is_internal(key->bytes, key->len);
     enum status st = ST_OK;
     bool visible = info_is_visible(record);
     for (size_t i = 0; i < known->place_count && info_is_visible(known) && !st; i++) {
@@ -483,7 +495,7 @@ static enum status keep_excluded(const struct resolver *resolver, const struct r
     }
     for (size_t i = 0; i < known->garbage.count && !st; i++) {
         const struct garbage_entry *copy = &known->garbage.list[i];
-        if (is_excluded(resolver, copy->place) &&
+        if (is_excluded(resolver, copy->place) && (is_internal || naming_is_null(copy->naming)) &&
             !(visible && copy->generation == record->generation))
             st = record_add_garbage(record, copy->generation, copy->naming, copy->place);
     }
@@ -555,7 +567,7 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
     resolution->change = RESOLVE_KEPT;
     if (is_gone && (resolution->quarantined || in_doubt))
         return ST_OK;
-    enum status st = keep_excluded(resolver, known, record);
+    enum status st = keep_excluded(resolver, &group->key, known, record);
     /* A KEY_ABSENT record is not stored, so a record that still has work for the janitor must be
      * KEY_PENDING instead. */
     if (!st && record->state == KEY_ABSENT && has_work(record))

@@ -21,6 +21,9 @@
  * 6. The record keeps the tombstone and the locations that hold it. The master's janitor removes
  *    the tombstone later.
  *
+ * In a bucket with versioning, these rules apply to each version separately, under its home key
+ * (history.h). A delete marker is intact if it is empty.
+ *
  * If no version has an intact replica, the record keeps the newest version with its corrupt
  * replicas, so that nothing recoverable is removed.
  *

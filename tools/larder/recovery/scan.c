@@ -5,8 +5,8 @@
  * directories, which are hashes of the keys, but the commands need them in key order. LevelDB does
  * that sorting on disk.
  *
- * Keys cannot contain a NUL, so the KEY part of an entry ends at the first NUL. The rest has a
- * fixed length, and may contain more NULs.
+ * Keys cannot contain a NUL, so the KEY part of an entry ends at the first NUL. The rest may
+ * contain more NULs.
  */
 #include "tools/larder/recovery/scan.h"
 
@@ -18,16 +18,21 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/base/buf.h"
 #include "common/base/table.h"
 #include "common/format/ldb.h"
 #include "common/format/placement.h"
+#include "common/format/version.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
     BATCH_ENTRIES = 1000, /* The number of entries in one write, which is a few hundred KiB. */
     /* The size of LevelDB's memtable. A large one leaves fewer tables to merge. */
     BUFFER_BYTES = 32 * 1024 * 1024,
-    TAIL = 1 + 1 + 8 + 4 + 1 /* The number of bytes that follow KEY in an entry's key. */
+    TAIL = 1 + 8 + 4 + 1, /* The number of bytes that follow GROUP in an entry's key. */
+    ENTRY_MAX = KEY_CAPACITY + 1 + TAIL,
+    HISTORY = 0xff, /* The byte that precedes a history key's tail in GROUP. */
+    RECORD = 'r'
 };
 
 /* The prefix of suspect entries. It sorts before all keys, which start with '/'. */
@@ -38,6 +43,7 @@ struct scan {
     char *path;
     const struct place *places;
     size_t place_count;
+    uint64_t round;       /* Records of earlier rounds are ignored. */
     pthread_mutex_t lock; /* Protects the members below. */
     struct ldb_batch *batch;
     size_t entries; /* The number of entries in `batch`. */
@@ -55,10 +61,13 @@ struct scan_reader {
 void scan_group_clear(struct scan_group *group)
 {
     group->files.count = group->tombstones.count = group->quarantined.count = 0;
+    record_free(&group->record);
+    record_free(&group->null_record);
 }
 
 void scan_group_free(struct scan_group *group)
 {
+    scan_group_clear(group);
     free(group->files.items);
     free(group->tombstones.items);
     free(group->quarantined.items);
@@ -198,22 +207,68 @@ enum status scan_flush(struct scan *scan)
     return st;
 }
 
+/* Writes the GROUP of a key, and returns its length. The key of a null version belongs to the group
+ * of its object. */
+static size_t write_group(unsigned char entry[ENTRY_MAX], const struct key *key)
+{
+    struct version_parts parts;
+    bool is_history = version_key_split(key->bytes, key->len, &parts);
+    memcpy(entry, parts.key, parts.len);
+    entry[parts.len] = 0;
+    if (!is_history || parts.id.kind == VERSION_NULL)
+        return parts.len + 1;
+    entry[parts.len + 1] = HISTORY;
+    memcpy(entry + parts.len + 2, key->bytes + key->len - VERSION_TAIL, VERSION_TAIL);
+    return parts.len + 2 + VERSION_TAIL;
+}
+
+/* Writes an entry's key, and returns its length. Numbers are big-endian so that they sort
+ * correctly. */
+static size_t write_entry(unsigned char entry[ENTRY_MAX], const struct key *key, int kind,
+                          uint64_t generation, uint32_t place, int naming)
+{
+    size_t len = write_group(entry, key);
+    generation = htobe64(generation);
+    place = htobe32(place);
+    entry[len] = (unsigned char)kind;
+    memcpy(entry + len + 1, &generation, sizeof generation);
+    memcpy(entry + len + 9, &place, sizeof place);
+    entry[len + 13] = (unsigned char)naming;
+    return len + TAIL;
+}
+
 /* Key, generation, location and naming scheme determine a file's path, so different files always
- * get different entries. Numbers are big-endian so that they sort correctly. */
+ * get different entries. */
 enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key, uint32_t place,
                      const struct scan_file *file)
 {
-    unsigned char entry[KEY_CAPACITY + TAIL];
-    unsigned char *tail = entry + key->len;
-    uint64_t generation = htobe64(file->generation);
-    uint32_t number = htobe32(place);
-    memcpy(entry, key->bytes, key->len);
-    tail[0] = 0;
-    tail[1] = (unsigned char)kind;
-    memcpy(tail + 2, &generation, sizeof generation);
-    memcpy(tail + 10, &number, sizeof number);
-    tail[14] = (unsigned char)file->naming;
-    return put(scan, entry, key->len + TAIL, file, sizeof *file);
+    unsigned char entry[ENTRY_MAX];
+    struct key home;
+    if (!naming_is_null(file->naming) &&
+        !version_key(&home, key, version_id_of(file->generation, file->naming)))
+        key = &home;
+    size_t len = write_entry(entry, key, (int)kind, file->generation, place, (int)file->naming);
+    return put(scan, entry, len, file, sizeof *file);
+}
+
+enum status scan_add_record(struct scan *scan, const struct key *key, const struct record *record)
+{
+    unsigned char entry[ENTRY_MAX];
+    struct version_parts parts;
+    struct buf value = BUF_INIT;
+    (void)version_key_split(key->bytes, key->len, &parts);
+    size_t len = write_entry(entry, key, RECORD, scan->round, 0, parts.id.kind == VERSION_NULL);
+    (void)!record_encode(record, key, &value);
+    buf_addc(&value, 0);
+    (void)!record_encode_work(record, &value);
+    enum status st = buf_ok(&value) ? put(scan, entry, len, value.data, value.len) : ST_NO_MEMORY;
+    buf_free(&value);
+    return st;
+}
+
+void scan_forget_records(struct scan *scan)
+{
+    scan->round++;
 }
 
 enum status scan_add_suspect(struct scan *scan, const struct key *key)
@@ -267,8 +322,26 @@ static enum status current_entry(const struct scan_reader *reader, const char **
     return st ? st : ST_NOT_FOUND;
 }
 
+/* Decodes the record at the iterator into `group`, unless it has been forgotten. */
+static enum status read_record(const struct scan_reader *reader, const char *tail,
+                               struct scan_group *group)
+{
+    size_t len;
+    uint64_t round;
+    const char *value = ldb_iter_value(reader->iter, &len);
+    size_t value_len = strnlen(value, len);
+    memcpy(&round, tail + 1, sizeof round);
+    if (value_len == len)
+        return ST_CORRUPT;
+    if (be64toh(round) != reader->scan->round)
+        return ST_OK;
+    size_t work_len = len - value_len - 1;
+    return record_decode(tail[13] ? &group->null_record : &group->record, value_len ? value : NULL,
+                         value_len, work_len ? value + value_len + 1 : NULL, work_len);
+}
+
 /* Adds the entry at the iterator to `group`. `tail` is the part of the entry's key that follows
- * KEY. Returns ST_CORRUPT if the entry is malformed. */
+ * GROUP. Returns ST_CORRUPT if the entry is malformed. */
 static enum status read_entry(const struct scan_reader *reader, const char *tail, size_t tail_len,
                               struct scan_group *group)
 {
@@ -276,17 +349,19 @@ static enum status read_entry(const struct scan_reader *reader, const char *tail
     uint32_t place;
     struct scan_file file;
     const char *value = ldb_iter_value(reader->iter, &len);
+    if (tail_len == TAIL && tail[0] == RECORD)
+        return read_record(reader, tail, group);
     if (tail_len != TAIL || len != sizeof file)
         return ST_CORRUPT;
     memcpy(&file, value, sizeof file);
-    memcpy(&place, tail + 10, sizeof place);
+    memcpy(&place, tail + 9, sizeof place);
     place = be32toh(place);
     if (place >= reader->scan->place_count)
         return ST_CORRUPT;
     file.place = reader->scan->places[place].name;
     file.volume = reader->scan->places[place].volume;
-    return scan_list_add(tail[1] == SCAN_FILE        ? &group->files
-                         : tail[1] == SCAN_TOMBSTONE ? &group->tombstones
+    return scan_list_add(tail[0] == SCAN_FILE        ? &group->files
+                         : tail[0] == SCAN_TOMBSTONE ? &group->tombstones
                                                      : &group->quarantined,
                          &file);
 }
@@ -298,38 +373,64 @@ static enum status read_group(const struct scan_reader *reader, struct scan_grou
     const char *entry;
     size_t len;
     enum status st;
+    unsigned char prefix[ENTRY_MAX];
+    size_t prefix_len = write_group(prefix, &group->key);
     scan_group_clear(group);
     for (; !(st = current_entry(reader, &entry, &len)); ldb_iter_next(reader->iter)) {
-        size_t key_len = group->key.len;
-        if (len <= key_len || memcmp(entry, group->key.bytes, key_len) != 0 || entry[key_len])
+        if (len <= prefix_len || memcmp(entry, prefix, prefix_len) != 0 ||
+            (unsigned char)entry[prefix_len] == HISTORY)
             return ST_OK;
-        st = read_entry(reader, entry + key_len, len - key_len, group);
+        st = read_entry(reader, entry + prefix_len, len - prefix_len, group);
         if (st)
             return st;
     }
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
+/* Recovers the key of the group to which an entry belongs. */
+static enum status read_key(const char *entry, size_t len, struct key *key)
+{
+    size_t key_len = strnlen(entry, len);
+    if (key_from_bytes(key, entry, key_len))
+        return ST_CORRUPT;
+    if (len == key_len + 1 + TAIL)
+        return ST_OK;
+    if (len != key_len + 2 + VERSION_TAIL + TAIL ||
+        version_key(key, key, (struct version_id){VERSION_NULL, 0}))
+        return ST_CORRUPT;
+    memcpy(key->bytes + key->len - VERSION_TAIL, entry + key_len + 2, VERSION_TAIL);
+    return ST_OK;
+}
+
+/* A group is empty if it has only forgotten records. */
+static bool is_empty(const struct scan_group *group)
+{
+    return !group->files.count && !group->tombstones.count && !group->quarantined.count &&
+           group->record.state == KEY_ABSENT && group->null_record.state == KEY_ABSENT;
+}
+
 enum status scan_next(struct scan_reader *reader, struct scan_group *group)
 {
     const char *entry;
     size_t len;
+    enum status st;
     if (!reader->started)
         ldb_iter_seek(reader->iter, "/", 1);
     reader->started = true;
-    enum status st = current_entry(reader, &entry, &len);
-    if (!st && key_from_bytes(&group->key, entry, strnlen(entry, len)))
-        st = ST_CORRUPT;
-    return check_read(st ? st : read_group(reader, group));
+    while (!(st = current_entry(reader, &entry, &len)) &&
+           !(st = read_key(entry, len, &group->key)) && !(st = read_group(reader, group)) &&
+           is_empty(group))
+        continue;
+    return check_read(st);
 }
 
 /* This moves the iterator. If scan_next() has already been used on this reader, its next call
  * continues after `key`. */
 enum status scan_lookup(struct scan_reader *reader, const struct key *key, struct scan_group *group)
 {
+    unsigned char prefix[ENTRY_MAX];
     group->key = *key;
-    /* The length includes the key's terminating NUL, because a NUL follows KEY in every entry. */
-    ldb_iter_seek(reader->iter, key->bytes, key->len + 1);
+    ldb_iter_seek(reader->iter, prefix, write_group(prefix, key));
     return check_read(read_group(reader, group));
 }
 

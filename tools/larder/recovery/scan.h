@@ -3,15 +3,20 @@
  * grouped by key and in key order. It also stores suspects, which are the keys that `larder verify`
  * must check a second time. Any thread may add entries.
  *
+ * Files are grouped under the home key of their version (history.h). An object's key comes first,
+ * and is followed by its history keys, from newest to oldest.
+ *
  * The scan is a scratch LevelDB database. It is never synced or reused by another run, so its
  * values are simply the bytes of a struct scan_file. The entries have the following format, with
  * big-endian numbers:
  *
- *   file, tombstone, quarantine   KEY 00 'f'|'t'|'q' GENERATION(8) PLACE(4) NAMING(1) -> scan_file
- *   suspect                       00 's' KEY                                          -> (empty)
+ *   file, tombstone, quarantine   GROUP 'f'|'t'|'q' GENERATION(8) PLACE(4) NAMING(1) -> scan_file
+ *   record                        GROUP 'r' ROUND(8) 0(4) IS_NULL_KEY(1)    -> VALUE 00 WORK
+ *   suspect                       00 's' KEY                                -> (empty)
  *
- * Keys start with '/' and contain no NUL. The entries of one key are therefore adjacent, and
- * suspects sort before all other entries.
+ * GROUP is "KEY 00", or for a history key "KEY 00 ff TAIL" with the object's key. Keys start with
+ * '/' and contain no NUL. The entries of one group are therefore adjacent, and suspects sort before
+ * all other entries.
  */
 #ifndef LARDER_TOOLS_SCAN_H
 #define LARDER_TOOLS_SCAN_H
@@ -25,6 +30,7 @@
 #include "common/base/status.h"
 #include "common/format/key.h"
 #include "common/format/name.h"
+#include "common/format/record.h"
 
 struct place;
 struct scan;
@@ -67,6 +73,9 @@ struct scan_list {
 struct scan_group {
     struct key key;
     struct scan_list files, tombstones, quarantined;
+    /* The records that scan_add_record() stored for the key, and for the key of its null version.
+     * They are absent if there are none. */
+    struct record record, null_record;
 };
 
 /* Empties a group, but keeps its memory for the next key. */
@@ -92,7 +101,11 @@ void scan_discard(struct scan *scan);
 enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key, uint32_t place,
                      const struct scan_file *file) MUST_CHECK;
 enum status scan_add_suspect(struct scan *scan, const struct key *key) MUST_CHECK;
+enum status scan_add_record(struct scan *scan, const struct key *key,
+                            const struct record *record) MUST_CHECK;
 enum status scan_flush(struct scan *scan) MUST_CHECK;
+/* Hides all records that have been added so far. No reader may exist during the call. */
+void scan_forget_records(struct scan *scan);
 
 /* Creates a reader for use by one thread, or returns NULL if memory runs out. The reader sees only
  * the entries that have already been flushed. */

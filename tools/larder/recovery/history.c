@@ -1,0 +1,234 @@
+/*
+ * Moves the versions of an object to the keys under which the index keeps them (history.h).
+ *
+ * A scan returns an object's null version first, and then the other versions from newest to oldest.
+ * The first of those that still exists is compared with the null version, which settles what the
+ * object's key holds. The entries that this affects are stored together, after all others of the
+ * object. An interrupted reconciliation may thus leave a version under two keys, but never under
+ * none.
+ */
+#include "tools/larder/recovery/history.h"
+
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/format/shard_map.h"
+#include "common/format/version.h"
+#include "tools/larder/api/info.h"
+#include "tools/larder/recovery/resolve.h"
+#include "tools/larder/recovery/scan.h"
+
+static const struct version_id null_id = {VERSION_NULL, 0};
+
+bool history_alternate_key(struct key *alternate, const struct key *home)
+{
+    if (!key_is_internal(home->bytes, home->len))
+        return version_key(alternate, home, null_id) == ST_OK;
+    /* A delete marker never moves, but its files are listed under the object's key while they are
+     * being written. */
+    enum version_kind kind = version_key_object(alternate, home).kind;
+    return kind == VERSION_OBJECT || kind == VERSION_MARKER;
+}
+
+const struct record *history_find(const struct key *home, struct version_records records)
+{
+    struct version_parts parts;
+    if (!version_key_split(home->bytes, home->len, &parts) || parts.id.kind == VERSION_SIDECAR)
+        parts.id = null_id;
+    const struct record *const both[] = {records.home, records.alternate};
+    for (size_t i = 0; i < 2; i++)
+        if (info_is_visible(both[i]) &&
+            version_id_equal(parts.id, version_id_of(both[i]->generation, both[i]->naming)))
+            return both[i];
+    return NULL;
+}
+
+/* Keys move in order, so it is enough to test the object's first and last possible keys. */
+bool history_is_held(const struct shard_map *map, const struct key *home)
+{
+    struct key key;
+    if (!map)
+        return true;
+    (void)version_key_object(&key, home);
+    return shard_map_holds(map, key.bytes, key.len) ||
+           (!version_sidecar_key(&key, &key, 0) && shard_map_holds(map, key.bytes, key.len));
+}
+
+/* --- The earlier index --- */
+
+/* Returns the earlier record as resolve() needs it: the version's replicas from either key, and the
+ * remaining work of the home key. The result shares its memory with the records. */
+static struct record earlier_record(const struct key *home, struct version_records records)
+{
+    const struct record *version = history_find(home, records);
+    struct record view = version ? *version : (struct record){0};
+    const struct record work = records.home ? *records.home : (struct record){0};
+    if (version == records.home)
+        return view;
+    view.garbage = work.garbage;
+    view.has_tombstone = work.has_tombstone;
+    view.tombstone = work.tombstone;
+    view.holders = work.holders;
+    view.holder_count = work.holder_count;
+    view.maybes = work.maybes;
+    view.maybe_count = work.maybe_count;
+    if (!version && !info_is_visible(&work))
+        view.state = work.state;
+    return view;
+}
+
+/* Copies a record that has a version into `to`, which must be empty. */
+static enum status copy_record(struct record *to, const struct key *key, const struct record *from)
+{
+    struct buf value = BUF_INIT, work = BUF_INIT;
+    bool has_value = record_encode(from, key, &value);
+    bool has_work = record_encode_work(from, &work);
+    enum status st = buf_ok(&value) && buf_ok(&work) ? ST_OK : ST_NO_MEMORY;
+    if (!st)
+        st = record_decode(to, has_value ? buf_text(&value) : NULL, value.len,
+                           has_work ? buf_text(&work) : NULL, work.len);
+    buf_free(&value);
+    buf_free(&work);
+    return st;
+}
+
+/* --- Moving records --- */
+
+/* Moves the version in `from` to `to`, which must have none, with the garbage of its generation.
+ * The tombstone and all other garbage stay behind. */
+static enum status move_version(struct record *to, struct record *from)
+{
+    enum status st = record_set_places(to, (const char *const *)from->places, from->place_count);
+    to->state = from->state;
+    to->generation = from->generation;
+    to->naming = from->naming;
+    memcpy(to->md5, from->md5, sizeof to->md5);
+    to->bad = from->bad;
+    to->under_replicated = from->under_replicated;
+    to->suspect = from->suspect;
+    to->md5_pending = from->md5_pending;
+    for (size_t i = from->garbage.count; i-- > 0 && !st;) {
+        const struct garbage_entry *file = &from->garbage.list[i];
+        if (file->generation == to->generation &&
+            !(st = record_add_garbage(to, file->generation, file->naming, file->place)))
+            record_drop_garbage(from, file->generation, file->place);
+    }
+    from->under_replicated = from->suspect = false;
+    from->md5_pending = 0;
+    from->state = from->has_tombstone ? KEY_DELETED : KEY_ABSENT;
+    return st ? st : record_set_places(from, NULL, 0);
+}
+
+static enum status store(const struct history *history, struct history_entry entry)
+{
+    if (history->map && !shard_map_holds(history->map, entry.key->bytes, entry.key->len))
+        return ST_OK;
+    return history->store(history->arg, &entry);
+}
+
+/* Moves the null version, if there is one, from the object's key to its version key. */
+static enum status displace_null(struct history *history)
+{
+    if (!info_is_visible(&history->own.record))
+        return ST_OK;
+    history->null.changed = history->own.changed || !history->had_null;
+    history->null.reread = history->own.reread || !history->had_null;
+    history->own.changed |= !history->had_null;
+    return move_version(&history->null.record, &history->own.record);
+}
+
+/* Stores the entries that were held back for the current object. */
+static enum status store_held(struct history *history)
+{
+    struct held_record *own = &history->own;
+    struct held_record *null = &history->null;
+    enum status st = naming_is_marker(own->record.naming) ? displace_null(history) : ST_OK;
+    if (history->had_null && !info_is_visible(&null->record))
+        null->changed = own->changed = own->reread = true;
+    if (!st && history->vacated.len)
+        st = store(history,
+                   (struct history_entry){&history->vacated, &(struct record){0}, .more = true});
+    struct key key;
+    if (!st && null->changed && !(st = version_key(&key, &history->object, null_id)))
+        st =
+            store(history, (struct history_entry){&key, &null->record, null->reread, own->changed});
+    if (!st && own->changed)
+        st = store(history,
+                   (struct history_entry){&history->object, &own->record, own->reread, false});
+    return st;
+}
+
+enum status history_finish(struct history *history, enum status st)
+{
+    if (!st)
+        st = store_held(history);
+    record_free(&history->own.record);
+    record_free(&history->null.record);
+    history->own = history->null = (struct held_record){0};
+    history->object.len = history->vacated.len = 0;
+    history->had_null = history->found_newest = false;
+    return st;
+}
+
+/* Places a version other than the null version, or a sidecar. `stored` are its earlier records. */
+static enum status place(struct history *history, const struct key *home,
+                         struct version_records stored, struct held_record *version)
+{
+    struct held_record *own = &history->own;
+    struct record *record = &version->record;
+    bool was_current = history_find(home, (struct version_records){NULL, stored.alternate});
+    bool is_newest = false;
+    if (!history->found_newest && info_is_visible(record) && !naming_is_null(record->naming)) {
+        history->found_newest = true;
+        is_newest = !info_is_visible(&own->record) || own->record.generation < record->generation;
+    }
+    enum status st = is_newest ? displace_null(history) : ST_OK;
+    if (st)
+        return st;
+    if (is_newest && !naming_is_marker(record->naming)) {
+        if (stored.home)
+            history->vacated = *home;
+        own->changed |= version->changed || !was_current || stored.home;
+        own->reread = version->reread || !was_current;
+        return move_version(&own->record, record);
+    }
+    own->changed |= was_current;
+    if (version->changed || was_current)
+        st = store(history, (struct history_entry){home, record, version->reread, false});
+    return st;
+}
+
+enum status history_add(struct history *history, struct scan_group *group,
+                        const struct version_records *earlier, struct resolution *resolution)
+{
+    const struct version_records stored = earlier ? *earlier : (struct version_records){0};
+    const struct record known = earlier_record(&group->key, stored);
+    struct version_parts parts;
+    bool is_history = version_key_split(group->key.bytes, group->key.len, &parts);
+    enum status st = resolve(history->resolver, group, earlier ? &known : NULL, resolution);
+    struct held_record version = {.record = resolution->record,
+                                  .changed = !earlier || resolution->change != RESOLVE_SAME ||
+                                             resolution->reread,
+                                  .reread = resolution->reread};
+    record_init(&resolution->record);
+    if (!st && resolution->change == RESOLVE_KEPT) {
+        record_free(&version.record);
+        version.changed = false;
+        st = copy_record(&version.record, &group->key, &known);
+    }
+    if (!st && key_order(parts.key, parts.len, history->object.bytes, history->object.len) != 0) {
+        st = history_finish(history, ST_OK);
+        (void)version_key_object(&history->object, &group->key);
+    }
+    if (!st && !is_history) {
+        history->own = version;
+        history->had_null = stored.alternate;
+        if (stored.alternate && history_find(&group->key, stored) != stored.alternate)
+            history->own.changed = history->own.reread = true;
+        return ST_OK;
+    }
+    if (!st)
+        st = place(history, &group->key, stored, &version);
+    record_free(&version.record);
+    return st;
+}

@@ -1,0 +1,82 @@
+/*
+ * Decides where the index keeps each version of an object (common/format/version.h).
+ *
+ * The recovery commands examine one version at a time, under its "home key", which never changes.
+ * The home key of the null version is the object's key, and that of any other version is its
+ * version key. Sidecars and internal keys are their own home keys.
+ *
+ * In the index, a version's record may instead be under its "alternate key". The newest version
+ * moves to the object's key unless it is a delete marker. The null version moves to its version key
+ * if it is a delete marker or is not the newest version.
+ */
+#ifndef LARDER_TOOLS_HISTORY_H
+#define LARDER_TOOLS_HISTORY_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+#include "common/format/key.h"
+#include "common/format/record.h"
+
+struct resolution;
+struct resolver;
+struct scan_group;
+struct shard_map;
+
+/* The two records of an index that may describe a version. Either may be NULL. */
+struct version_records {
+    const struct record *home, *alternate;
+};
+
+/* Sets `alternate` to the alternate key of `home`. Returns false if there is none. */
+bool history_alternate_key(struct key *alternate, const struct key *home) MUST_CHECK;
+
+/* Returns the record that has the replicas of the version with this home key, or NULL. */
+const struct record *history_find(const struct key *home, struct version_records records);
+
+/* Returns whether the shard has any records of the object to which `home` belongs. While keys are
+ * moving, it may have only some of them. `map` is NULL if the store has no shards. */
+bool history_is_held(const struct shard_map *map, const struct key *home);
+
+/* A record and the key under which the index must keep it. */
+struct history_entry {
+    const struct key *key;
+    const struct record *record;
+    bool reread; /* Whether metadata that the index has for the key may be outdated. */
+    bool more;   /* Whether the next entry must be committed together with this one. */
+};
+
+/* A record that cannot be stored until the newest version is known. */
+struct held_record {
+    struct record record;
+    bool changed, reread;
+};
+
+/* Turns the versions of a scan into the entries of an index, in constant memory. The caller zeroes
+ * the struct and sets the first four members. */
+struct history {
+    struct resolver *resolver;
+    const struct shard_map *map; /* Entries of other shards are dropped. It may be NULL. */
+    /* Receives each entry that differs from the earlier index, or every entry if there is none. */
+    enum status (*store)(void *arg, const struct history_entry *entry);
+    void *arg;
+
+    struct key object;            /* The current object's key, or an empty key. */
+    struct held_record own, null; /* The entries for that key and for the null version's key. */
+    bool had_null;                /* Whether the earlier index has the second entry. */
+    bool found_newest;
+    /* The version key that must be removed because its record has moved, or an empty key. */
+    struct key vacated;
+};
+
+/* Resolves the version in `group`. Groups must arrive in the order of a scan. `earlier` holds the
+ * records of the earlier index, and is NULL for a rebuild. `resolution` gets the result of
+ * resolve(), but without the record. */
+enum status history_add(struct history *history, struct scan_group *group,
+                        const struct version_records *earlier,
+                        struct resolution *resolution) MUST_CHECK;
+/* Stores the remaining entries if `st` is ST_OK, and frees them. Returns the first error. */
+enum status history_finish(struct history *history, enum status st) MUST_CHECK;
+
+#endif
