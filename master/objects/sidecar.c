@@ -1,0 +1,162 @@
+/* Reads sidecars, and applies them to the objects that they describe (sidecar.h). */
+#include "master/objects/sidecar.h"
+
+#include <stdlib.h>
+
+#include "common/format/properties.h"
+#include "master/context.h"
+#include "master/index/record_cache.h"
+#include "master/objects/reader.h"
+#include "master/objects/stored.h"
+
+enum {
+    BODY_MAX = 64 * 1024, /* Ten tags of the largest size take 35 KiB. */
+    TRIES = 3             /* attempts to read a sidecar that keeps being replaced */
+};
+
+static enum status override(struct stored *object, const char *properties)
+{
+    struct buf lines = BUF_INIT;
+    properties_omit(&lines, object->meta.headers);
+    properties_select(&lines, properties);
+    if (!buf_ok(&lines)) {
+        buf_free(&lines);
+        return ST_NO_MEMORY;
+    }
+    buf_free(&object->text);
+    object->text = lines;
+    object->meta.headers = buf_text(&object->text);
+    return ST_OK;
+}
+
+/* Returns ST_NO_METADATA if the sidecar's stored headers lack what is in its body. */
+static enum status override_from_headers(struct stored *object, const struct meta *sidecar)
+{
+    struct buf properties = BUF_INIT;
+    properties_select(&properties, sidecar->headers);
+    enum status st = !buf_ok(&properties)              ? ST_NO_MEMORY
+                     : properties.len != sidecar->size ? ST_NO_METADATA
+                                                       : override(object, buf_text(&properties));
+    buf_free(&properties);
+    return st;
+}
+
+enum status sidecar_apply(const struct master *master, struct stored *object)
+{
+    struct key key;
+    struct buf text = BUF_INIT;
+    struct record_view view;
+    struct record_cache_ticket ticket;
+    struct record rec;
+    struct meta meta;
+    if (!index_may_have_history(master->index, &object->key) ||
+        key_is_internal(object->key.bytes, object->key.len) ||
+        version_sidecar_key(&key, &object->key, object->rec.generation))
+        return ST_OK;
+    /* Unlike index_get(), this consults the key filter, which rules out most sidecars. */
+    enum status st = index_get_view(master->index, &key, &text, &view, &ticket);
+    if (!st && !(st = index_get(master->index, &key, &rec))) {
+        st = index_get_meta(master->index, &key, &rec, &text, &meta);
+        if (!st)
+            st = override_from_headers(object, &meta);
+        else if (st == ST_NOT_FOUND)
+            st = ST_NO_METADATA;
+        record_free(&rec);
+    }
+    buf_free(&text);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+bool sidecar_occupies_generation_0(const struct master *master, const struct key *key)
+{
+    struct key sidecar;
+    struct record rec;
+    if (!index_may_have_history(master->index, key) || key_is_internal(key->bytes, key->len) ||
+        version_sidecar_key(&sidecar, key, 0))
+        return false;
+    bool occupied = index_get_all(master->index, &sidecar, &rec) || rec.state != KEY_ABSENT;
+    record_free(&rec);
+    return occupied;
+}
+
+/* --- Asking the volumes --- */
+
+struct loading {
+    struct worker *worker;
+    struct stored *object;
+    struct stored sidecar;
+    struct http_source *reader;
+    struct buf body;
+    unsigned tries;
+    void (*done)(void *arg, enum status st);
+    void *arg;
+};
+
+static void sidecar_found(void *arg, enum status st);
+
+static void finish(struct loading *loading, enum status st)
+{
+    loading->done(loading->arg, st);
+    reader_free(loading->reader);
+    stored_free(&loading->sidecar);
+    buf_free(&loading->body);
+    free(loading);
+}
+
+static size_t body_data(void *arg, const char *data, size_t len)
+{
+    buf_add(&((struct loading *)arg)->body, data, len);
+    return len;
+}
+
+static void body_ended(void *arg, enum status st)
+{
+    struct loading *loading = arg;
+    if (st && ++loading->tries < TRIES &&
+        stored_may_be_outdated(loading->worker->master, &loading->sidecar)) {
+        reader_free(loading->reader);
+        loading->reader = NULL;
+        buf_clear(&loading->body);
+        stored_find_eager(loading->worker, &loading->sidecar, sidecar_found, loading);
+    } else if (st || !buf_ok(&loading->body)) {
+        finish(loading, st ? ST_UNAVAILABLE : ST_NO_MEMORY);
+    } else {
+        finish(loading, override(loading->object, buf_text(&loading->body)));
+    }
+}
+
+static void sidecar_found(void *arg, enum status st)
+{
+    static const struct http_body_sink sink = {body_data, body_ended};
+    struct loading *loading = arg;
+    const struct reader_spec spec = {.worker = loading->worker,
+                                     .request_id = "-",
+                                     .object = &loading->sidecar,
+                                     .length = loading->sidecar.meta.size};
+    if (st) /* The sidecar was there a moment ago, so it would be wrong to report a missing key. */
+        finish(loading, st == ST_NOT_FOUND ? ST_UNAVAILABLE : st);
+    else if ((st = override_from_headers(loading->object, &loading->sidecar.meta)) !=
+             ST_NO_METADATA)
+        finish(loading, st);
+    else if (spec.length > BODY_MAX || !(loading->reader = reader_new(&spec)))
+        finish(loading, spec.length > BODY_MAX ? ST_CORRUPT : ST_NO_MEMORY);
+    else
+        loading->reader->read(loading->reader, &sink, loading);
+}
+
+void sidecar_apply_eager(struct worker *worker, struct stored *object,
+                         void (*done)(void *arg, enum status st), void *arg)
+{
+    enum status st = sidecar_apply(worker->master, object);
+    struct loading *loading = st == ST_NO_METADATA ? malloc(sizeof *loading) : NULL;
+    if (!loading) {
+        done(arg, st);
+        return;
+    }
+    *loading = (struct loading){.worker = worker, .object = object, .done = done, .arg = arg};
+    st = version_sidecar_key(&loading->sidecar.key, &object->key, object->rec.generation);
+    if (st)
+        finish(loading, st);
+    else
+        stored_find_eager(worker, &loading->sidecar, sidecar_found, loading);
+}

@@ -1,0 +1,54 @@
+/*
+ * An object's file never changes, so a later change to its properties (common/format/properties.h)
+ * is stored in a sidecar. A sidecar is an internal object under a history key (version.h). It holds
+ * all properties of one version, and replaces those in the version's stored headers. The edit that
+ * destroys a version removes its sidecar in the same commit.
+ *
+ * The lines of the properties are the sidecar's body. They are also its stored headers if they fit,
+ * and the index always has them as such. The body is therefore read only for a large tag set, and
+ * only if the index has been rebuilt since it was written.
+ */
+#ifndef LARDER_MASTER_SIDECAR_H
+#define LARDER_MASTER_SIDECAR_H
+
+#include <stdbool.h>
+
+#include "master/objects/edit.h"
+
+struct master;
+struct stored;
+
+/* --- Reading (sidecar.c) --- */
+
+/* Replaces the properties in `object->meta` with those in the version's sidecar, if it has one.
+ * This runs on any thread, and reads only the local index. Returns ST_NO_METADATA if that does not
+ * suffice. stored_find_eager() applies the sidecar itself. */
+enum status sidecar_apply(const struct master *master, struct stored *object) MUST_CHECK;
+/* Works like sidecar_apply(), but asks the volumes if necessary, and calls `done` once. */
+void sidecar_apply_eager(struct worker *worker, struct stored *object,
+                         void (*done)(void *arg, enum status st), void *arg);
+/* Returns true if a new object must not get generation 0, because an earlier object with that
+ * generation has left a sidecar whose files may still exist. After a rebuild of the index, the new
+ * object would inherit it. Other generations are never used twice. */
+bool sidecar_occupies_generation_0(const struct master *master, const struct key *key) MUST_CHECK;
+
+/* --- Changing and enforcing (sidecar_edit.c) --- */
+
+/* The change that sidecar_flow makes. A change of the retention follows the rules of object lock,
+ * and fails with ST_OBJECT_LOCKED if they forbid it. */
+struct sidecar_operation {
+    const char *name;  /* such as PROPERTY_TAGS */
+    const char *value; /* "" removes the property. */
+};
+
+/* Changes a property of `op.version`, or of the current object. Fails with ST_NOT_FOUND if that
+ * does not exist or is a delete marker. */
+extern const struct edit_flow sidecar_flow;
+
+/* Checks whether the object lock lets an edit destroy `edit->named`, and calls `done` once with the
+ * edit. The status is ST_OBJECT_LOCKED if it does not, and ST_UNAVAILABLE if the lock cannot be
+ * read. `why` is a static message or NULL. */
+void sidecar_check_lock_eager(struct edit *edit,
+                              void (*done)(void *edit, enum status st, const char *why));
+
+#endif

@@ -1,0 +1,17 @@
+/* Presents bytes in memory as an http_source, so that a PUT can store them. */
+#ifndef LARDER_MASTER_TEXT_SOURCE_H
+#define LARDER_MASTER_TEXT_SOURCE_H
+
+#include <stddef.h>
+
+#include "common/base/attr.h"
+#include "common/http/http_source.h"
+
+struct loop;
+
+/* Creates a source, or returns NULL if there is no memory. The bytes are not copied. */
+struct http_source *text_source_new(struct loop *loop, const char *text, size_t len) MUST_CHECK;
+/* Cancels and frees a source. It may be called even from within the sink. `source` may be NULL. */
+void text_source_free(struct http_source *source);
+
+#endif
