@@ -109,6 +109,8 @@ static bool response_received(void *arg, const char *data, size_t len)
 static void copy_header(void *req, const char *name, const char *value)
 {
     if (!strcasecmp(name, "ETag") || !strcasecmp(name, "Location") ||
+        !strcasecmp(name, "x-amz-version-id") || !strcasecmp(name, "x-amz-delete-marker") ||
+        !strcasecmp(name, "x-amz-copy-source-version-id") ||
         !strncasecmp(name, "x-amz-checksum-", strlen("x-amz-checksum-")))
         http_reply_header(req, name, value);
 }

@@ -56,6 +56,7 @@ struct s3 {
     void *edit_arg;
     enum status edit_error;
     /* The remaining members describe the response. */
+    struct version_result changed; /* The version that s3_edit() has created or destroyed. */
     int status; /* The status to send once the bucket marker is written. */
     struct buf xml;
     const char *root;         /* The root element of `xml`, which is still to be closed. */
