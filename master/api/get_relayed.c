@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 
+#include "common/format/properties.h"
 #include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
 #include "master/api/api.h"
@@ -35,7 +36,8 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
     if (status == 200 && object->rec.md5[0])
         http_reply_header(req, "Content-MD5", object->rec.md5);
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);)
-        if (stored_headers_accepts(name) || !strcmp(name, "Content-Type"))
+        if ((stored_headers_accepts(name) && !properties_name(name)) ||
+            !strcmp(name, "Content-Type"))
             http_reply_header(req, name, text);
 }
 

@@ -232,6 +232,10 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
         note_bucket(index, &op, is_key ? KEY_SETTINGS : INDEX_BUCKET);
         if (is_key && op.value && index->key_filter)
             key_filter_add(index->key_filter, op.key, op.key_len);
+        if (op.value && index->key_filter && op.key_len > strlen(INDEX_WORK KEY_HISTORY) &&
+            !memcmp(op.key, INDEX_WORK KEY_HISTORY, strlen(INDEX_WORK KEY_HISTORY)))
+            key_filter_add(index->key_filter, op.key + strlen(INDEX_WORK),
+                           op.key_len - strlen(INDEX_WORK));
         if (is_key && index->record_cache)
             record_cache_changing(index->record_cache, op.key, op.key_len);
         if (!is_key && op.value)

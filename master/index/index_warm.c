@@ -37,6 +37,19 @@ static void cache_record(struct index *index, const struct index_cursor *cursor,
     record_cache_put(index->record_cache, &name, &view, &ticket);
 }
 
+/* A history key that has only work left may still have files. An edit must be able to find such a
+ * key, so the filter includes it. Returns false after a read error. */
+static bool add_history_work(struct index *index)
+{
+    static const char prefix[] = INDEX_WORK KEY_HISTORY;
+    struct index_cursor cursor;
+    index_cursor_begin(&cursor, index, prefix, strlen(prefix), NULL);
+    while (!index->stop_warming && index_cursor_next(&cursor))
+        key_filter_add(index->key_filter, cursor.key + strlen(INDEX_WORK),
+                       cursor.key_len - strlen(INDEX_WORK));
+    return !index_cursor_end(&cursor) && !index->stop_warming;
+}
+
 static void *warm(void *arg)
 {
     struct index *index = arg;
@@ -60,7 +73,7 @@ static void *warm(void *arg)
     }
     /* After a read error, the filter may lack some keys. */
     bool all = !index_cursor_end(&cursor) && !index->stop_warming;
-    if (all && index->key_filter)
+    if (all && index->key_filter && add_history_work(index))
         key_filter_complete(index->key_filter);
     log_event(LOG_DEBUG, "index", "event=warmed keys=%u all=%d records=%d milliseconds=%llu", keys,
               all, index->fills_cache, (unsigned long long)(loop_now_ms() - began));

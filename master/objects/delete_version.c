@@ -12,6 +12,7 @@
 #include "master/context.h"
 #include "master/objects/delete.h"
 #include "master/objects/history_change.h"
+#include "master/objects/sidecar.h"
 
 /* With --protect, an object must be hidden before it can be destroyed. A noncurrent version is. */
 static enum status check_protection(void *arg)
@@ -54,7 +55,7 @@ static void permitted(void *arg, enum status st, const char *why)
 
 static void may_destroy(void *arg)
 {
-    permitted(arg, ST_OK, NULL);
+    sidecar_check_lock_eager(arg, permitted);
 }
 
 const struct edit_flow delete_version_flow = {

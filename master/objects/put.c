@@ -35,6 +35,7 @@
 #include "common/base/log.h"
 #include "common/format/stored_headers.h"
 #include "common/http/http_source.h"
+#include "master/buckets/object_lock.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/purge.h"
@@ -43,6 +44,7 @@
 #include "master/objects/history.h"
 #include "master/objects/history_change.h"
 #include "master/objects/reader.h"
+#include "master/objects/sidecar.h"
 #include "master/objects/stored.h"
 #include "master/objects/volume_copy.h"
 #include "master/shards/map/shards.h"
@@ -78,6 +80,8 @@ struct put {
     struct volume_copy *copy; /* not NULL while the volumes are copying `op.original` */
     bool asked[SPREAD_MAX];   /* The candidate may have a file from a copy that was abandoned. */
     struct buf why;           /* a specific error message for the client, or empty */
+    /* In a bucket with object lock, this holds `op.headers`, with the default retention. */
+    struct buf headers;
     uint64_t received;
     /* The following members are used for yielding the key while the source pauses. */
     enum { LOCKED, YIELDING, YIELDED, RELOCKING } lock;
@@ -150,6 +154,29 @@ static bool undoes_change(const struct put *put)
            !stored_is_current(original, &put->edit.rec);
 }
 
+/* If this fails, the PUT keeps the headers from the previous call. */
+static enum status set_headers(struct put *put, const char *headers)
+{
+    const struct edit *edit = &put->edit;
+    struct buf lines = BUF_INIT;
+    if (!put->mode.lock_stamp) {
+        put->op.headers = headers;
+        return ST_OK;
+    }
+    buf_adds(&lines, headers ? headers : "");
+    enum status st = object_lock_add_default(
+        bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len), &lines,
+        loop_wall_ms());
+    if (st || !buf_ok(&lines)) {
+        buf_free(&lines);
+        return st ? st : ST_NO_MEMORY;
+    }
+    buf_free(&put->headers);
+    put->headers = lines;
+    put->op.headers = lines.data;
+    return ST_OK;
+}
+
 static enum status put_check(void *arg)
 {
     struct put *put = arg;
@@ -157,7 +184,8 @@ static enum status put_check(void *arg)
     enum status st = ST_OK;
     if (put->lock != RELOCKING) {
         put->op = *put->edit.op.put;
-        st = history_mode(&put->edit, &put->mode);
+        if (!(st = history_mode(&put->edit, &put->mode)))
+            st = set_headers(put, put->op.headers);
     }
     put->length = put->op.source ? put->op.source->length : 0;
     if (!st)
@@ -187,6 +215,8 @@ static enum status next_generation(const struct put *put, uint64_t now_ms, uint6
     if (is_versioned(put))
         return history_next_generation(&put->edit, versioned_naming(put), now_ms, generation);
     *generation = record_next_generation(&put->edit.rec, now_ms);
+    if (!*generation && sidecar_occupies_generation_0(put->edit.worker->master, &put->edit.key))
+        *generation = now_ms;
     return ST_OK;
 }
 
@@ -445,7 +475,7 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
 static void end_replicas(struct put *put)
 {
     if (put->op.last_headers)
-        put->op.headers = put->op.last_headers(put->edit.op.arg);
+        (void)set_headers(put, put->op.last_headers(put->edit.op.arg));
     replicate_end(put->rep);
 }
 
@@ -710,10 +740,11 @@ static enum status describe_staged(struct put *put)
 }
 
 /*
- * Returns whether the PUT replaces a hidden object and can use generation 0. There are three cases
+ * Returns whether the PUT replaces a hidden object and can use generation 0. There are four cases
  * in which it cannot:
  *
  * - The bucket has versioning.
+ * - An object of generation 0 has left a sidecar.
  * - The key has a tombstone. A tombstone marks all generations up to its own as deleted, which
  *   includes generation 0.
  * - Another PUT has yielded the key. That PUT's files would be removed together with the hidden
@@ -722,7 +753,8 @@ static enum status describe_staged(struct put *put)
 static bool should_stage(const struct put *put)
 {
     const struct record *rec = &put->edit.rec;
-    if (rec->state != KEY_UNLINKED || rec->has_tombstone || is_versioned(put))
+    if (rec->state != KEY_UNLINKED || rec->has_tombstone || is_versioned(put) ||
+        sidecar_occupies_generation_0(put->edit.worker->master, &put->edit.key))
         return false;
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *copy = &rec->garbage.list[i];
@@ -945,6 +977,7 @@ static void put_free(void *arg)
         record_free(&put->staged->rec);
     free(put->staged);
     buf_free(&put->why);
+    buf_free(&put->headers);
     buf_free(&put->part);
     record_free(&put->part_at);
     loop_timer_free(put->pause);

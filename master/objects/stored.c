@@ -23,6 +23,7 @@
 #include "master/index/record_cache.h"
 #include "master/objects/confirm.h"
 #include "master/objects/shard_client.h"
+#include "master/objects/sidecar.h"
 #include "master/repair/late_md5.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/reach.h"
@@ -188,9 +189,19 @@ bool stored_matches_response(const struct stored *object, const struct http_call
     return matches_upload(object, call, is_md5);
 }
 
+/* Ends a lookup. If another shard has described the object, it has already applied the sidecar. */
+static void report(struct worker *worker, struct stored *object, enum status st,
+                   void (*found)(void *arg, enum status st), void *arg)
+{
+    if (!st && object && shards_is_here(worker->master->shards, &object->key))
+        sidecar_apply_eager(worker, object, found, arg);
+    else
+        found(arg, st);
+}
+
 static void finish(struct lookup *lookup, enum status st)
 {
-    lookup->found(lookup->arg, st);
+    report(lookup->worker, lookup->object, st, lookup->found, lookup->arg);
     index_change_free(&lookup->change);
     free(lookup);
 }
@@ -364,7 +375,7 @@ static void find(struct worker *worker, const struct key *key, struct stored *ob
     bool needs_request = st == ST_WRONG_SHARD || lacks_meta || must_confirm;
     struct lookup *lookup = needs_request ? malloc(sizeof *lookup) : NULL;
     if (!lookup) {
-        found(arg, needs_request ? ST_NO_MEMORY : st);
+        report(worker, object, needs_request ? ST_NO_MEMORY : st, found, arg);
         return;
     }
     *lookup = (struct lookup){

@@ -2,9 +2,11 @@
 #ifndef LARDER_TESTS_FLOW_FAKE_HISTORY_H
 #define LARDER_TESTS_FLOW_FAKE_HISTORY_H
 
+#include "master/buckets/object_lock.h"
 #include "master/index/keylock.h"
 #include "master/objects/history.h"
 #include "master/objects/history_change.h"
+#include "master/objects/sidecar.h"
 #include "tests/flow/fake_base.h"
 
 bool keylock_try_nested(struct keylock *locks, const struct key *key)
@@ -16,6 +18,30 @@ enum status history_mode(struct edit *edit UNUSED, struct history_mode *mode)
 {
     *mode = (struct history_mode){.versioning = VERSIONING_NEVER};
     return ST_OK;
+}
+
+const struct bucket_settings *bucket_settings_of(const struct master *master UNUSED,
+                                                 const char *path UNUSED, size_t len UNUSED)
+{
+    static struct bucket_settings none;
+    return &none;
+}
+
+enum status object_lock_add_default(const struct bucket_settings *settings UNUSED,
+                                    struct buf *lines UNUSED, uint64_t now_ms UNUSED)
+{
+    return ST_INTERNAL;
+}
+
+bool sidecar_occupies_generation_0(const struct master *master UNUSED, const struct key *key UNUSED)
+{
+    return false;
+}
+
+void sidecar_check_lock_eager(struct edit *edit,
+                              void (*done)(void *edit, enum status st, const char *why))
+{
+    done(edit, ST_OK, NULL);
 }
 
 enum status history_prepare(struct edit *edit UNUSED, const struct edit_flow **flow UNUSED)

@@ -12,6 +12,7 @@
 #include "common/base/buf.h"
 #include "common/format/features.h"
 #include "common/format/key.h"
+#include "common/format/properties.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
 #include "common/format/version.h"
@@ -40,7 +41,8 @@ void plan_response(struct response_plan *plan, const struct http_request *req,
 
 /* Adds the stored headers. They come from an extended attribute of the file, which any program may
  * have written, so only well-formed headers on the allow list are sent. A 304 response gets only
- * the headers that control caching (RFC 9110, 15.4.5). */
+ * the headers that control caching (RFC 9110, 15.4.5). A client with a ticket does not get the
+ * object's properties, since it may lack the permission to read them. */
 static void add_stored_headers(struct http_request *req, const struct store_object *object,
                                bool not_modified)
 {
@@ -48,6 +50,8 @@ static void add_stored_headers(struct http_request *req, const struct store_obje
     char *cursor = memcpy(lines, object->headers, strlen(object->headers) + 1);
     for (const char *name, *text; stored_headers_next(&cursor, &name, &text);) {
         bool wanted = !not_modified || !strcmp(name, "Cache-Control") || !strcmp(name, "Expires");
+        if (properties_name(name) && secret_is_set() && !secret_has_signed(http_request_head(req)))
+            continue;
         if (wanted && stored_headers_accepts(name) && store_is_header_value(name) &&
             store_is_header_value(text))
             http_reply_header(req, name, text);
