@@ -201,6 +201,8 @@ struct shard_report {
     /* The digest of the sender's copy of the first shard's volume list, or 0 if it has no copy. */
     uint64_t volumes_digest;
     uint64_t owning_ms;
+    /* The digest of the sender's bucket settings, or 0 if its release has none. */
+    uint64_t buckets_digest;
 };
 
 /* Appends the report as the members of a JSON object, without the braces. */

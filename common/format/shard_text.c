@@ -59,6 +59,7 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
 {
     buf_addf(out, "\"roll\":%" PRIu64 ",\"owning\":%" PRIu64, report->volumes_digest,
              report->owning_ms);
+    buf_addf(out, ",\"buckets\":%" PRIu64, report->buckets_digest);
     add_text(out, "store", report->store);
     add_text(out, "id", report->id);
     add_text(out, "address", report->address);
@@ -165,6 +166,8 @@ bool shard_report_read(struct shard_report *report, const struct json *json)
                                     .ready = json_bool(json_member(json, "ready"), false)};
     report->volumes_digest = read_number(&parser, "roll", INT64_MAX);
     report->owning_ms = read_number(&parser, "owning", INT64_MAX);
+    if (json_member(json, "buckets"))
+        report->buckets_digest = read_number(&parser, "buckets", INT64_MAX);
     read_text(&parser, "store", HEX, report->store, sizeof report->store);
     read_text(&parser, "id", HEX, report->id, sizeof report->id);
     read_text(&parser, "address", ADDRESS, report->address, SHARD_ADDRESS);

@@ -9,7 +9,8 @@
  * 2. send_to() sends the request, and try_next_address() tries the shard's other addresses if it
  *    fails.
  * 3. on_response() passes the peer's report to report.c.
- * 4. on_report() adopts the volume list, if the response has one.
+ * 4. on_report() adopts the volume list, if the response has one. Otherwise it sends the bucket
+ *    settings, if the peer has different ones.
  *
  * tick() also wakes the key sender, and checks whether a move or a recovery can advance.
  */
@@ -23,7 +24,9 @@
 #include "common/base/pool.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
+#include "master/buckets/table.h"
 #include "master/shards/internal.h"
+#include "master/shards/settings_copies.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -161,6 +164,31 @@ static void volume_list_adopted(void *exchange)
     finish(exchange, false);
 }
 
+/* A failure needs no handling, because the digests will still differ. */
+static void settings_sent(void *exchange, enum status st UNUSED)
+{
+    finish(exchange, false);
+}
+
+/* Starts to send the bucket settings if the peer needs them, and returns whether it has. The
+ * digests differ briefly during every change, so a peer in normal operation must differ twice in a
+ * row. */
+static bool send_settings(struct exchange *exchange)
+{
+    struct heartbeat *heartbeat = exchange->heartbeat;
+    const struct shard_report *report = &exchange->incoming.report;
+    bool differs = report->buckets_digest &&
+                   report->buckets_digest != heartbeat->worker->master->buckets->list->digest;
+    (void)pthread_rwlock_wrlock(&heartbeat->shards->lock);
+    struct peer *peer = shards_peer(heartbeat->shards, exchange->shard);
+    bool due = peer && (peer->settings_differ || report->stale || !report->ready);
+    if (peer)
+        peer->settings_differ = differs;
+    shards_release(heartbeat->shards);
+    return differs && due && !heartbeat->stopped && shards_self(heartbeat->shards) &&
+           !settings_send_all(heartbeat->worker, exchange->shard, settings_sent, exchange);
+}
+
 static void on_report(void *arg, bool trusted)
 {
     struct exchange *exchange = arg;
@@ -168,8 +196,9 @@ static void on_report(void *arg, bool trusted)
     const struct json *volumes = json_member(exchange->response, "volumes");
     if (exchange->shard && (!trusted || exchange->incoming.report.map->self != exchange->shard))
         try_next_address(exchange, "the master at that address does not have this shard's index");
-    else if (!exchange->shard || !volumes || !master_may_write(worker->master) ||
-             !volume_list_adopt(worker, volumes, volume_list_adopted, exchange))
+    else if (!exchange->shard || !master_may_write(worker->master) ||
+             !(volumes ? volume_list_adopt(worker, volumes, volume_list_adopted, exchange)
+                       : send_settings(exchange)))
         finish(exchange, false);
 }
 

@@ -11,6 +11,7 @@
 
 #include "common/base/log.h"
 #include "common/http/http_text.h"
+#include "master/buckets/table.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/shards/internal.h"
@@ -35,7 +36,8 @@ bool report_is_ready(struct shards *shards)
     if (joins && writable + full < master->config->min_replicas &&
         writable + full < volumes_members(master->volumes))
         return false;
-    return informed && !cramped && master_may_write(master) && !index_health(master->index) &&
+    return informed && !bucket_settings_incomplete(master) && !cramped &&
+           master_may_write(master) && !index_health(master->index) &&
            !volumes_settling(master->volumes, master->config->replicas);
 }
 
@@ -58,6 +60,7 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
                                   .volumes_digest = shards->volumes_digest,
                                   .owning_ms = index_owning_ms(master->index)};
     report.knows_versions = true;
+    report.buckets_digest = master->buckets->list->digest;
     (void)cluster_old_master(master->cluster, report.old_master);
     index_store(master->index, report.store);
     index_id(master->index, report.id);
@@ -198,6 +201,8 @@ static void complete_join(struct shards *shards, struct shard_map *map,
     shard_map_adopt(map, report->map);
     memcpy(map->settings, shards->settings, SHARD_SETTINGS);
     index_change_store(change, report->store, map->since_ms);
+    if (report->buckets_digest > BUCKETS_NO_COPIES)
+        buckets_change_incomplete(change, true);
 }
 
 static enum status merge_report(void *arg, struct shard_map *map, struct index_change *change)
@@ -242,6 +247,12 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
         shard_map_adopt(map, report->map);
     if (trusted && report->is_leader && report->map->self == shard_map_first(map))
         memcpy(map->settings, report->settings, SHARD_SETTINGS);
+    /* A new shard has all bucket settings once it has those of any other shard, because every later
+     * change is sent to it. */
+    const struct bucket_list *buckets = shards->master->buckets->list;
+    if (buckets->incomplete && trusted && report->is_leader && !report->stale &&
+        report->buckets_digest == buckets->digest)
+        buckets_change_incomplete(change, false);
     return ST_OK;
 }
 
@@ -288,6 +299,11 @@ static void report_merged(void *arg, enum status st UNUSED)
     if (trusted)
         note_peer(shards, shards_peer(shards, report->map->self), report, incoming->is_response);
     shards_release(shards);
+    /* A shard that has left the store is no longer sent the changes of bucket settings. */
+    struct buckets *buckets = shards->master->buckets;
+    if (trusted && report->buckets_digest)
+        buckets->left_behind =
+            !shards_self(shards) && report->buckets_digest != buckets->list->digest;
     incoming->done(incoming->arg, trusted);
 }
 

@@ -23,8 +23,9 @@ struct peer {
      * duplicate: if it ran on a copy of an index while the original master was up, the peer would
      * keep the original's address. */
     bool knows_us;
-    bool in_progress; /* true while a heartbeat to the shard is in progress */
-    uint64_t due_ms;  /* when the next heartbeat is due */
+    bool settings_differ; /* true if its last response showed different bucket settings */
+    bool in_progress;     /* true while a heartbeat to the shard is in progress */
+    uint64_t due_ms;      /* when the next heartbeat is due */
     struct peer_status status;
 };
 
