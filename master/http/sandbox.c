@@ -72,14 +72,12 @@ void sandbox_response(const struct master *master, struct http_request *req, con
         allow_public_read(master, req);
 }
 
-/* Only POST is checked. For any other method that changes something, a browser first sends a CORS
- * preflight, and does not send the request unless cors_respond() allows it. */
-bool sandbox_is_forged(const struct master *master, const struct http_request *req)
+bool sandbox_has_foreign_password(const struct master *master, const struct http_request *req)
 {
     const char *origin = http_request_header(req, "Origin");
     const char *host = http_request_header(req, "Host");
     const char *site = http_request_header(req, "Sec-Fetch-Site");
-    if (http_request_method(req) != HTTP_POST || !origin || !has_password(req))
+    if (!origin || !has_password(req))
         return false;
     if (site && !strcmp(site, "same-origin"))
         return false;
@@ -87,4 +85,11 @@ bool sandbox_is_forged(const struct master *master, const struct http_request *r
     if (!authority)
         return true;
     return !cors_is_named(master->config, origin) && !(host && !strcasecmp(authority + 3, host));
+}
+
+/* Only POST is checked. For any other method that changes something, a browser first sends a CORS
+ * preflight, and does not send the request unless cors_respond() allows it. */
+bool sandbox_is_forged(const struct master *master, const struct http_request *req)
+{
+    return http_request_method(req) == HTTP_POST && sandbox_has_foreign_password(master, req);
 }

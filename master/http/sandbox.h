@@ -20,6 +20,11 @@ struct master;
 void sandbox_response(const struct master *master, struct http_request *req, const char *lines,
                       bool asks_for_password);
 
+/* Returns whether the request has a password, and comes from a page of another origin that --cors
+ * does not list by name. */
+bool sandbox_has_foreign_password(const struct master *master,
+                                  const struct http_request *req) MUST_CHECK;
+
 /* Returns whether a page of another origin, such as a sandboxed one, has made the browser send this
  * request with a remembered password. */
 bool sandbox_is_forged(const struct master *master, const struct http_request *req) MUST_CHECK;

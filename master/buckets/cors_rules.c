@@ -1,0 +1,150 @@
+/* Validates the CORS rules of a bucket, and matches requests against them. */
+#include "master/buckets/cors_rules.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/text.h"
+#include "common/format/xml.h"
+#include "common/http/http_head.h"
+
+enum {
+    RULES_MAX = 100,
+    ID_MAX = 255,
+    EXPOSED_MAX = 4096 /* The bytes of a rule's ExposeHeader names, which every response lists. */
+};
+
+/* --- Validation --- */
+
+static bool is_method(const char *text)
+{
+    return text_choice("GET|PUT|POST|DELETE|HEAD", text, strlen(text)) >= 0 &&
+           !text[strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ")];
+}
+
+static bool is_token(const char *text)
+{
+    while (http_is_token_char(*text))
+        text++;
+    return !*text;
+}
+
+static bool check_item(const struct xml *item, struct setting_error *error)
+{
+    const char *name = item->name, *text = item->text, *star = strchr(text, '*');
+    uint64_t seconds;
+    if (!strcmp(name, "ID"))
+        return strlen(text) <= ID_MAX ||
+               setting_refuse(error, "InvalidArgument", "A rule's ID can have at most %d bytes",
+                              ID_MAX);
+    if (!strcmp(name, "MaxAgeSeconds"))
+        return (decimal_parse(text, &seconds) && seconds <= INT32_MAX && strlen(text) <= 10) ||
+               setting_refuse(error, "MalformedXML", "MaxAgeSeconds must be a number of seconds");
+    if (!strcmp(name, "AllowedMethod"))
+        return is_method(text) || setting_refuse(error, "InvalidRequest",
+                                                 "The method '%.64s' is not supported in CORS "
+                                                 "rules. Use GET, PUT, POST, DELETE or HEAD",
+                                                 text);
+    if (star && strchr(star + 1, '*'))
+        return setting_refuse(error, "InvalidRequest",
+                              "%s '%.64s' cannot have more than one wildcard", name, text);
+    if (!strcmp(name, "AllowedOrigin"))
+        return (*text && !strpbrk(text, ", \t\r\n")) ||
+               setting_refuse(error, "InvalidRequest",
+                              "AllowedOrigin '%.64s' must be a single origin without spaces, such "
+                              "as https://app.example",
+                              text);
+    return is_token(text) || setting_refuse(error, "InvalidRequest",
+                                            "%s '%.64s' must be a single header name", name, text);
+}
+
+static bool check_rule(const struct xml *rule, struct setting_error *error)
+{
+    size_t exposed = 0;
+    if (!xml_has_shape(rule, "ID? AllowedOrigin+ AllowedMethod+ AllowedHeader* ExposeHeader* "
+                             "MaxAgeSeconds?"))
+        return setting_refuse(error, "MalformedXML",
+                              "A <CORSRule> needs <AllowedOrigin> and <AllowedMethod>, and may "
+                              "have <ID>, <AllowedHeader>, <ExposeHeader> and <MaxAgeSeconds>");
+    for (const struct xml *item = rule->first; item; item = item->next) {
+        if (!check_item(item, error))
+            return false;
+        if (!strcmp(item->name, "ExposeHeader"))
+            exposed += strlen(item->text) + strlen(", ");
+    }
+    return exposed <= EXPOSED_MAX ||
+           setting_refuse(error, "InvalidRequest",
+                          "The ExposeHeader names of a rule can have at most %d bytes",
+                          EXPOSED_MAX);
+}
+
+static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+                  struct setting_error *error)
+{
+    struct xml *root = setting_parse_xml("CORSConfiguration", text, len, error);
+    if (!(*parsed = root))
+        return false;
+    if (!xml_has_shape(root, "CORSRule/+") || xml_count(root, "CORSRule") > RULES_MAX)
+        return setting_refuse(error, "MalformedXML",
+                              "<CORSConfiguration> must contain 1 to %d <CORSRule> elements",
+                              RULES_MAX);
+    for (const struct xml *rule = root->first; rule; rule = rule->next)
+        if (!check_rule(rule, error))
+            return false;
+    return true;
+}
+
+static void free_rules(void *parsed)
+{
+    xml_free(parsed);
+}
+
+const struct setting_kind cors_rules_kind = {.parse = parse, .free = free_rules};
+
+/* --- Matching --- */
+
+/* Compares without regard to case. A pattern has at most one '*'. */
+static bool matches(const char *pattern, const char *text, size_t len)
+{
+    size_t before = strcspn(pattern, "*");
+    if (!pattern[before])
+        return before == len && !strncasecmp(pattern, text, len);
+    size_t after = strlen(pattern + before + 1);
+    return before + after <= len && !strncasecmp(pattern, text, before) &&
+           !strncasecmp(pattern + before + 1, text + len - after, after);
+}
+
+/* Returns the first of the rule's elements called `name` that matches the text, or NULL. */
+static const struct xml *find(const struct xml *rule, const char *name, const char *text,
+                              size_t len)
+{
+    const struct xml *item = xml_child(rule, name);
+    while (item && !matches(item->text, text, len))
+        item = xml_next(item);
+    return item;
+}
+
+/* No request can have more than HTTP_HEADERS_MAX headers, which also bounds the work. */
+static bool allows_headers(const struct xml *rule, const char *list)
+{
+    for (size_t count = 0, len; *(list += strspn(list, ", \t")); list += len) {
+        len = strcspn(list, ", \t");
+        if (++count > HTTP_HEADERS_MAX || !find(rule, "AllowedHeader", list, len))
+            return false;
+    }
+    return true;
+}
+
+const struct xml *cors_rules_match(const struct xml *rules, const char *origin, const char *method,
+                                   const char *headers, bool *any_origin)
+{
+    for (const struct xml *rule = rules->first; rule; rule = rule->next) {
+        const struct xml *allowed = find(rule, "AllowedOrigin", origin, strlen(origin));
+        if (allowed && find(rule, "AllowedMethod", method, strlen(method)) &&
+            allows_headers(rule, headers ? headers : "")) {
+            *any_origin = !strcmp(allowed->text, "*");
+            return rule;
+        }
+    }
+    return NULL;
+}
