@@ -23,6 +23,10 @@ struct worker;
 #define INVALID_KEY                                                                                \
     "invalid key: it must have 2 to 1024 bytes, and no NUL bytes or malformed escapes"
 
+/* The response headers that name a version, and say that it is a delete marker. */
+#define HEADER_VERSION       "Larder-Version"
+#define HEADER_DELETE_MARKER "Larder-Delete-Marker"
+
 /* --- Checks, in the order in which they run --- */
 
 /* Sends the welcome page if a browser requests "/". Returns true if it has responded. */
@@ -61,7 +65,7 @@ void gate_responding(const struct master *master, struct http_request *req);
 /* The parameters that any request for a key may have. They include those of a presigned URL,
  * because a master without --credentials serves such a URL as an ordinary request. */
 #define KEY_PARAMETERS                                                                             \
-    ANY_PARAMETERS "versionId= versionId=null X-Amz-Algorithm X-Amz-Credential X-Amz-Date "        \
+    ANY_PARAMETERS "versionId X-Amz-Algorithm X-Amz-Credential X-Amz-Date "                        \
                    "X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature X-Amz-Security-Token "       \
                    "X-Amz-Content-Sha256 AWSAccessKeyId Expires Signature "
 
@@ -76,7 +80,8 @@ bool supported_on_key(struct http_request *req, const char *allowed) MUST_CHECK;
 
 /* Handles GET and HEAD by redirecting the client to a volume server. */
 void get_start(struct worker *worker, struct http_request *req, const struct key *key);
-/* Handles GET and HEAD by sending the object itself. The key may belong to any shard. */
+/* Handles GET and HEAD by sending the object, or the version that versionId names. The key may
+ * belong to any shard. */
 void get_relayed(struct worker *worker, struct http_request *req, const struct key *key);
 /* Returns whether a read should be handled by get_relayed() rather than get_start(). */
 bool relay_is_wanted(const struct config *config, const struct http_request *req);
@@ -85,7 +90,7 @@ void get_refuse(struct worker *worker, struct http_request *req, enum status st)
 
 /* Handles a PUT that carries the object in its body. */
 void put_request_start(struct worker *worker, struct http_request *req, const struct key *key);
-/* Handles PUT /KEY?from=SOURCE. */
+/* Handles PUT /KEY?from=SOURCE. A versionId names a version of the source. */
 void copy_object_start(struct worker *worker, struct http_request *req, const struct key *key);
 /* Handles DELETE, UNLINK or REBALANCE, depending on `flow`. */
 void edit_request_start(struct worker *worker, struct http_request *req, const struct key *key,
@@ -95,10 +100,12 @@ void edit_request_start(struct worker *worker, struct http_request *req, const s
 
 /* Handles GET /PREFIX?list and GET /PREFIX?unlinked. */
 void list_start(struct worker *worker, struct http_request *req);
-/* Handles GET /PREFIX?list&sizes. */
+/* Handles GET /PREFIX?list&sizes and GET /PREFIX?list&versions. */
 void list_sizes_start(struct worker *worker, struct http_request *req);
 /* Handles GET /admin/catalog, with which another shard fetches this shard's part of a listing. */
 void list_sizes_part(struct worker *worker, struct http_request *req);
+/* Handles GET /admin/versions, which does the same for a listing of versions. */
+void list_versions_part(struct worker *worker, struct http_request *req);
 /* Handles GET /PREFIX?watch. */
 void watch_start(struct worker *worker, struct http_request *req);
 /* Handles GET /admin/events, with which another shard follows this shard's changes. */

@@ -25,6 +25,7 @@ struct copy_request {
     struct key key;
     struct stored original;
     struct put_operation put;
+    struct version_result version;
     enum reader_failure failure;
     /* The stored headers of the original, and the stored headers that the copy gets. */
     struct buf fields, merged;
@@ -40,6 +41,7 @@ static void copy_object_stored(void *arg, enum status st, const char *why, const
         why = copy->failure == READER_LOST ? STORED_LOST : STORED_UNAVAILABLE;
     if (!st) {
         http_reply_header(copy->req, "Content-Md5", md5);
+        edit_request_add_version(copy->req, copy->version);
         http_reply(copy->req, 201, NULL, 0);
     } else if (st != ST_WRONG_SHARD || !route_if_gone(copy->worker, copy->req, &copy->key)) {
         bool corrupt = st == ST_DIGEST && !strcmp(copy->put.md5, copy->original.rec.md5);
@@ -84,6 +86,7 @@ static void copy_object_found(void *arg, enum status st)
     struct copy_request *copy = arg;
     struct edit_operation op = edit_operation_of(copy->req, copy_object_stored, copy);
     op.put = &copy->put;
+    op.result = &copy->version;
     const struct reader_spec spec = {.worker = copy->worker,
                                      .request_id = op.request_id,
                                      .object = &copy->original,
@@ -112,7 +115,11 @@ static void copy_object_found(void *arg, enum status st)
     if (!st)
         st = edit_submit(copy->worker, &copy->key, &put_flow, &op);
     if (st)
-        copy_object_stored(copy, st, NULL, NULL);
+        copy_object_stored(copy, st,
+                           copy->original.is_marker
+                               ? "this version is a delete marker, so it cannot be copied"
+                               : NULL,
+                           NULL);
 }
 
 void copy_object_start(struct worker *worker, struct http_request *req, const struct key *key)
@@ -128,6 +135,8 @@ void copy_object_start(struct worker *worker, struct http_request *req, const st
     if (!input_key(req, "from", &copy->original.key))
         copy_object_stored(copy, ST_BAD_REQUEST, "from= must be the key of the object to copy",
                            NULL);
+    else if (!input_version(req, "versionId", &copy->original.version))
+        copy_object_stored(copy, ST_BAD_REQUEST, NULL, NULL);
     else if (md5 && md5_parse(md5, copy->put.md5))
         copy_object_stored(copy, ST_BAD_REQUEST, "Content-MD5 must be an MD5 in hex or base64",
                            NULL);

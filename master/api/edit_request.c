@@ -5,7 +5,9 @@
 
 #include "common/http/http_request.h"
 #include "master/api/api.h"
+#include "master/buckets/settings.h"
 #include "master/context.h"
+#include "master/http/input.h"
 #include "master/shards/route.h"
 
 struct edit_request {
@@ -13,6 +15,7 @@ struct edit_request {
     struct http_request *req;
     struct key key;
     struct rebalance_result rebalance;
+    struct version_result version;
 };
 
 struct edit_operation edit_operation_of(const struct http_request *req, edit_done *done, void *arg)
@@ -23,6 +26,15 @@ struct edit_operation edit_operation_of(const struct http_request *req, edit_don
                                    .unmodified = http_request_header(req, "If-Unmodified-Since"),
                                    .done = done,
                                    .arg = arg};
+}
+
+void edit_request_add_version(struct http_request *req, struct version_result version)
+{
+    char id[VERSION_ID_TEXT];
+    if (version.id.kind)
+        http_reply_header(req, HEADER_VERSION, version_id_text(version.id, id));
+    if (version.is_marker)
+        http_reply_header(req, HEADER_DELETE_MARKER, "true");
 }
 
 void edit_request_reply(struct worker *worker, struct http_request *req, const struct key *key,
@@ -43,6 +55,7 @@ static void edited(void *arg, enum status st, const char *why, const char *md5 U
         http_reply_headerf(request->req, "Larder-Moved", "%" PRIu64, request->rebalance.moved);
     if (request->rebalance.under_replicated)
         http_reply_header(request->req, "Larder-Under-Replicated", "1");
+    edit_request_add_version(request->req, request->version);
     edit_request_reply(request->worker, request->req, &request->key, st, why, 204);
     free(request);
 }
@@ -59,6 +72,12 @@ void edit_request_start(struct worker *worker, struct http_request *req, const s
     struct edit_operation op = edit_operation_of(req, edited, request);
     op.exclusive = true;
     op.rebalance = &request->rebalance;
+    op.result = &request->version;
+    /* Without versioning, versionId=null merely names the current object. */
+    if (!input_version(req, "versionId", &op.version) || flow == &rebalance_flow ||
+        (op.version.kind == VERSION_NULL && flow == &unlink_flow &&
+         bucket_settings_of(worker->master, key->bytes, key->len)->versioning == VERSIONING_NEVER))
+        op.version = (struct version_id){VERSION_NONE, 0};
     if (edit_submit_eager(worker, key, flow, &op))
         edited(request, ST_NO_MEMORY, NULL, NULL);
 }

@@ -142,8 +142,13 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
                         const struct found *found)
 {
     const struct replica_status *replica = choose_replica(worker, found);
+    char id[VERSION_ID_TEXT];
     if (found->view.md5[0])
         http_reply_header(req, "Content-Md5", found->view.md5);
+    if (found->view.naming == NAMING_VERSION)
+        http_reply_header(
+            req, HEADER_VERSION,
+            version_id_text(version_id_of(found->view.generation, NAMING_VERSION), id));
     http_reply_header(req, "Key-Volumes", buf_text(found->places));
     http_reply_header(req, "Key-Balance", found->balanced ? "balanced" : "unbalanced");
     if (!replica) {

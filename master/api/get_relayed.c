@@ -8,12 +8,20 @@
 #include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
 #include "master/api/api.h"
+#include "master/api/edit_request.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/cors.h"
+#include "master/http/input.h"
 #include "master/http/relay.h"
 #include "master/objects/stored.h"
 #include "master/shards/route.h"
+
+static struct version_id version_of(const struct http_request *req)
+{
+    struct version_id id;
+    return input_version(req, "versionId", &id) ? id : (struct version_id){VERSION_NONE, 0};
+}
 
 struct relayed_get {
     struct worker *worker;
@@ -22,17 +30,19 @@ struct relayed_get {
 };
 
 /* A cross-origin request is always relayed, because after a redirect the browser would also need
- * CORS permission from the volume server. */
+ * CORS permission from the volume server. So is a read by version. */
 bool relay_is_wanted(const struct config *config, const struct http_request *req)
 {
     return (config->relay && !http_request_has(req, "redirect") &&
             !http_request_has(req, "avoid")) ||
-           http_request_has(req, "relay") || cors_origin(config, req);
+           http_request_has(req, "relay") || version_of(req).kind || cors_origin(config, req);
 }
 
 static void add_headers(void *arg, const struct stored *object, char *lines, int status)
 {
     struct http_request *req = ((struct relayed_get *)arg)->req;
+    if (object->version.kind || object->rec.naming == NAMING_VERSION)
+        edit_request_add_version(req, (struct version_result){stored_version(object), false});
     if (status == 200 && object->rec.md5[0])
         http_reply_header(req, "Content-MD5", object->rec.md5);
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);)
@@ -41,10 +51,12 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
             http_reply_header(req, name, text);
 }
 
-static void finished(void *arg, enum status st)
+static void finished(void *arg, enum status st, const struct stored *object)
 {
     struct relayed_get *get = arg;
-    if (st == ST_NOT_FOUND && get->worker->master->config->fallback_url[0])
+    if (st == ST_NOT_FOUND && object->is_marker)
+        edit_request_add_version(get->req, (struct version_result){stored_version(object), true});
+    if (st == ST_NOT_FOUND && !object->version.kind && get->worker->master->config->fallback_url[0])
         route_by_key(get->worker, get->req, &get->key, get_start);
     else if (st)
         get_refuse(get->worker, get->req, st);
@@ -61,5 +73,5 @@ void get_relayed(struct worker *worker, struct http_request *req, const struct k
         return;
     }
     *get = (struct relayed_get){worker, req, *key};
-    relay_start_eager(worker, req, key, &endpoint, get);
+    relay_start_eager(worker, req, key, version_of(req), &endpoint, get);
 }

@@ -26,6 +26,7 @@ struct put_request {
     struct http_request *req; /* NULL once the response has been sent */
     struct key key;
     struct put_operation op;
+    struct version_result version;
     struct buf headers;                /* the stored headers, which `op` points to */
     const struct http_body_sink *sink; /* the receiver of the body in objects/put.c */
     void *sink_arg;
@@ -172,6 +173,7 @@ static void put_done(void *arg, enum status st, const char *why, const char *md5
     struct put_request *put = arg;
     if (!st && md5[0])
         http_reply_header(put->req, "Content-Md5", md5);
+    edit_request_add_version(put->req, put->version);
     edit_request_reply(put->worker, put->req, &put->key, st, put->why ? put->why : why, 201);
     put->req = NULL;
     if (!put->in_sink)
@@ -190,6 +192,7 @@ void put_request_start(struct worker *worker, struct http_request *req, const st
         .body = {length, body_read, body_resume}, .worker = worker, .req = req, .key = *key};
     struct edit_operation op = edit_operation_of(req, put_done, put);
     op.put = &put->op;
+    op.result = &put->version;
     op.exclusive = true;
     /* If there is no body, supported.c has already checked the digests. */
     const char *why = NULL;

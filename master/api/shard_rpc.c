@@ -3,7 +3,7 @@
  * sending side.
  *
  * - GET returns the object's record and metadata.
- * - DELETE deletes the object.
+ * - DELETE deletes the object, or one of its versions.
  * - PUT creates an empty object under an internal key.
  * - POST flags the key as suspect, so that its replicas are checked.
  *
@@ -30,6 +30,7 @@ struct rpc {
     struct stored object;
     struct read_index_wait wait;
     struct put_operation put;
+    struct version_result result;
     struct buf text; /* the stored headers of a PUT, or the response body of a GET */
 };
 
@@ -99,10 +100,25 @@ static void read_fresh(struct rpc *rpc)
         read_index_pass(cluster, &rpc->wait, 0);
 }
 
+static void edited(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+{
+    const struct rpc *rpc = arg;
+    char text[sizeof SHARD_RPC_MARKER + VERSION_ID_TEXT];
+    if (!st && rpc->result.id.kind) {
+        (void)version_id_text(rpc->result.id,
+                              stpcpy(text, rpc->result.is_marker ? SHARD_RPC_MARKER : ""));
+        why = text;
+    }
+    rpc_end(arg, st, why, NULL);
+}
+
 static void submit_edit(struct rpc *rpc)
 {
     const struct http_head *head = http_request_head(rpc->req);
-    struct edit_operation op = edit_operation_of(rpc->req, rpc_end, rpc);
+    struct edit_operation op = edit_operation_of(rpc->req, edited, rpc);
+    op.version = rpc->object.version;
+    op.bypass_governance = http_head_header(head, SHARD_RPC_BYPASS) != NULL;
+    op.result = &rpc->result;
     for (size_t i = 0; i < head->header_count; i++)
         stored_headers_collect(&rpc->text, head->headers[i].name, head->headers[i].value);
     rpc->put.type = http_head_header(head, "Content-Type");

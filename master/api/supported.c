@@ -5,16 +5,18 @@
  * meant to narrow the write, and ignoring it would overwrite or delete the entire object.
  *
  * A read accepts unknown parameters, because links carry many of them for caches and scripts. It
- * refuses only the parameters with which S3 asks for something other than the current object.
+ * refuses only the parameters with which S3 asks for something other than the object.
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "common/access/digests.h"
 #include "common/format/meta.h"
+#include "common/format/version.h"
 #include "common/http/allow_list.h"
 #include "common/http/http_request.h"
 #include "master/api/api.h"
+#include "master/http/input.h"
 
 static const struct {
     const char *names, *why;
@@ -23,8 +25,6 @@ static const struct {
                                      "object in one PUT, or use the S3 port (--s3)"},
     {"acl annotation attributes legal-hold retention tagging torrent ",
      "S3 subresources such as ACLs and tags are not supported on this port"},
-    {"versionId ", "larder keeps only the current version of an object, so it cannot act on a "
-                   "versionId. Leave the parameter out if you mean the current version"},
 };
 
 static bool refuse(struct http_request *req, enum status st, const char *why)
@@ -58,10 +58,27 @@ static bool check_s3_features(struct http_request *req)
     struct parameter parameter;
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
         for (size_t i = 0; i < sizeof s3_features / sizeof s3_features[0]; i++)
-            if (allow_list_has(s3_features[i].names, &parameter) &&
-                !allow_list_has(KEY_PARAMETERS, &parameter))
+            if (allow_list_has(s3_features[i].names, &parameter))
                 return refuse(req, ST_NOT_IMPLEMENTED, s3_features[i].why);
     return true;
+}
+
+/* Every request accepts versionId=null, which some clients add for a bucket without versioning. */
+static bool check_version(struct http_request *req)
+{
+    enum http_method method = http_request_method(req);
+    struct version_id id;
+    if (!input_version(req, "versionId", &id))
+        return refuse(
+            req, ST_BAD_REQUEST,
+            "versionId is not a version ID. GET /KEY?list&versions shows the key's versions");
+    if (!id.generation || (method == HTTP_PUT && http_request_has(req, "from")) ||
+        (method == HTTP_DELETE && !http_request_has(req, "unlink")) ||
+        ((method == HTTP_GET || method == HTTP_HEAD) && !http_request_has(req, "record")))
+        return true;
+    return refuse(req, ST_BAD_REQUEST,
+                  "this request cannot act on a version. versionId applies only to GET, HEAD, "
+                  "DELETE and a PUT with ?from=");
 }
 
 /* Returns whether the body uses S3's chunked encoding. Clients declare that in either of two
@@ -121,7 +138,7 @@ static bool check_put(struct http_request *req)
 bool supported_on_key(struct http_request *req, const char *allowed)
 {
     enum http_method method = http_request_method(req);
-    if (!check_s3_features(req))
+    if (!check_s3_features(req) || !check_version(req))
         return false;
     if (method == HTTP_PUT && http_request_has_body(req) && http_request_has(req, "from"))
         return refuse(req, ST_BAD_REQUEST,

@@ -43,7 +43,7 @@ static void relay_end(struct relay *relay, enum status st)
 {
     if (relay->started)
         http_reply_end(relay->req, !st);
-    relay->endpoint->done(relay->arg, relay->started ? ST_OK : st);
+    relay->endpoint->done(relay->arg, relay->started ? ST_OK : st, &relay->object);
     reader_free(relay->source);
     stored_free(&relay->object);
     free(relay);
@@ -156,17 +156,20 @@ static void relay_found(void *arg, enum status st)
 }
 
 void relay_start_eager(struct worker *worker, struct http_request *req, const struct key *key,
-                       const struct relay_endpoint *endpoint, void *arg)
+                       struct version_id version, const struct relay_endpoint *endpoint, void *arg)
 {
     struct relay *relay = malloc(sizeof *relay);
     if (!relay) {
-        endpoint->done(arg, ST_NO_MEMORY);
+        endpoint->done(arg, ST_NO_MEMORY, &(struct stored){.key = *key});
         return;
     }
     *relay = (struct relay){.worker = worker,
                             .req = req,
                             .endpoint = endpoint,
                             .arg = arg,
-                            .object = {.key = *key, .needs_md5 = endpoint->needs_md5}};
+                            .object = {.key = *key,
+                                       .version = version,
+                                       .find_marker = true,
+                                       .needs_md5 = endpoint->needs_md5}};
     stored_find_eager(worker, &relay->object, relay_found, relay);
 }

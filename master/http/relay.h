@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "common/base/status.h"
+#include "common/format/version.h"
 
 struct conditions;
 struct http_request;
@@ -24,14 +25,15 @@ struct relay_endpoint {
      * stored_headers_next() reads. */
     void (*add_headers)(void *arg, const struct stored *object, char *lines, int status);
     /* Called once at the end. ST_OK means that a response was sent. With any other status, the
-     * endpoint must send the error response. */
-    void (*done)(void *arg, enum status st);
+     * endpoint must send the error response. `object` has the result of the last lookup. */
+    void (*done)(void *arg, enum status st, const struct stored *object);
     bool needs_md5; /* The response shows the object's MD5, and waits for it if it is pending. */
     bool asks_for_password; /* This is passed to sandbox_response(). */
 };
 
-/* Responds to `req` with the object at `key`. May call `endpoint->done` before it returns. */
+/* Responds to `req` with the object at `key`, or with one of its versions. May call
+ * `endpoint->done` before it returns. */
 void relay_start_eager(struct worker *worker, struct http_request *req, const struct key *key,
-                       const struct relay_endpoint *endpoint, void *arg);
+                       struct version_id version, const struct relay_endpoint *endpoint, void *arg);
 
 #endif

@@ -3,12 +3,13 @@
  *
  * A page is read from the local index in two steps:
  *
- * 1. On the thread pool, read_page() scans the records and their metadata side by side.
+ * 1. On the thread pool, read_page() scans the index (catalog_scan.h).
  * 2. Back on the event loop, the completion callback page_read() asks the volume servers for any
  *    metadata that the index lacks.
  *
- * In a store with shards, each shard takes these steps when it receives GET /admin/catalog, and
- * returns its part of the page as rows. add_merged_row() builds the page from those rows.
+ * In a store with shards, each shard takes these steps when it receives GET /admin/catalog or
+ * /admin/versions, and returns its part of the page as rows. add_merged_row() builds the page from
+ * those rows.
  */
 #include "master/objects/catalog.h"
 
@@ -18,35 +19,10 @@
 #include <string.h>
 
 #include "master/context.h"
-#include "master/index/index_cursor.h"
+#include "master/objects/catalog_scan.h"
 #include "master/repair/late_md5.h"
 
 enum { LOOKUPS_AT_ONCE = 32 };
-
-static void describe(struct catalog_entry *entry, const struct meta *meta, const char *md5)
-{
-    entry->kind = CATALOG_OBJECT;
-    entry->size = meta->size;
-    entry->time_ms = meta->time_ms;
-    memcpy(entry->md5, md5, strlen(md5) + 1);
-    meta_etag(meta, md5, entry->etag);
-}
-
-/* Appends an entry and returns it. If the page is full, saves the key as the start of the next
- * page, and returns NULL. */
-static struct catalog_entry *add_entry(struct catalog *page, const char *key, size_t len,
-                                       bool folder)
-{
-    if (page->count == page->limit) {
-        buf_add(&page->next, key, len);
-        return NULL;
-    }
-    buf_add(&page->names, key, len);
-    buf_addc(&page->names, 0);
-    page->entries[page->count] =
-        (struct catalog_entry){.kind = folder ? CATALOG_FOLDER : CATALOG_NAME, .len = len};
-    return &page->entries[page->count++];
-}
 
 static void clear(struct catalog *page)
 {
@@ -56,150 +32,76 @@ static void clear(struct catalog *page)
     buf_clear(&page->why);
 }
 
-/* --- Reading the local index, on the thread pool --- */
-
-struct scan {
-    struct catalog *page;
-    struct index_cursor keys, metas;
-    struct buf seek_key;
-    enum status st;
-};
-
-/* Fills in the entry from the metadata of the current key, if the index has any. It then advances
- * the metadata cursor by one entry. Most records have metadata, so the cursor is usually at the
- * next key's metadata already, which makes the next seek cheap. */
-static void read_metadata(struct scan *scan, struct catalog_entry *entry,
-                          const struct record_view *view)
-{
-    struct index_cursor *cursor = &scan->metas;
-    struct buf *key = &scan->seek_key;
-    struct meta meta;
-    buf_truncate(key, 0);
-    buf_adds(key, INDEX_META);
-    buf_add(key, scan->keys.key, scan->keys.key_len);
-    if (!index_cursor_seek(cursor, key) || cursor->key_len != key->len ||
-        memcmp(cursor->key, key->data, key->len) != 0)
-        return;
-    if (meta_decode(&meta, cursor->value, view->generation, view->md5))
-        describe(entry, &meta, view->md5);
-    (void)!index_cursor_next(cursor);
-}
-
-/* Skips all keys that share their first `len` bytes with the current key. Returns false if no key
- * follows them, or on an error. */
-static bool skip_prefix(struct scan *scan, size_t len)
-{
-    const char *key = scan->keys.key;
-    while ((unsigned char)key[len - 1] == 0xff)
-        len--;
-    buf_truncate(&scan->seek_key, 0);
-    buf_add(&scan->seek_key, key, len - 1);
-    buf_addc(&scan->seek_key, (char)((unsigned char)key[len - 1] + 1));
-    return buf_ok(&scan->seek_key) && index_cursor_seek(&scan->keys, &scan->seek_key);
-}
-
-/* Returns the length of the name of the folder that contains the key, or 0 if the key is not in a
- * folder. */
-static size_t folder_length(const struct catalog *page, const char *key, size_t len)
-{
-    const struct buf *delimiter = &page->delimiter;
-    size_t skipped = page->prefix.len + page->tail;
-    const char *found =
-        delimiter->len && len > skipped
-            ? memmem(key + page->prefix.len, len - skipped, delimiter->data, delimiter->len)
-            : NULL;
-    return found ? (size_t)(found - key) + delimiter->len : 0;
-}
-
-/* Adds the current key or its folder to the page, unless it must be skipped, and advances the
- * cursor. Returns false at the end of the page, or on an error. */
-static bool scan_key(struct scan *scan)
-{
-    struct catalog *page = scan->page;
-    struct index_cursor *cursor = &scan->keys;
-    struct record_view view;
-    if (key_is_internal(cursor->key, cursor->key_len) && !page->internal)
-        return skip_prefix(scan, strlen(KEY_INTERNAL));
-    if ((scan->st = record_view_decode(&view, cursor->value, cursor->value_len)))
-        return false;
-    if (view.state != KEY_LIVE || cursor->key_len < page->prefix.len + page->tail)
-        return index_cursor_next(cursor);
-    size_t folder = folder_length(page, cursor->key, cursor->key_len);
-    if (folder && page->start.len > folder && !memcmp(page->start.data, cursor->key, folder))
-        /* The page starts inside this folder. The folder's own name sorts before `start`, so it
-         * does not belong on this page. */
-        return skip_prefix(scan, folder);
-    struct catalog_entry *entry =
-        add_entry(page, cursor->key, folder ? folder : cursor->key_len, folder);
-    if (!entry)
-        return false;
-    if (!folder && !page->names_only)
-        read_metadata(scan, entry, &view);
-    return folder ? skip_prefix(scan, folder) : index_cursor_next(cursor);
-}
-
+/* Reads the local index, on the thread pool. */
 static enum status read_page(void *arg)
 {
     struct catalog *page = arg;
     struct index *index = page->pager.merge.worker->master->index;
-    struct scan scan = {.page = page};
-    buf_addf(&scan.seek_key, INDEX_META "%s", buf_text(&page->prefix));
-    index_cursor_begin(&scan.keys, index, buf_text(&page->prefix), page->prefix.len, &page->start);
-    index_cursor_begin(&scan.metas, index, buf_text(&scan.seek_key), scan.seek_key.len, NULL);
-    if (!page->delimiter.len) {
-        index_cursor_expect(&scan.keys, page->limit);
-        index_cursor_expect(&scan.metas, page->limit);
-    }
-    for (bool more = index_cursor_next(&scan.keys); more;)
-        more = scan_key(&scan);
-    enum status keys = index_cursor_end(&scan.keys), metas = index_cursor_end(&scan.metas);
-    if (keys || metas)
-        scan.st = keys ? keys : metas;
-    if (!buf_ok(&scan.seek_key))
-        scan.st = ST_NO_MEMORY;
-    buf_free(&scan.seek_key);
-    return scan.st;
+    return page->versions ? catalog_scan_versions(page, index) : catalog_scan(page, index);
 }
 
 /* --- Rows for merging across shards --- */
 
 /* The value of a row is "SIZE TIME MD5,ETAG" for an object, "/" for a folder, and empty for a key
- * without metadata. */
+ * without metadata. In a listing of versions, a row's key is its position, and the value starts
+ * with '+' if the version is the latest that its shard has. */
 enum { ROW_MAX = 48 + MD5_HEX + META_ETAG };
 
 void catalog_add_rows(const struct catalog *page, struct buf *rows)
 {
+    struct buf key = BUF_INIT;
     for (const struct catalog_entry *entry = page->entries; entry < page->entries + page->count;
          entry++) {
-        char text[ROW_MAX] = {entry->kind == CATALOG_FOLDER ? '/' : 0};
+        char text[ROW_MAX] = {entry->kind == CATALOG_FOLDER ? '/' : entry->latest ? '+' : 0};
         if (entry->kind == CATALOG_OBJECT)
-            (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %s,%s", entry->size,
-                           entry->time_ms, entry->md5, entry->etag);
-        entry_add_op(rows, "", entry->key, entry->len, text, strlen(text));
+            (void)snprintf(text + entry->latest, sizeof text - 1, "%" PRIu64 " %" PRIu64 " %s,%s",
+                           entry->size, entry->time_ms, entry->md5, entry->etag);
+        buf_truncate(&key, 0);
+        buf_add(&key, entry->key, entry->len);
+        if (entry->version.kind)
+            catalog_add_suffix(&key, entry);
+        entry_add_op(rows, "", buf_text(&key), key.len, text, strlen(text));
     }
     merge_end_rows(rows, &page->next);
+    rows->failed |= !buf_ok(&key);
+    buf_free(&key);
+}
+
+/* Returns whether the page's last two entries have the same key. */
+static bool repeats_key(const struct catalog *page)
+{
+    if (page->count < 2 || !buf_ok(&page->names))
+        return false;
+    size_t len = page->entries[page->count - 1].len;
+    const char *name = page->names.data + page->names.len - len - 1;
+    return page->entries[page->count - 2].len == len && !memcmp(name - len - 1, name, len);
 }
 
 static bool add_merged_row(void *arg, const struct entry_op *row)
 {
+    struct catalog *page = arg;
     char text[ROW_MAX];
     (void)snprintf(text, sizeof text, "%.*s", (int)row->value_len, row->value);
     const char *comma = strchr(text, ',');
-    struct catalog_entry *entry = add_entry(arg, row->key, row->key_len, *text == '/');
-    if (entry && comma &&
-        sscanf(text, "%" SCNu64 " %" SCNu64 " %32[^,]", &entry->size, &entry->time_ms,
-               entry->md5) >= 2) {
+    struct catalog_entry *entry = (page->versions ? catalog_add_version : catalog_add_entry)(
+        page, row->key, row->key_len, *text == '/');
+    if (!entry)
+        return false;
+    /* While a key is moving, two shards may each have some of its versions. */
+    entry->latest = *text == '+' && !repeats_key(page);
+    if (comma && sscanf(text + (*text == '+'), "%" SCNu64 " %" SCNu64 " %32[^,]", &entry->size,
+                        &entry->time_ms, entry->md5) >= 2) {
         entry->kind = CATALOG_OBJECT;
         (void)snprintf(entry->etag, sizeof entry->etag, "%s", comma + 1);
     }
-    return entry != NULL;
+    return true;
 }
 
 static void prepare_merge(void *arg, struct buf *path)
 {
     struct catalog *page = arg;
-    buf_addf(path, "/admin/catalog?tail=%zu%s%s", page->tail, page->names_only ? "&names" : "",
-             page->internal ? "&hidden" : "");
+    buf_addf(path, "/admin/%s?tail=%zu%s%s", page->versions ? "versions" : "catalog", page->tail,
+             page->names_only ? "&names" : "", page->internal ? "&hidden" : "");
     merge_add_key(path, "prefix", &page->prefix);
     /* Omit a delimiter that is too long to occur in any key after the prefix. */
     if (page->prefix.len + page->delimiter.len <= KEY_CAPACITY)
@@ -217,13 +119,13 @@ static bool find_object(void *arg, size_t i)
     const struct catalog_entry *entry = &page->entries[i];
     struct key key;
     return entry->kind == CATALOG_NAME && !key_from_bytes(&key, entry->key, entry->len) &&
-           window_find(&page->lookups, i, &key);
+           window_find_version(&page->lookups, i, &key, entry->version);
 }
 
 static void object_found(void *arg, size_t i, const struct stored *object)
 {
     struct catalog *page = arg;
-    describe(&page->entries[i], &object->meta, object->rec.md5);
+    catalog_describe(&page->entries[i], &object->meta, object->rec.md5);
 }
 
 static bool find_md5(void *arg, size_t i)
@@ -232,7 +134,8 @@ static bool find_md5(void *arg, size_t i)
     const struct catalog_entry *entry = &page->entries[i];
     struct key key;
     return entry->kind == CATALOG_OBJECT && !entry->md5[0] && entry->size >= LATE_MD5_SIZE_MIN &&
-           !key_from_bytes(&key, entry->key, entry->len) && window_find(&page->lookups, i, &key);
+           !key_from_bytes(&key, entry->key, entry->len) &&
+           window_find_version(&page->lookups, i, &key, entry->version);
 }
 
 static void md5s_done(void *arg, enum status st)

@@ -32,6 +32,11 @@ struct catalog_entry {
     size_t len;
     uint64_t size, time_ms;
     char md5[MD5_HEX + 1], etag[META_ETAG];
+    /* The remaining members are set only in a listing of versions, and not for a folder. */
+    bool latest; /* No version or delete marker of the key is newer. */
+    bool marker; /* This is a delete marker. Its kind is CATALOG_OBJECT. */
+    struct version_id version;
+    uint64_t generation;
 };
 
 /* A request for one page, and its result. The caller owns this struct, which must start as zero. */
@@ -48,6 +53,9 @@ struct catalog {
     bool needs_md5;  /* Waits for the MD5s that are pending. */
     bool internal;   /* Includes internal keys (KEY_INTERNAL). */
     bool local;      /* Lists only the keys of the local shard. */
+    /* Lists all versions and delete markers, and each key's newest first. `start` and `next` may
+     * then be positions among a key's versions. `tail` and `internal` must not be set. */
+    bool versions;
     /* These members hold the result. Entries are sorted bytewise. */
     struct catalog_entry *entries;
     size_t count;
@@ -65,6 +73,9 @@ struct catalog {
  * page. */
 void catalog_start(struct catalog *page, struct worker *worker,
                    void (*done)(void *arg, enum status st), void *arg);
+/* For a listing of versions whose `start` is a key, moves the start past those of the key's
+ * versions that have at least this generation. 0 thus skips the key. */
+void catalog_start_after(struct catalog *page, uint64_t generation);
 /* Appends the page as rows, for another master to merge (merge.h). */
 void catalog_add_rows(const struct catalog *page, struct buf *rows);
 /* Frees the page's memory, and resets the struct to zero. */

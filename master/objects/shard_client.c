@@ -166,10 +166,26 @@ static void shard_edit_end(void *arg, enum status st, const char *why)
     free(edit);
 }
 
+static void remote_edit_done(void *arg, enum status st, const char *text)
+{
+    const struct shard_edit *edit = arg;
+    struct version_result result = {
+        .is_marker = !st && !strncmp(text, SHARD_RPC_MARKER, strlen(SHARD_RPC_MARKER))};
+    if (!st && edit->op.result &&
+        version_id_parse(&result.id, text + (result.is_marker ? strlen(SHARD_RPC_MARKER) : 0)))
+        *edit->op.result = result;
+    shard_edit_end(arg, st, text);
+}
+
 static enum status send_edit(struct shard_edit *edit)
 {
     const struct edit_operation *op = &edit->op;
     struct buf lines = BUF_INIT;
+    char id[VERSION_ID_TEXT];
+    if (op->version.kind)
+        buf_addf(&lines, SHARD_RPC_VERSION ": %s\n", version_id_text(op->version, id));
+    if (op->bypass_governance)
+        buf_adds(&lines, SHARD_RPC_BYPASS ": 1\n");
     if (op->match)
         buf_addf(&lines, "If-Match: %s\n", op->match);
     if (op->none_match)
@@ -183,7 +199,7 @@ static enum status send_edit(struct shard_edit *edit)
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&lines))
         st = shard_client_request(edit->worker, op->put ? "PUT" : "DELETE", &edit->key,
-                                  buf_text(&lines), shard_edit_end, edit);
+                                  buf_text(&lines), remote_edit_done, edit);
     buf_free(&lines);
     return st;
 }

@@ -13,8 +13,12 @@
 /* With this header, a GET of a deleted key describes its delete marker. */
 #define SHARD_RPC_FIND_MARKER "Larder-Find-Marker"
 #define SHARD_RPC_VERSION     "Larder-Version" /* the version that a GET or DELETE applies to */
-#define SHARD_RPC_RESULT      "Larder-Result"  /* the response header that names the status */
-#define SHARD_RPC_PATH        "/admin/stored"  /* The key is appended to this path. */
+#define SHARD_RPC_BYPASS      "Larder-Bypass-Governance" /* sets bypass_governance for a DELETE */
+/* If a DELETE has created or destroyed a version, the response body is its ID. This text precedes
+ * the ID of a delete marker. */
+#define SHARD_RPC_MARKER "marker "
+#define SHARD_RPC_RESULT "Larder-Result" /* the response header that names the status */
+#define SHARD_RPC_PATH   "/admin/stored" /* The key is appended to this path. */
 
 enum { SHARD_RPC_HOPS = 8 }; /* the most masters that a request may visit while its key moves */
 
@@ -31,7 +35,7 @@ const char *shard_client_status_name(enum status st);
 
 /* Works like edit_submit(), but on whichever shard has the key. If `op->put` is NULL, the key is
  * deleted. Otherwise an empty object is created, and the key must be an internal one that has no
- * object yet. `done` does not receive an MD5. */
+ * object yet. `done` does not receive an MD5, and `op->seen` must be NULL. */
 enum status shard_edit_submit(struct worker *worker, const struct key *key,
                               const struct edit_operation *op) MUST_CHECK;
 

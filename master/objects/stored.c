@@ -31,7 +31,7 @@
 
 #define IN_HISTORY "history\n"
 
-enum { TIMEOUT_MS = 5000 };
+enum { TIMEOUT_MS = 5000, VERSION_READS = 5 };
 
 struct lookup {
     struct worker *worker;
@@ -69,24 +69,51 @@ enum status stored_exists(struct worker *worker, const struct key *key)
 }
 
 /* Reads the record of the wanted version from the object's key or from its version key. */
-static enum status read_record_at(struct index *index, struct stored *object, bool in_history)
+static enum status read_record_at(struct index *index, struct stored *object, struct version_id id,
+                                  bool in_history)
 {
     struct key key;
     record_free(&object->rec);
     object->in_history = in_history;
-    if (in_history && version_key(&key, &object->key, object->version))
+    if (in_history && version_key(&key, &object->key, id))
         return ST_NOT_FOUND;
     enum status st = index_get(index, in_history ? &key : &object->key, &object->rec);
-    bool wanted =
-        !object->version.kind || version_id_equal(object->version, stored_version(object));
+    bool wanted = !id.kind || version_id_equal(id, stored_version(object));
     return st || (wanted && object->rec.state == KEY_LIVE) ? st : ST_NOT_FOUND;
 }
 
-static enum status read_record(struct index *index, struct stored *object)
+/* A record may move between its two possible keys while they are read, so each is read again. To be
+ * missed, it would have to move between every two reads, and each move takes a commit. */
+static enum status read_version(const struct master *master, struct stored *object)
 {
-    enum status st = read_record_at(index, object, false);
-    for (int i = 1; i < 5 && st == ST_NOT_FOUND && object->version.kind; i++)
-        st = read_record_at(index, object, i % 2);
+    enum status st = ST_NOT_FOUND;
+    bool complete = shards_has_history(master->shards, &object->key);
+    for (int i = 0; i < VERSION_READS && st == ST_NOT_FOUND; i++)
+        st = read_record_at(master->index, object, object->version, i % 2);
+    complete = complete && shards_has_history(master->shards, &object->key);
+    return st == ST_NOT_FOUND && !complete ? ST_SHARD_UNAVAILABLE : st;
+}
+
+/* Reads the newest version of a key without a current version, if that is a delete marker. */
+static enum status read_marker(struct index *index, struct stored *object)
+{
+    struct version_id newest = {VERSION_NONE, 0};
+    enum status st = index_version_before(index, &object->key, UINT64_MAX, &newest);
+    if (!st || st == ST_NOT_FOUND)
+        st = read_record_at(index, object, (struct version_id){VERSION_NULL, 0}, true);
+    if (newest.kind && (st == ST_NOT_FOUND || (!st && object->rec.generation < newest.generation)))
+        st = read_record_at(index, object, newest, true);
+    return st || naming_is_marker(object->rec.naming) ? st : ST_NOT_FOUND;
+}
+
+static enum status read_record(const struct master *master, struct stored *object)
+{
+    if (object->version.kind)
+        return read_version(master, object);
+    enum status st = read_record_at(master->index, object, object->version, false);
+    if (st == ST_NOT_FOUND && object->find_marker && index_has_versions(master->index) &&
+        index_may_have_history(master->index, &object->key))
+        st = read_marker(master->index, object);
     return st;
 }
 
@@ -96,7 +123,7 @@ enum status stored_read(const struct master *master, struct stored *object)
     stored_free(object);
     if (!shards_is_here(master->shards, &object->key))
         return ST_WRONG_SHARD;
-    enum status st = read_record(master->index, object);
+    enum status st = read_record(master, object);
     if (st)
         return unless_moved(master, &object->key, st);
     st = index_get_meta(master->index, stored_record_key(object, &buffer), &object->rec,

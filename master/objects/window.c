@@ -62,12 +62,19 @@ static void looked_up(void *arg, enum status st)
 
 bool window_find(struct window *window, size_t i, const struct key *key)
 {
+    return window_find_version(window, i, key, (struct version_id){VERSION_NONE, 0});
+}
+
+bool window_find_version(struct window *window, size_t i, const struct key *key,
+                         struct version_id version)
+{
     struct lookup *lookup = malloc(sizeof *lookup);
     if (!lookup) {
         window->st = ST_NO_MEMORY;
         return false;
     }
-    *lookup = (struct lookup){window, i, {.key = *key, .needs_md5 = window->needs_md5}};
+    *lookup = (struct lookup){
+        window, i, {.key = *key, .version = version, .needs_md5 = window->needs_md5}};
     stored_find_eager(window->worker, &lookup->object, looked_up, lookup);
     return true;
 }

@@ -39,5 +39,8 @@ void window_finish(struct window *window);
 /* Looks up object `i` by its key, on any shard, and then calls window_finish(). A missing object is
  * not an error. Call this function from `start`, and return its result. */
 bool window_find(struct window *window, size_t i, const struct key *key) MUST_CHECK;
+/* Works like window_find() for one version, or for the current one if `version` is VERSION_NONE. */
+bool window_find_version(struct window *window, size_t i, const struct key *key,
+                         struct version_id version) MUST_CHECK;
 
 #endif

@@ -13,6 +13,7 @@
 #include "master/s3/operations.h"
 #include "master/s3/part_sizes.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 
 enum { LISTED_MAX = 1000 };
 
@@ -91,12 +92,13 @@ static void object_found(void *arg, enum status st)
     struct s3 *s3 = attributes->s3;
     char etag[META_ETAG], date[DATE_SIZE];
     if (st) {
-        s3_fail_reading(s3, &s3->key, st);
+        s3_fail_lookup(s3, &attributes->object, st);
         return;
     }
     meta_etag(meta, attributes->object.rec.md5, etag);
     date_format((time_t)(meta->time_ms / 1000), date);
     http_reply_header(s3->req, "Last-Modified", date);
+    s3_version_header(s3, stored_version(&attributes->object));
     s3_xml_begin(s3, "GetObjectAttributesResponse");
     /* Unlike other responses, this one has the ETag without quotes. */
     if (is_requested(s3, "ETag"))
@@ -119,12 +121,11 @@ void s3_get_attributes(struct s3 *s3)
     struct attributes *attributes = s3_state(s3, sizeof *attributes, attributes_clear);
     if (!attributes)
         return;
-    attributes->object.key = s3->key;
     attributes->max_parts = LISTED_MAX;
     if ((after && !input_is_number(after, &attributes->after)) ||
         (max_parts && !input_is_number(max_parts, &attributes->max_parts)))
         s3_refuse(s3, S3_InvalidArgument,
                   "x-amz-max-parts and x-amz-part-number-marker must be numbers");
     else
-        stored_find_eager(s3->worker, &attributes->object, object_found, attributes);
+        s3_find_version_eager(s3, &attributes->object, object_found, attributes);
 }

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "common/format/xml.h"
+#include "master/buckets/settings.h"
 #include "master/context.h"
 #include "master/objects/catalog.h"
 #include "master/objects/put.h"
@@ -27,6 +28,7 @@
 #include "master/s3/operations.h"
 #include "master/s3/removal.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 #include "master/shards/map/shards.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz0123456789"
@@ -66,9 +68,22 @@ static void search_end(struct search *search, enum status st)
     free(search);
 }
 
+/* If the bucket has no objects, searches once more for a version or a delete marker. That is
+ * skipped for a bucket that has never had settings. */
 static void searched(void *arg, enum status st)
 {
     struct search *search = arg;
+    struct catalog *page = &search->page;
+    const struct bucket_settings *settings =
+        bucket_settings_of(search->s3->worker->master, buf_text(&page->prefix), page->prefix.len);
+    if (!st && !page->next.len && !page->internal && (settings->number || settings->unknown)) {
+        struct buf prefix = BUF_INIT;
+        buf_addf(&prefix, KEY_HISTORY "%s", buf_text(&page->prefix));
+        catalog_free(page);
+        *page = (struct catalog){.prefix = prefix, .names_only = true, .internal = true};
+        catalog_start(page, search->s3->worker, searched, search);
+        return;
+    }
     if (!st && search->page.next.len && search->will_mark)
         search->s3->bucket_unmarked = true;
     search_end(search,
@@ -197,6 +212,7 @@ static void marker_written(void *arg, enum status st UNUSED, const char *why UNU
 void s3_respond_to_change(struct s3 *s3, int status)
 {
     s3->status = status;
+    s3_changed_headers(s3);
     if (s3->bucket_unmarked)
         change_marker(s3, true, marker_written);
     else
@@ -447,7 +463,11 @@ static void delete_empty(struct s3 *s3, enum status st)
     if (st == ST_NOT_FOUND)
         abort_uploads(s3);
     else if (s3_check(s3, st, NULL))
-        s3_refuse(s3, S3_BucketNotEmpty, NULL);
+        s3_refuse(
+            s3, S3_BucketNotEmpty,
+            s3_is_versioned(s3, &s3->key)
+                ? "The bucket is not empty. Delete all of its versions and delete markers first"
+                : NULL);
 }
 
 void s3_delete_bucket(struct s3 *s3)

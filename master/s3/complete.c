@@ -175,10 +175,12 @@ static bool stored_parts_match(const struct complete *complete, struct stored_ch
 }
 
 /* Handles a repeated request, by checking it against the object that the first request stored. */
-static void respond_to_retry(struct complete *complete, const struct meta *meta)
+static void respond_to_retry(struct complete *complete, const struct stored *object)
 {
+    const struct meta *meta = &object->meta;
     const struct stored_checksum saved = stored_checksum_of(meta->headers);
     complete->checksum = saved.value;
+    complete->s3->changed.id = stored_version(object);
     if (complete->has_size && complete->size != meta->size)
         s3_refuse(complete->s3, S3_InvalidRequest, WRONG_SIZE);
     else if (!stored_parts_match(complete, saved))
@@ -213,7 +215,7 @@ static bool was_completed(struct complete *complete)
     enum status st = stored_read(s3->worker->master, &object);
     bool same = !st && is_result(complete, &object);
     if (same)
-        respond_to_retry(complete, &object.meta);
+        respond_to_retry(complete, &object);
     else if (st == ST_WRONG_SHARD)
         s3_follow_key(s3, &s3->key);
     stored_free(&object);
@@ -549,7 +551,7 @@ static void existing_found(void *arg, enum status st)
 {
     struct complete *complete = arg;
     if (!st && is_result(complete, &complete->existing))
-        respond_to_retry(complete, &complete->existing.meta);
+        respond_to_retry(complete, &complete->existing);
     else
         refuse(complete, !st || st == ST_NOT_FOUND ? S3_NoSuchUpload : s3_error_of(st), NULL);
 }

@@ -1,16 +1,18 @@
 /*
  * Implements DeleteObject and DeleteObjects.
  *
- * Deleting a missing key succeeds, unless the request gives an ETag for it. That exception ensures
- * that if two clients race with the same If-Match, only one succeeds.
+ * Deleting a missing key or version succeeds, unless the request gives an ETag for it. That
+ * exception ensures that if two clients race with the same If-Match, only one succeeds.
  */
 #include <string.h>
 #include <strings.h>
 
+#include "master/s3/allows.h"
 #include "master/s3/document.h"
 #include "master/s3/operations.h"
 #include "master/s3/removal.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 
 enum {
     OBJECTS_MAX = 1000,
@@ -41,6 +43,7 @@ static void delete_object(void *arg, enum status st UNUSED, const char *why UNUS
                           const char *md5 UNUSED)
 {
     struct s3 *s3 = arg;
+    s3->changed.id = s3_version(s3); /* The response names the version even if it is missing. */
     s3_edit(s3, &s3->key, NULL, object_deleted, s3);
 }
 
@@ -61,7 +64,8 @@ struct deleting {
     unsigned count;
     bool quiet;
     /* These members describe the <Object> element that is being parsed. */
-    struct buf key, match;
+    struct buf key, match, version;
+    bool has_version;
     enum s3_error error;
 };
 
@@ -71,32 +75,51 @@ static void deleting_clear(void *state)
     buf_free(&deleting->removal.list);
     buf_free(&deleting->key);
     buf_free(&deleting->match);
+    buf_free(&deleting->version);
 }
 
-static void add_error(struct s3 *s3, const char *key, enum s3_error error, const char *why)
+static void add_error(struct s3 *s3, const char *key, const char *version, enum s3_error error,
+                      const char *why)
 {
     buf_adds(&s3->xml, "<Error>");
     s3_xml(s3, "Key", key + s3->bucket_len);
+    if (*version)
+        s3_xml(s3, "VersionId", version);
     s3_xml(s3, "Code", s3_errors[error].code);
     s3_xml(s3, "Message", why ? why : s3_errors[error].text);
     buf_adds(&s3->xml, "</Error>");
+}
+
+/* Only the null version can exist in a bucket without versioning. Other IDs are refused here,
+ * because a shard of an earlier release would ignore the ID, and delete the current object. */
+static bool read_version(const struct deleting *deleting, struct version_id *id)
+{
+    return version_id_parse(id, buf_text(&deleting->version)) &&
+           (id->kind == VERSION_NULL || s3_is_versioned(deleting->s3, &deleting->s3->key));
 }
 
 static bool add_object(struct deleting *deleting)
 {
     struct s3 *s3 = deleting->s3;
     struct buf *key = &deleting->key;
+    struct version_id id = {VERSION_NONE, 0};
     if (key->len <= s3->bucket_len || !buf_ok(key) || !buf_ok(&deleting->match) ||
         ++deleting->count > OBJECTS_MAX)
         return false;
-    if (!account_may(s3->signer.account, RIGHT_WRITE, key->data, key->len))
+    if (deleting->has_version && !read_version(deleting, &id))
+        deleting->error = S3_NoSuchVersion;
+    if (!s3_allows(s3, deleting->has_version ? ACTION_DeleteObjectVersion : ACTION_DeleteObject,
+                   key->data, key->len))
         deleting->error = S3_AccessDenied;
     if (deleting->error)
-        add_error(s3, key->data, deleting->error, NULL);
+        add_error(s3, key->data, buf_text(&deleting->version), deleting->error, NULL);
     else
-        removal_add(&deleting->removal, key->data, buf_text(&deleting->match));
+        removal_add_version(&deleting->removal, key->data, buf_text(&deleting->match), id,
+                            s3_bypasses_governance(s3, key->data, key->len));
     buf_clear(key);
     buf_clear(&deleting->match);
+    buf_clear(&deleting->version);
+    deleting->has_version = false;
     deleting->error = S3_OK;
     return true;
 }
@@ -118,8 +141,11 @@ static bool parse_element(void *state, const char *name, const char *text)
         /* The ETag must be short and have no line breaks, because it may be sent to another shard
          * in a header. */
         return strlen(text) < META_ETAG && !strpbrk(text, "\r\n");
-    } else if (!strcmp(name, "VersionId") && strcmp(text, "null") != 0) {
-        deleting->error = S3_NoSuchVersion;
+    } else if (!strcmp(name, "VersionId")) {
+        if (deleting->has_version || strlen(text) > NAME_MAX_ECHOED)
+            return false;
+        deleting->has_version = true;
+        buf_adds(&deleting->version, text);
     } else if (!strcmp(name, "Size") || !strcmp(name, "LastModifiedTime")) {
         deleting->error = S3_NotImplemented;
     } else if (!strcmp(name, "Quiet")) {
@@ -132,11 +158,20 @@ static void each_deleted(void *arg, const char *key, enum status st, const char 
 {
     const struct deleting *deleting = arg;
     struct s3 *s3 = deleting->s3;
+    const struct version_result *result = &deleting->removal.result;
+    char id[VERSION_ID_TEXT];
+    (void)version_id_text(deleting->removal.version, id);
     if (st) {
-        add_error(s3, key, s3_error_of(st), why ? why : s3_status_text(st));
+        add_error(s3, key, id, s3_error_of(st), why ? why : s3_status_text(st));
     } else if (!deleting->quiet) {
         buf_adds(&s3->xml, "<Deleted>");
         s3_xml(s3, "Key", key + s3->bucket_len);
+        if (*id)
+            s3_xml(s3, "VersionId", id);
+        if (result->is_marker) {
+            s3_xml(s3, "DeleteMarker", "true");
+            s3_xml(s3, "DeleteMarkerVersionId", version_id_text(result->id, id));
+        }
         buf_adds(&s3->xml, "</Deleted>");
     }
 }

@@ -18,6 +18,7 @@
 #include "master/s3/operations.h"
 #include "master/s3/part_sizes.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 
 /* The query parameters that override a response header. */
 static const struct {
@@ -74,6 +75,7 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
     const struct s3 *s3 = arg;
     const char *mode = s3_header(s3, "x-amz-checksum-mode");
     uint64_t parts = s3->state ? part_cursor_begin(&object->meta).count : 0;
+    s3_version_header(s3, stored_version(object));
     if (parts)
         http_reply_headerf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);
     if (status == 200 && mode && !strcasecmp(mode, "ENABLED")) {
@@ -95,7 +97,7 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
     }
 }
 
-static void relay_done(void *arg, enum status st)
+static void relay_done(void *arg, enum status st, const struct stored *object)
 {
     struct s3 *s3 = arg;
     if (!st)
@@ -107,7 +109,7 @@ static void relay_done(void *arg, enum status st)
             s3, st,
             "the sizes of this object's parts were not stored; use Range instead of partNumber");
     else
-        s3_fail_reading(s3, &s3->key, st);
+        s3_fail_lookup(s3, object, st);
 }
 
 /* Returns false if it has refused the request because of a response- parameter. */
@@ -158,5 +160,5 @@ void s3_get_object(struct s3 *s3)
             return;
         }
     }
-    relay_start_eager(s3->worker, s3->req, &s3->key, &endpoint, s3);
+    relay_start_eager(s3->worker, s3->req, &s3->key, s3_version(s3), &endpoint, s3);
 }

@@ -10,25 +10,29 @@
 #include "common/base/text.h"
 #include "master/http/input.h"
 #include "master/objects/catalog.h"
+#include "master/s3/allows.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 
 enum { ENTRIES_MAX = 1000 };
 enum kind { V1, V2, VERSIONS, UPLOADS };
 
 /* The names of the query parameters and XML elements for each kind of listing. */
 static const struct format {
-    const char *marker_param, *max_param;
+    enum action action;
+    const char *marker_param, *token_param, *max_param;
     const char *root, *bucket, *marker_element, *max_element, *entry;
 } formats[] = {
-    [V1] = {"marker", "max-keys", "ListBucketResult", "Name", "Marker", "MaxKeys", "<Contents>"},
-    [V2] = {"start-after", "max-keys", "ListBucketResult", "Name", "StartAfter", "MaxKeys",
-            "<Contents>"},
-    [VERSIONS] = {"key-marker", "max-keys", "ListVersionsResult", "Name", "KeyMarker", "MaxKeys",
-                  "<Version>"},
-    [UPLOADS] = {"key-marker", "max-uploads", "ListMultipartUploadsResult", "Bucket", "KeyMarker",
-                 "MaxUploads", "<Upload>"},
+    [V1] = {ACTION_ListBucket, "marker", NULL, "max-keys", "ListBucketResult", "Name", "Marker",
+            "MaxKeys", "<Contents>"},
+    [V2] = {ACTION_ListBucket, "start-after", "continuation-token", "max-keys", "ListBucketResult",
+            "Name", "StartAfter", "MaxKeys", "<Contents>"},
+    [VERSIONS] = {ACTION_ListBucketVersions, "key-marker", "version-id-marker", "max-keys",
+                  "ListVersionsResult", "Name", "KeyMarker", "MaxKeys", "<Version>"},
+    [UPLOADS] = {ACTION_ListBucketMultipartUploads, "key-marker", "upload-id-marker", "max-uploads",
+                 "ListMultipartUploadsResult", "Bucket", "KeyMarker", "MaxUploads", "<Upload>"},
 };
 
 struct list {
@@ -37,7 +41,8 @@ struct list {
     struct catalog page;
     size_t name_offset; /* The offset of the object's name within a catalog key. */
     struct buf marker;
-    struct buf token; /* The continuation-token for V2, or the upload-id-marker for UPLOADS. */
+    struct buf token;      /* The value of the format's `token_param`. */
+    struct stored version; /* The version that version-id-marker names. */
     uint64_t max_entries;
     bool url_encode, with_owners;
 };
@@ -48,6 +53,7 @@ static void list_clear(void *state)
     catalog_free(&list->page);
     buf_free(&list->marker);
     buf_free(&list->token);
+    stored_free(&list->version);
 }
 
 static void add_name(const struct list *list, const char *element,
@@ -58,26 +64,39 @@ static void add_name(const struct list *list, const char *element,
                  entry->len - list->name_offset - tail, list->url_encode);
 }
 
+/* In a bucket that has never had versioning, every object is a null version. */
+static void add_version_id(const struct list *list, const char *element,
+                           const struct catalog_entry *entry)
+{
+    char id[VERSION_ID_TEXT];
+    s3_xml(list->s3, element, entry->version.kind ? version_id_text(entry->version, id) : "null");
+}
+
 static void add_entry(const struct list *list, const struct catalog_entry *entry)
 {
     struct s3 *s3 = list->s3;
-    buf_adds(&s3->xml, formats[list->kind].entry);
+    const char *tag = entry->marker ? "<DeleteMarker>" : formats[list->kind].entry;
+    buf_adds(&s3->xml, tag);
     add_name(list, "Key", entry);
+    if (list->kind == VERSIONS) {
+        add_version_id(list, "VersionId", entry);
+        s3_xml(s3, "IsLatest", entry->latest || !list->page.versions ? "true" : "false");
+    }
     if (list->kind == UPLOADS) {
         s3_xml(s3, "UploadId", entry->key + entry->len - UPLOAD_ID);
         s3_xml_time(s3, "Initiated", names_time(entry->key + entry->len - UPLOAD_ID));
         s3_xml_account(s3, "Initiator");
     } else {
         s3_xml_time(s3, "LastModified", entry->time_ms);
+    }
+    if (list->kind != UPLOADS && !entry->marker) {
         s3_xml(s3, "ETag", entry->etag);
         s3_xml_number(s3, "Size", entry->size);
     }
-    if (list->kind == VERSIONS)
-        buf_adds(&s3->xml, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
     if (list->with_owners)
         s3_xml_account(s3, "Owner");
-    buf_adds(&s3->xml, "<StorageClass>STANDARD</StorageClass></");
-    buf_adds(&s3->xml, formats[list->kind].entry + 1);
+    buf_adds(&s3->xml, entry->marker ? "</" : "<StorageClass>STANDARD</StorageClass></");
+    buf_adds(&s3->xml, tag + 1);
 }
 
 /* Returns whether the text contains control characters that XML cannot represent. V1 clients do not
@@ -126,8 +145,8 @@ static void add_continuation(const struct list *list, const struct catalog_entry
     } else if (list->kind != V1 || list->page.delimiter.len || last->kind == CATALOG_NAME) {
         add_name(list, list->kind == V1 ? "NextMarker" : "NextKeyMarker", last);
     }
-    if (list->kind == VERSIONS)
-        s3_xml(s3, "NextVersionIdMarker", "null");
+    if (list->kind == VERSIONS && (last->kind != CATALOG_FOLDER || !list->page.versions))
+        add_version_id(list, "NextVersionIdMarker", last);
     if (list->kind == UPLOADS && last->kind != CATALOG_FOLDER)
         s3_xml(s3, "NextUploadIdMarker", last->key + last->len - UPLOAD_ID);
 }
@@ -187,11 +206,16 @@ static bool set_start(struct list *list)
     } else {
         buf_adds(start, buf_text(&list->marker));
     }
+    if (list->page.versions && list->marker.len)
+        return true; /* start_versions() continues. */
     if (list->kind == UPLOADS && list->marker.len)
         /* Without an upload-id-marker, skip all uploads of the key that key-marker names. Appending
          * "g" does that, because "g" sorts after every hexadecimal upload ID. */
         buf_addf(start, "\1%s", list->token.len ? list->token.data : "g");
-    buf_addc(start, 0);
+    if (list->page.versions)
+        catalog_start_after(&list->page, 0);
+    else
+        buf_addc(start, 0);
     return true;
 }
 
@@ -202,13 +226,41 @@ static bool parse_request(struct list *list)
     list->max_entries = ENTRIES_MAX;
     list->url_encode = parameter_is(s3, "encoding-type", "url");
     list->with_owners = list->kind != V2 || parameter_is(s3, "fetch-owner", "true");
-    return s3_parameter(s3, "prefix", &page->prefix) &&
-           s3_parameter(s3, "delimiter", &page->delimiter) &&
-           s3_parameter(s3, formats[list->kind].marker_param, &list->marker) &&
-           s3_parameter(s3, list->kind == V2 ? "continuation-token" : "upload-id-marker",
-                        &list->token) &&
-           input_number(s3->req, formats[list->kind].max_param, &list->max_entries) &&
-           set_start(list);
+    bool valid = s3_parameter(s3, "prefix", &page->prefix) &&
+                 s3_parameter(s3, "delimiter", &page->delimiter) &&
+                 s3_parameter(s3, formats[list->kind].marker_param, &list->marker) &&
+                 (!formats[list->kind].token_param ||
+                  s3_parameter(s3, formats[list->kind].token_param, &list->token)) &&
+                 input_number(s3->req, formats[list->kind].max_param, &list->max_entries) &&
+                 set_start(list);
+    page->limit = list->max_entries < ENTRIES_MAX ? (size_t)list->max_entries : ENTRIES_MAX;
+    return valid;
+}
+
+/* The ID "null" does not tell where the version sorts, so it was looked up. If it has been deleted,
+ * the listing repeats the key's versions rather than miss one. */
+static void null_version_found(void *arg, enum status st)
+{
+    struct list *list = arg;
+    if (!st || list->version.is_marker)
+        catalog_start_after(&list->page, list->version.rec.generation);
+    else if (st != ST_NOT_FOUND && !s3_check(list->s3, st, NULL))
+        return;
+    catalog_start(&list->page, list->s3->worker, send_page, list);
+}
+
+/* Starts a listing of versions after its key-marker and version-id-marker. */
+static void start_versions(struct list *list)
+{
+    struct catalog *page = &list->page;
+    struct stored *last = &list->version;
+    if (last->version.kind == VERSION_NULL &&
+        !key_from_bytes(&last->key, page->start.data, page->start.len)) {
+        stored_find_eager(list->s3->worker, last, null_version_found, list);
+        return;
+    }
+    catalog_start_after(page, last->version.generation);
+    catalog_start(page, list->s3->worker, send_page, list);
 }
 
 static void list_begin(struct s3 *s3, enum kind kind)
@@ -225,13 +277,21 @@ static void list_begin(struct s3 *s3, enum kind kind)
     size_t internal_len = page->prefix.len;
     buf_adds(&page->prefix, s3->key.bytes);
     list->name_offset = page->prefix.len;
+    /* Without versioning the ordinary listing is the same, and older shards can supply it too. */
+    page->versions = kind == VERSIONS && s3_is_versioned(s3, &s3->key);
     if (!parse_request(list)) {
         s3_refuse(s3, S3_InvalidArgument, NULL);
-    } else if (!account_may(s3->signer.account, internal_len ? RIGHT_WRITE : RIGHT_LIST,
-                            page->prefix.data + internal_len, page->prefix.len - internal_len)) {
+    } else if (!s3_allows(s3, formats[kind].action, page->prefix.data + internal_len,
+                          page->prefix.len - internal_len)) {
         s3_fail(s3, ST_DENIED, NULL);
+    } else if (kind == VERSIONS && list->token.len && !list->marker.len) {
+        s3_refuse(s3, S3_InvalidArgument, "A version-id-marker needs a key-marker as well");
+    } else if (kind == VERSIONS && list->token.len &&
+               !version_id_parse(&list->version.version, list->token.data)) {
+        s3_refuse(s3, S3_InvalidArgument, S3_INVALID_VERSION);
+    } else if (page->versions && list->marker.len) {
+        start_versions(list);
     } else {
-        page->limit = list->max_entries < ENTRIES_MAX ? (size_t)list->max_entries : ENTRIES_MAX;
         catalog_start(page, s3->worker, send_page, list);
     }
 }

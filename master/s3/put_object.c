@@ -25,12 +25,14 @@
 #include "master/objects/reader.h"
 #include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
+#include "master/s3/allows.h"
 #include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
 #include "master/s3/form.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 
 /* The limit on the total bytes of x-amz-meta- names and values. */
 enum { USER_METADATA_MAX = 2048 };
@@ -147,7 +149,7 @@ static void stored(void *arg, enum status st, const char *why, const char *md5)
 
 void s3_fail_writing(struct s3 *s3, enum status st, const char *why)
 {
-    if (st == ST_CONDITION && s3_header(s3, "If-Match") &&
+    if (st == ST_CONDITION && s3_header(s3, "If-Match") && !s3_version(s3).kind &&
         stored_exists(s3->worker, &s3->key) == ST_NOT_FOUND)
         st = ST_NOT_FOUND;
     s3_fail(s3, st, why);
@@ -168,8 +170,13 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, ed
         order.match = s3_quoted(s3_header(s3, "If-Match"), s3->match);
         order.none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match);
         order.unmodified = s3_header(s3, "If-Unmodified-Since");
-        if (put)
+        order.result = &s3->changed;
+        if (put) {
             put->overwrite = s3->worker->master->config->s3_overwrite;
+        } else {
+            order.version = s3_version(s3);
+            order.bypass_governance = s3_bypasses_governance(s3, key->bytes, key->len);
+        }
     }
     s3->edit_error = put && put->source ? edit_submit(s3->worker, key, &put_flow, &order)
                                         : shard_edit_submit(s3->worker, key, &order);
@@ -378,6 +385,14 @@ static void upload_found(void *arg, enum status st)
         choose_checksum(writing, stored_checksum_of(writing->upload.meta.headers).value.algorithm);
 }
 
+static void add_source_version(const struct s3 *s3, const struct stored *object)
+{
+    char text[VERSION_ID_TEXT];
+    if (!s3->started && s3_is_versioned(s3, &object->key))
+        http_reply_header(s3->req, "x-amz-copy-source-version-id",
+                          version_id_text(stored_version(object), text));
+}
+
 static void original_found(void *arg, enum status st)
 {
     struct writing *writing = arg;
@@ -389,14 +404,19 @@ static void original_found(void *arg, enum status st)
                                           .object = object,
                                           .length = object->meta.size};
     enum s3_error error = range ? read_range(range, &writing->range) : S3_OK;
-    if (st || !conditions_hold(s3, object)) {
-        s3_fail_reading(s3, &object->key, st ? st : ST_CONDITION);
+    if (!st)
+        add_source_version(s3, object);
+    if (object->is_marker && st == ST_NOT_FOUND) {
+        s3_refuse(s3, S3_InvalidRequest, "The source of a copy cannot be a delete marker");
+    } else if (st || !conditions_hold(s3, object)) {
+        s3_fail_lookup(s3, object, st ? st : ST_CONDITION);
     } else if (error) {
         s3_refuse(s3, error, "x-amz-copy-source-range must be bytes=FIRST-LAST, within the object");
     } else if (!directive_is(s3, "REPLACE") && !directive_is(s3, "COPY")) {
         s3_refuse(s3, S3_InvalidArgument, "x-amz-metadata-directive must be COPY or REPLACE");
     } else if (directive_is(s3, "COPY") && !writing->requested.value.algorithm &&
-               !strcmp(object->key.bytes, writing->key.bytes)) {
+               !strcmp(object->key.bytes, writing->key.bytes) &&
+               !(object->version.kind && s3_is_versioned(s3, &object->key))) {
         s3_refuse(s3, S3_InvalidRequest,
                   "copying an object onto itself requires x-amz-metadata-directive: REPLACE");
     } else if (writing->kind == PART && s3_name_upload(s3, &writing->upload.key)) {
@@ -425,10 +445,12 @@ static void find_original(struct writing *writing, const char *source)
     buf_free(&path);
     if (!good || key->len == bucket_len)
         s3_refuse(s3, S3_InvalidArgument, "x-amz-copy-source must be BUCKET/KEY, percent-encoded");
-    else if (!s3_may(s3, RIGHT_DOWNLOAD, key))
+    else if (!s3_allows(s3, version ? ACTION_GetObjectVersion : ACTION_GetObject, key->bytes,
+                        key->len))
         s3_fail(s3, ST_DENIED, NULL);
-    else if (version && strcmp(version, "?versionId=null") != 0)
-        s3_refuse(s3, S3_NoSuchVersion, NULL);
+    else if (version &&
+             !version_id_parse(&writing->original.version, version + strlen("?versionId=")))
+        s3_refuse(s3, S3_InvalidArgument, S3_INVALID_VERSION);
     else
         stored_find_eager(s3->worker, &writing->original, original_found, writing);
 }

@@ -1,0 +1,133 @@
+/* Reads a page of current objects, by scanning their records and their metadata side by side. */
+#include "master/objects/catalog_scan.h"
+
+#include <string.h>
+
+#include "master/index/index_cursor.h"
+
+struct scan {
+    struct catalog *page;
+    struct index_cursor keys, metas;
+    struct buf seek_key;
+    enum status st;
+};
+
+void catalog_describe(struct catalog_entry *entry, const struct meta *meta, const char *md5)
+{
+    entry->kind = CATALOG_OBJECT;
+    entry->size = meta->size;
+    entry->time_ms = meta->time_ms;
+    memcpy(entry->md5, md5, strlen(md5) + 1);
+    meta_etag(meta, md5, entry->etag);
+}
+
+struct catalog_entry *catalog_add_entry(struct catalog *page, const char *key, size_t len,
+                                        bool folder)
+{
+    if (page->count == page->limit) {
+        buf_add(&page->next, key, len);
+        return NULL;
+    }
+    buf_add(&page->names, key, len);
+    buf_addc(&page->names, 0);
+    page->entries[page->count] =
+        (struct catalog_entry){.kind = folder ? CATALOG_FOLDER : CATALOG_NAME, .len = len};
+    return &page->entries[page->count++];
+}
+
+/* This also advances `metas` by one entry. Most records have metadata, so that cursor is usually at
+ * the next key's metadata already, which makes the next seek cheap. */
+void catalog_read_metadata(const struct index_cursor *keys, struct index_cursor *metas,
+                           struct buf *scratch, const struct record_view *view,
+                           struct catalog_entry *entry)
+{
+    struct meta meta;
+    buf_truncate(scratch, 0);
+    buf_adds(scratch, INDEX_META);
+    buf_add(scratch, keys->key, keys->key_len);
+    if (!index_cursor_seek(metas, scratch) || metas->key_len != scratch->len ||
+        memcmp(metas->key, scratch->data, scratch->len) != 0)
+        return;
+    if (meta_decode(&meta, metas->value, view->generation, view->md5))
+        catalog_describe(entry, &meta, view->md5);
+    (void)!index_cursor_next(metas);
+}
+
+bool catalog_skip_prefix(struct index_cursor *cursor, size_t len, struct buf *scratch)
+{
+    const char *key = cursor->key;
+    while ((unsigned char)key[len - 1] == 0xff)
+        len--;
+    buf_truncate(scratch, 0);
+    buf_add(scratch, key, len - 1);
+    buf_addc(scratch, (char)((unsigned char)key[len - 1] + 1));
+    return buf_ok(scratch) && index_cursor_seek(cursor, scratch);
+}
+
+size_t catalog_folder_length(const struct catalog *page, const char *key, size_t len)
+{
+    const struct buf *delimiter = &page->delimiter;
+    size_t skipped = page->prefix.len + page->tail;
+    const char *found =
+        delimiter->len && len > skipped
+            ? memmem(key + page->prefix.len, len - skipped, delimiter->data, delimiter->len)
+            : NULL;
+    return found ? (size_t)(found - key) + delimiter->len : 0;
+}
+
+static bool is_sidecar(const struct index_cursor *cursor)
+{
+    struct version_parts parts;
+    return version_key_split(cursor->key, cursor->key_len, &parts) &&
+           parts.id.kind == VERSION_SIDECAR;
+}
+
+/* Adds the current key or its folder to the page, unless it must be skipped, and advances the
+ * cursor. Returns false at the end of the page, or on an error. */
+static bool scan_key(struct scan *scan)
+{
+    struct catalog *page = scan->page;
+    struct index_cursor *cursor = &scan->keys;
+    struct record_view view;
+    if (key_is_internal(cursor->key, cursor->key_len) && !page->internal)
+        return catalog_skip_prefix(cursor, strlen(KEY_INTERNAL), &scan->seek_key);
+    if ((scan->st = record_view_decode(&view, cursor->value, cursor->value_len)))
+        return false;
+    if (view.state != KEY_LIVE || cursor->key_len < page->prefix.len + page->tail ||
+        (page->internal && is_sidecar(cursor)))
+        return index_cursor_next(cursor);
+    size_t folder = catalog_folder_length(page, cursor->key, cursor->key_len);
+    if (folder && page->start.len > folder && !memcmp(page->start.data, cursor->key, folder))
+        /* The page starts inside this folder. The folder's own name sorts before `start`, so it
+         * does not belong on this page. */
+        return catalog_skip_prefix(cursor, folder, &scan->seek_key);
+    struct catalog_entry *entry =
+        catalog_add_entry(page, cursor->key, folder ? folder : cursor->key_len, folder);
+    if (!entry)
+        return false;
+    if (!folder && !page->names_only)
+        catalog_read_metadata(cursor, &scan->metas, &scan->seek_key, &view, entry);
+    return folder ? catalog_skip_prefix(cursor, folder, &scan->seek_key)
+                  : index_cursor_next(cursor);
+}
+
+enum status catalog_scan(struct catalog *page, struct index *index)
+{
+    struct scan scan = {.page = page};
+    buf_addf(&scan.seek_key, INDEX_META "%s", buf_text(&page->prefix));
+    index_cursor_begin(&scan.keys, index, buf_text(&page->prefix), page->prefix.len, &page->start);
+    index_cursor_begin(&scan.metas, index, buf_text(&scan.seek_key), scan.seek_key.len, NULL);
+    if (!page->delimiter.len) {
+        index_cursor_expect(&scan.keys, page->limit);
+        index_cursor_expect(&scan.metas, page->limit);
+    }
+    for (bool more = index_cursor_next(&scan.keys); more;)
+        more = scan_key(&scan);
+    enum status keys = index_cursor_end(&scan.keys), metas = index_cursor_end(&scan.metas);
+    if (keys || metas)
+        scan.st = keys ? keys : metas;
+    if (!buf_ok(&scan.seek_key))
+        scan.st = ST_NO_MEMORY;
+    buf_free(&scan.seek_key);
+    return scan.st;
+}
