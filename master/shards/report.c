@@ -11,7 +11,11 @@
 
 #include "common/base/log.h"
 #include "common/http/http_text.h"
+<<<<<<< HEAD
 #include "master/buckets/table.h"
+=======
+#include "master/buckets/any_versioned.h"
+>>>>>>> 8ac4e66e (Keep old servers out of a store with versioning)
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/shards/internal.h"
@@ -294,6 +298,9 @@ static void report_merged(void *arg, enum status st UNUSED)
     const struct shard_report *report = &incoming->report;
     struct shards *shards = incoming->change.shards;
     bool trusted = report->is_leader && is_same_store(shards, report);
+    /* No keys move while a shard is not ready, so one that is too old receives no versions. */
+    if (!report->knows_versions && any_bucket_is_versioned(shards->master))
+        incoming->report.ready = false;
     (void)pthread_rwlock_wrlock(&shards->lock);
     trusted = trusted && is_trusted(shards->map, report);
     if (trusted)
