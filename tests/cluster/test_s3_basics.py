@@ -66,10 +66,10 @@ class BucketTest(S3Test):
     def test_settings_are_not_taken_for_the_thing(self):
         s3, b, key = self.s3, self.b, self.b + "/k"
         self.ok(s3.put(key, b"v"))
-        for name in ("tagging", "policy", "cors", "versioning", "retention", "attributes"):
+        for name in ("website", "encryption", "logging", "attributes"):
             for path in (b, key):
                 self.refused(s3.put(path, b"<x/>", **{name: ""}), 501, "NotImplemented")
-                unset = name == "tagging" or (path == b and name in ("policy", "cors"))
+                unset = path == b and name in ("website", "encryption")
                 self.expect(s3.delete(path, **{name: ""}), 204 if unset else 501)
         self.refused(s3.put(key, b"w", {"Content-Range": "bytes 1-1/2"}), 501, "NotImplemented")
         self.refused(s3.put(key, b"", x_amz_copy_source="a/b"), 404, "NoSuchBucket")

@@ -1,0 +1,23 @@
+"""Bucket tags with boto3 and the aws command."""
+import json
+
+from store import ClientTest
+
+from botocore.exceptions import ClientError  # on the path by way of `store`
+
+
+class BucketTags(ClientTest):
+    VOLUMES = 1
+
+    def test_set_read_and_delete(self):
+        s3, at = self.cluster.boto3(), {"Bucket": self.bucket}
+        tags = [{"Key": "team", "Value": "größe + 1"}, {"Key": "empty", "Value": ""}]
+        s3.create_bucket(**at)
+        s3.put_bucket_tagging(**at, Tagging={"TagSet": tags})
+        self.assertEqual(s3.get_bucket_tagging(**at)["TagSet"], tags)
+        self.program("aws", "--endpoint-url", self.cluster.s3_url, "s3api", "put-bucket-tagging", "--bucket",
+                     self.bucket, "--tagging", json.dumps({"TagSet": tags[:1]}))
+        self.assertEqual(s3.get_bucket_tagging(**at)["TagSet"], tags[:1])
+        s3.delete_bucket_tagging(**at)
+        with self.assertRaisesRegex(ClientError, "NoSuchTagSet"):
+            s3.get_bucket_tagging(**at)
