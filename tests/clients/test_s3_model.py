@@ -6,6 +6,7 @@ from store import KEY, SECRET, ClientTest
 
 IMPLEMENTED = set("""
     AbortMultipartUpload CompleteMultipartUpload CopyObject CreateBucket CreateMultipartUpload DeleteBucket
+    PutBucketTagging
     DeleteObject DeleteObjects GetObject GetObjectAttributes HeadBucket HeadObject ListBuckets
     ListMultipartUploads ListObjects ListObjectsV2 ListObjectVersions ListParts PutObject UploadPart
     UploadPartCopy PutBucketAcl PutObjectAcl""".split())
