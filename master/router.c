@@ -64,7 +64,8 @@ struct route {
 
 static void list_keys(struct worker *worker, struct http_request *req)
 {
-    (http_request_has(req, "sizes") ? list_sizes_start : list_start)(worker, req);
+    bool detailed = http_request_has(req, "sizes") || http_request_has(req, "versions");
+    (detailed ? list_sizes_start : list_start)(worker, req);
 }
 
 static void delete_key(struct worker *worker, struct http_request *req, const struct key *key)
@@ -126,6 +127,7 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, "/admin/digest", .start = admin_digest},
     {GET, PERMIT_ADMIN, "/admin/checkpoint", .start = checkpoint_start},
     {GET, PERMIT_ADMIN, "/admin/catalog", .start = list_sizes_part},
+    {GET, PERMIT_ADMIN, "/admin/versions", .start = list_versions_part},
     {GET, PERMIT_ADMIN, "/admin/events", .start = watch_feed},
     {GET, PERMIT_ADMIN, "/admin/shards", .start = shards_show},
     {POST, PERMIT_ADMIN, "/admin/shards", admin_shards, ON_ADMIN("join? remove? ")},

@@ -12,6 +12,7 @@
 #define EXPOSED                                                                                    \
     "*, Accept-Ranges, Content-Disposition, Content-Encoding, Content-MD5, Content-Range, ETag, "  \
     "Location, Retry-After, Larder-Request-Id, Larder-Sequence, x-amz-request-id, "                \
+    "Larder-Version, Larder-Delete-Marker, x-amz-version-id, x-amz-delete-marker, "                \
     "x-amz-mp-parts-count, x-amz-checksum-type, x-amz-checksum-crc32, x-amz-checksum-crc32c, "     \
     "x-amz-checksum-crc64nvme, x-amz-checksum-sha1, x-amz-checksum-sha256"
 

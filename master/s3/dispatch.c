@@ -20,9 +20,9 @@
 #include "master/s3/host.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 
-/* Any versionId is accepted here, because endpoint_open() later refuses every version except
- * "null". */
+/* s3_check_version() checks the value later. */
 #define VERSION "versionId "
 /* The extensions "metadata" (MinIO) and "allow-unordered" (Ceph) can be ignored, because an
  * ordinary listing is a valid response to both. */
@@ -78,6 +78,7 @@ static const struct s3_operation operations[] = {
     {ON_BUCKET, HTTP_GET, "uploads", 0, s3_list_uploads, LISTING, ""},
     {ON_BUCKET, HTTP_GET, "versions", 0, s3_list_versions, LISTING, ""},
     {ON_BUCKET, HTTP_GET, NULL, 0, s3_list_objects, LISTING "list-type=1 list-type=2 ", ""},
+    {ON_BUCKET, HTTP_PUT, "versioning", WRITES, s3_put_versioning, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "tagging", WRITES, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "acl", WRITES, s3_put_acl, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, NULL, NO_BUCKET, s3_create_bucket, "",

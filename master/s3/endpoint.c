@@ -34,6 +34,7 @@
 #include "master/s3/operations.h"
 #include "master/s3/probe.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 #include "master/shards/map/shards.h"
 
 static enum s3_error read_target(struct s3 *s3)
@@ -179,16 +180,11 @@ static bool choose_operation(struct s3 *s3)
 
 static void route(struct s3 *s3)
 {
-    char version[8];
     if (!choose_operation(s3))
         return;
-    long version_len =
-        key_query(s3->head->query, s3->head->query_len, "versionId", version, sizeof version);
     if (!is_allowed(s3)) {
         s3_fail(s3, ST_DENIED, NULL);
-    } else if (version_len < -1 || (version_len > 0 && strcmp(version, "null") != 0)) {
-        s3_refuse(s3, S3_NoSuchVersion, NULL);
-    } else {
+    } else if (s3_check_version(s3)) {
         warn_of_encryption(s3);
         serve_or_forward(s3);
     }
