@@ -127,7 +127,11 @@ static enum status print_records(struct ls *ls, struct client *client, const str
     while (!st && !(st = keylist_next(list, &info))) {
         if (info.key.len < prefix->len || memcmp(info.key.bytes, prefix->data, prefix->len) != 0)
             break; /* The listing starts at the prefix, so no later key matches. */
-        if (info.record.state != wanted || key_is_internal(info.key.bytes, info.key.len))
+        if (key_is_internal(info.key.bytes, info.key.len)) {
+            keylist_seek(list, "/admin/s30"); /* This is the first key after the internal ones. */
+            continue;
+        }
+        if (info.record.state != wanted)
             continue;
         if ((ls->sizes || ls->json) && !ls->unlinked)
             find_size(ls, &info.key);

@@ -251,8 +251,9 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
         return;
     rebuild->note_count++;
     buf_adds(&rebuild->notes, "  ");
-    key_encode(&rebuild->notes, key->bytes, key->len);
-    buf_addf(&rebuild->notes, ": %s\n", note);
+    char id[VERSION_ID_TEXT];
+    history_name(&rebuild->notes, key, id);
+    buf_addf(&rebuild->notes, "%s%s: %s\n", id[0] ? ", version " : "", id, note);
 }
 
 /* Writes a record for each scanned key. It uses one thread, because it sends no requests and

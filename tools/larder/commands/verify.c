@@ -90,24 +90,13 @@ struct checker {
 
 /* --- Output --- */
 
-/* Appends the key of the object to which a home key (history.h) belongs, and writes the ID of the
- * version, or "". A sidecar is shown under its own key, because it has no ID. */
-static void add_key(struct buf *out, const struct key *home, char version[VERSION_ID_TEXT])
-{
-    struct version_parts parts;
-    if (version_key_split(home->bytes, home->len, &parts) && parts.id.kind == VERSION_SIDECAR)
-        parts = (struct version_parts){.key = home->bytes, .len = home->len};
-    key_encode(out, parts.key, parts.len);
-    (void)version_id_text(parts.id, version);
-}
-
 /* Appends a finding as a JSON object. The key is percent-encoded, because it may contain any
  * bytes. */
 static void add_json(struct buf *out, const struct key *key, const struct finding *finding)
 {
     char version[VERSION_ID_TEXT];
     buf_adds(out, "{\"key\":\"");
-    add_key(out, key, version);
+    history_name(out, key, version);
     if (version[0])
         buf_addf(out, "\",\"version\":\"%s", version);
     buf_addf(out, "\",\"problem\":\"%s\",\"volume\":", problem_name(finding->problem));
@@ -123,7 +112,7 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
 {
     char version[VERSION_ID_TEXT];
     buf_addf(out, "%-9s ", problem_name(finding->problem));
-    add_key(out, key, version);
+    history_name(out, key, version);
     if (finding->place[0])
         buf_addf(out, " on %s", finding->place);
     if (version[0])

@@ -13,7 +13,6 @@
 
 #include "common/base/buf.h"
 #include "common/format/shard_map.h"
-#include "common/format/version.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/resolve.h"
 #include "tools/larder/recovery/scan.h"
@@ -41,6 +40,15 @@ const struct record *history_find(const struct key *home, struct version_records
             version_id_equal(parts.id, version_id_of(both[i]->generation, both[i]->naming)))
             return both[i];
     return NULL;
+}
+
+void history_name(struct buf *out, const struct key *home, char id[VERSION_ID_TEXT])
+{
+    struct version_parts parts;
+    if (version_key_split(home->bytes, home->len, &parts) && parts.id.kind == VERSION_SIDECAR)
+        parts = (struct version_parts){.key = home->bytes, .len = home->len};
+    key_encode(out, parts.key, parts.len);
+    (void)version_id_text(parts.id, id);
 }
 
 /* Keys move in order, so it is enough to test the object's first and last possible keys. */

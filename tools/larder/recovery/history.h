@@ -18,6 +18,7 @@
 #include "common/base/status.h"
 #include "common/format/key.h"
 #include "common/format/record.h"
+#include "common/format/version.h"
 
 struct resolution;
 struct resolver;
@@ -34,6 +35,10 @@ bool history_alternate_key(struct key *alternate, const struct key *home) MUST_C
 
 /* Returns the record that has the replicas of the version with this home key, or NULL. */
 const struct record *history_find(const struct key *home, struct version_records records);
+
+/* Appends the percent-encoded key by which users know a version, and writes its ID, or "" for the
+ * null version. A sidecar has no ID, and is shown under its own key. */
+void history_name(struct buf *out, const struct key *home, char id[VERSION_ID_TEXT]);
 
 /* Returns whether the shard has any records of the object to which `home` belongs. While keys are
  * moving, it may have only some of them. `map` is NULL if the store has no shards. */

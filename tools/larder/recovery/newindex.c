@@ -37,6 +37,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/checkpoint/checkpoint_load.h"
+#include "common/format/entry.h"
 #include "common/format/index_keys.h"
 #include "common/format/key.h"
 #include "common/format/ldb.h"
@@ -55,7 +56,8 @@ struct newindex {
     bool fresh;      /* DIR holds no index, at most a lock file and info logs. */
     /* A backup is being restored. An old index must have no keys, and is not kept. */
     bool restores;
-    bool in_place; /* The new index has been moved to DIR. */
+    bool in_place;     /* The new index has been moved to DIR. */
+    bool has_versions; /* A record has been added that needs support for versioning. */
     struct checkpoint_load *load;
     char id[IDENTITY_SIZE + 1];
     uint64_t now_ms; /* The start time, in Unix milliseconds. */
@@ -451,6 +453,10 @@ enum status newindex_add(struct newindex *index, const struct key *key, const st
     enum status st = ST_OK;
     if (record_encode(record, key, &value))
         st = put(index, "", key->bytes, key->len, &value);
+    const struct entry_op op = {key->bytes, key->len, buf_text(&value), value.len};
+    index->has_versions |= entry_op_uses_versions(&op);
+    for (size_t i = 0; i < record->garbage.count; i++)
+        index->has_versions |= record->garbage.list[i].naming == NAMING_NULL_MARKER;
     buf_clear(&value);
     if (!st && record_encode_work(record, &value))
         st = put(index, INDEX_WORK, key->bytes, key->len, &value);
@@ -562,7 +568,9 @@ static enum status swap(struct newindex *index, char **old)
  * index (larder-files(5), 'Index'). For a restore, checkpoint_load.c takes care of this. */
 static enum status add_identity(struct newindex *index)
 {
-    enum status st = put_text(index, INDEX_ID, "", index->id);
+    char id[IDENTITY_SIZE + sizeof INDEX_ID_VERSIONS];
+    (void)snprintf(id, sizeof id, "%s%s", index->id, index->has_versions ? INDEX_ID_VERSIONS : "");
+    enum status st = put_text(index, INDEX_ID, "", id);
     return st ? st : put_number(index, INDEX_SEQUENCE, "", index->now_ms * 1000 + 1);
 }
 

@@ -347,7 +347,10 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     struct buf key = BUF_INIT;
     if (++reconciler->quarantined > QUARANTINED_SHOWN)
         return;
-    key_encode(&key, group->key.bytes, group->key.len);
+    char id[VERSION_ID_TEXT];
+    history_name(&key, &group->key, id);
+    if (id[0])
+        buf_addf(&key, ", version %s", id);
     output_error("%s: its last replicas are corrupt; one is in quarantine on %s", buf_text(&key),
                  group->quarantined.items[group->quarantined.count - 1].place);
     buf_free(&key);
