@@ -5,6 +5,7 @@
 
 #include "common/format/xml.h"
 #include "master/buckets/bucket_tags.h"
+#include "master/buckets/cors_rules.h"
 #include "master/buckets/settings.h"
 #include "master/buckets/versioning.h"
 
@@ -15,7 +16,7 @@ static const struct {
     [SETTING_VERSIONING] = {"versioning", &versioning_kind},
     [SETTING_TAGS] = {"tagging", &bucket_tags_kind},
 
-    [SETTING_CORS] = {"cors", NULL},
+    [SETTING_CORS] = {"cors", &cors_rules_kind},
 
     [SETTING_POLICY] = {"policy", NULL},
     [SETTING_ACL] = {"acl", NULL},

@@ -79,6 +79,7 @@ static const struct s3_operation operations[] = {
     {ON_BUCKET, HTTP_GET, "versions", 0, s3_list_versions, LISTING, ""},
     {ON_BUCKET, HTTP_GET, NULL, 0, s3_list_objects, LISTING "list-type=1 list-type=2 ", ""},
     {ON_BUCKET, HTTP_PUT, "versioning", WRITES, s3_put_versioning, "", CHECKSUMS},
+    {ON_BUCKET, HTTP_PUT, "cors", WRITES, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "tagging", WRITES, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "acl", WRITES, s3_put_acl, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, NULL, NO_BUCKET, s3_create_bucket, "",

@@ -25,8 +25,8 @@
 #include "common/http/http_latency.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/http/cors.h"
 #include "master/objects/stored.h"
+#include "master/s3/bucket_cors.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/form.h"
@@ -218,8 +218,8 @@ static void endpoint_open(struct s3 *s3)
 void s3_handle(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
-    struct s3 *s3 = cors_respond(worker->master->config, req) ? NULL : s3_new(worker, req);
-    if (s3)
+    struct s3 *s3 = s3_new(worker, req);
+    if (s3 && !s3_cors_respond(s3))
         endpoint_open(s3);
 }
 

@@ -86,7 +86,7 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
         if (!stored_headers_is_internal(name) && !stored_checksum_is_line(name) &&
             !is_overridden(s3, name))
             http_reply_header(s3->req, name, text);
-        if (stored_headers_is_user_metadata(name))
+        if (!s3->has_cors_rules && stored_headers_is_user_metadata(name))
             cors_expose(s3->worker->master->config, s3->req, name);
     }
     for (size_t i = 0; s3->head->query_len && i < OVERRIDES; i++) {

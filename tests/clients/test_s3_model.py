@@ -8,6 +8,7 @@ IMPLEMENTED = set("""
     AbortMultipartUpload CompleteMultipartUpload CopyObject CreateBucket CreateMultipartUpload DeleteBucket
     PutBucketTagging
     DeleteObject DeleteObjects GetObject GetObjectAttributes HeadBucket HeadObject ListBuckets
+    PutBucketCors
     ListMultipartUploads ListObjects ListObjectsV2 ListObjectVersions ListParts PutObject UploadPart
     UploadPartCopy PutBucketAcl PutObjectAcl""".split())
 # These report or delete a setting that is never set.
