@@ -44,6 +44,7 @@
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
 #include "master/admin/admin.h"
+#include "master/buckets/any_versioned.h"
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/shards/broadcast.h"
@@ -363,6 +364,11 @@ static void join_probed(struct join *join, const struct volume_report *report,
     } else if (join->is_master) {
         join_finish(join, ST_CONFLICT, "the server at %s is a master, not a volume. Check the port",
                     join->address);
+    } else if (!known && join->responds && !(report->features & FEATURE_VERSIONS) &&
+               any_bucket_is_versioned(join->worker->master)) {
+        char why[VOLUMES_WHY];
+        volume_explain_no_versions(join->address, report->kind, why, sizeof why);
+        join_finish(join, ST_CONFLICT, "this store uses versioning, but %s", why);
     } else if (known && strcmp(facts.address, join->address) != 0) {
         memcpy(join->old_address, facts.address, sizeof join->old_address);
         probe(join, join->old_address, join_probed_old);

@@ -16,7 +16,7 @@ enum status locked_record_locate(struct index *index, struct key *key, uint64_t 
 {
     struct key version;
     struct record rec;
-    if (key_is_internal(key->bytes, key->len) ||
+    if (key_is_internal(key->bytes, key->len) || !index_may_have_history(index, key) ||
         version_key(&version, key, version_id_of(generation, naming)))
         return ST_OK;
     enum status st = index_get(index, &version, &rec);

@@ -162,7 +162,8 @@ static bool lock_orphan(struct orphans *orphans)
     const struct key *key = &orphans->file.key;
     if (!lock_if_unneeded(orphans, &orphans->file))
         return false;
-    if (key_is_internal(key->bytes, key->len)) /* These have no versions. */
+    if (key_is_internal(key->bytes, key->len) ||
+        !index_may_have_history(orphans->worker->master->index, key))
         return true;
     return version_key(&orphans->version.key, key,
                        version_id_of(orphans->generation, orphans->naming)) == ST_OK &&

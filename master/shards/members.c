@@ -20,6 +20,7 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_request.h"
+#include "master/buckets/any_versioned.h"
 #include "master/shards/internal.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
@@ -141,6 +142,11 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
         return refuse(request, ST_CONFLICT,
                       "the store runs with '%s', but this master with '%s': they must be the same",
                       request->shards->settings, report->settings);
+    if (!report->knows_versions && any_bucket_is_versioned(request->worker->master))
+        return refuse(request, ST_CONFLICT,
+                      "this store uses versioning, but the master %s is too old for object "
+                      "versions: upgrade it",
+                      report->address);
     char volume[VOLUME_NAME_MAX + 1];
     if (volumes_lack_shards(request->worker->master->volumes, volume))
         return refuse(request, ST_CONFLICT,

@@ -97,7 +97,6 @@ struct key_sender {
     struct delivery *deliveries; /* one element for each of map->shards */
     char end[SHARD_POSITION];
     char locked[SHARD_POSITION]; /* the first locked key in the batch, or `end` */
-    bool history_closed;         /* see struct shards */
     uint64_t term, closed_ms;
     uint64_t reopenings; /* index_reopenings() at the start of the batch */
     uint64_t passed, moved;
@@ -124,12 +123,10 @@ static bool is_in_flight(const struct shard_map *map)
     return strcmp(map->given, map->sent) != 0;
 }
 
-static void deny_locks_before(const struct key_sender *sender, const char *position)
+static void deny_locks_before(struct shards *shards, const char *position)
 {
-    struct shards *shards = sender->shards;
     (void)pthread_rwlock_wrlock(&shards->lock);
     set_position(shards->closed, position, strlen(position));
-    shards->history_closed = sender->history_closed;
     shards_release(shards);
 }
 
@@ -157,7 +154,7 @@ static void end_batch(void *arg, enum status st)
         sender->busy ? (loop_now_ms() - sender->began_ms) * (BUSY_SHARE * sources - 1) : 0;
     if (st)
         warn(sender, sender->map->self, status_text(st));
-    deny_locks_before(sender, "");
+    deny_locks_before(sender->shards, "");
     for (size_t i = 0; sender->deliveries && i < sender->map->count; i++) {
         buf_free(&sender->deliveries[i].ops);
         buf_free(&sender->deliveries[i].body);
@@ -249,19 +246,12 @@ static void note_lock(void *arg, const char *key, size_t len)
     struct key_sender *sender = arg;
     const char *given = sender->map->given;
     struct version_parts object;
-    if ((version_key_split(key, len, &object) && !sender->history_closed) ||
-        !shard_is_before(key, len, sender->end) || shard_is_before(key, len, given) ||
+    (void)version_key_split(key, len, &object);
+    if (!shard_is_before(key, len, sender->end) || shard_is_before(key, len, given) ||
         !shard_is_before(object.key, object.len, sender->locked) ||
         !shard_map_destination(sender->map, key, len))
         return;
     set_position(sender->locked, object.key, object.len);
-}
-
-static bool find_lock(struct key_sender *sender)
-{
-    memcpy(sender->locked, sender->end, SHARD_POSITION);
-    keylock_each(sender->worker->master->locks, note_lock, sender);
-    return strcmp(sender->locked, sender->end) != 0;
 }
 
 /* Ends the batch before the locked object or, if that is its first, after the object's history. */
@@ -274,28 +264,20 @@ static void cut_at_lock(struct key_sender *sender)
         shard_position_after(end, sender->locked, strlen(sender->locked));
     if (strcmp(end, sender->end) < 0)
         memcpy(sender->end, end, SHARD_POSITION);
-    deny_locks_before(sender, sender->end);
+    deny_locks_before(sender->shards, sender->end);
 }
 
-/*
- * Waits until no key in the batch is locked. If a lock is held for long, for example by an upload,
+/* Waits until no key in the batch is locked. If a lock is held for long, for example by an upload,
  * the batch is cut short before that key, and the next batch contains only that key. The lock then
- * delays the move, but not requests for other keys.
- *
- * An edit locks an object's key first and its history keys later. Those are therefore closed only
- * when no object is locked any more. Otherwise the edit and the batch would wait for each other.
- */
+ * delays the move, but not requests for other keys. */
 static void await_locks(void *arg)
 {
     struct key_sender *sender = arg;
-    if (find_lock(sender) && !is_in_flight(sender->map) &&
+    memcpy(sender->locked, sender->end, SHARD_POSITION);
+    keylock_each(sender->worker->master->locks, note_lock, sender);
+    if (strcmp(sender->locked, sender->end) != 0 && !is_in_flight(sender->map) &&
         loop_now_ms() - sender->closed_ms >= LONG_LOCK_MS)
         cut_at_lock(sender);
-    if (!strcmp(sender->locked, sender->end) && !sender->history_closed) {
-        sender->history_closed = true;
-        deny_locks_before(sender, sender->end);
-        (void)find_lock(sender);
-    }
     if (sender->stopped)
         end_batch(sender, ST_CLOSED);
     else if (strcmp(sender->locked, sender->end) != 0)
@@ -311,8 +293,7 @@ static void close_batch(void *arg)
         end_batch(sender, sender->st);
         return;
     }
-    sender->history_closed = false;
-    deny_locks_before(sender, sender->end);
+    deny_locks_before(sender->shards, sender->end);
     sender->closed_ms = loop_now_ms();
     await_locks(sender);
 }
@@ -577,7 +558,7 @@ static enum status decide_sent(void *arg, struct shard_map *map, struct index_ch
 static void collected(void *arg)
 {
     struct key_sender *sender = arg;
-    deny_locks_before(sender, sender->end); /* collect() may have shortened the batch */
+    deny_locks_before(sender->shards, sender->end); /* collect() may have shortened the batch */
     commit_step(sender, decide_sent, deliver_all);
 }
 

@@ -27,6 +27,7 @@
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
+#include "master/buckets/any_versioned.h"
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/shards/map/shards.h"
@@ -268,6 +269,17 @@ static void warn_if_open(struct check *check, const char *name, struct volume_re
         (void)snprintf(report->why, sizeof report->why, "%s", why);
 }
 
+/* In a store with versions, makes a volume that does not support them read-only. */
+static void restrict_if_old(const struct master *master, const char *name,
+                            struct volume_report *report)
+{
+    if (!report->responded || report->foreign || report->features & FEATURE_VERSIONS ||
+        !any_bucket_is_versioned(master))
+        return;
+    report->waits = true;
+    volume_explain_no_versions(name, report->kind, report->why, sizeof report->why);
+}
+
 /* Handles the response to a health check, or its failure. */
 static void check_finished(void *arg, struct http_call *call, enum status st)
 {
@@ -296,6 +308,7 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     if (ours && report.owners && !trust_hold(check->health->trust))
         master->index_accepted = true;
     sharing_free(&sharing);
+    restrict_if_old(master, name, &report);
     warn_if_open(check, name, &report);
     check->unsaved |= volumes_checked(volumes, check->volume, &report);
     struct volume_facts facts;

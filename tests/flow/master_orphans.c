@@ -28,6 +28,12 @@ uint64_t index_owning_ms(const struct index *index UNUSED)
     return BORN_MS;
 }
 
+/* tests/cluster/test_version_jobs.py covers keys that have a history. */
+bool index_may_have_history(const struct index *index UNUSED, const struct key *key UNUSED)
+{
+    return false;
+}
+
 size_t volumes_count(struct volumes *volumes UNUSED)
 {
     return fake_volume_count;

@@ -13,7 +13,6 @@
 
 #include "common/base/json.h"
 #include "common/base/log.h"
-#include "common/format/version.h"
 #include "master/shards/map/state.h"
 
 bool shards_active(struct shards *shards)
@@ -219,20 +218,13 @@ bool shards_lack_space(const struct shards *shards)
     return shards->low_on_space && (!shards->map->self || !shard_map_received_all(shards->map));
 }
 
-static bool is_closed(const struct shards *shards, const struct key *key)
-{
-    struct version_parts parts;
-    return shard_is_before(key->bytes, key->len, shards->closed) &&
-           (shards->history_closed || !version_key_split(key->bytes, key->len, &parts));
-}
-
 bool shards_may_change(struct shards *shards, const struct key *key)
 {
     if (!shards_active(shards))
         return !shards_are_unknown(shards);
     const struct shard_map *map = shards_hold(shards);
     bool has = shards_serves(shards) && shard_map_owner(map, key->bytes, key->len) == map->self;
-    if (has && is_closed(shards, key))
+    if (has && shard_is_before(key->bytes, key->len, shards->closed))
         has = !shard_map_destination(map, key->bytes, key->len);
     has = has && !shard_map_awaits_history(map, key);
     shards_release(shards);

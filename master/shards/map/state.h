@@ -61,9 +61,6 @@ struct shards {
     _Atomic bool restored; /* the value of index_restored() when the map was loaded */
     /* Keys before this position cannot be locked if they are due to move away. */
     char closed[SHARD_POSITION];
-    /* If false, `closed` does not apply to history keys yet. An edit that has locked an object's
-     * key must still be able to lock those. */
-    bool history_closed;
     struct purge_progress purged;
 
     /* Protects the queue of changes to the map (change.c). */

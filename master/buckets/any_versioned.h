@@ -1,0 +1,17 @@
+/* Tells whether the store uses versioning, in which case all its servers must support that. */
+#ifndef LARDER_MASTER_BUCKETS_ANY_VERSIONED_H
+#define LARDER_MASTER_BUCKETS_ANY_VERSIONED_H
+
+#include "master/buckets/settings.h"
+
+/* Returns true if versioning is enabled or suspended in any bucket. It must run on an event loop.
+ */
+static inline bool any_bucket_is_versioned(const struct master *master)
+{
+    const struct bucket_settings *settings = bucket_settings_next(master, "");
+    while (settings && settings->versioning == VERSIONING_NEVER)
+        settings = bucket_settings_next(master, settings->bucket);
+    return settings != NULL;
+}
+
+#endif
