@@ -11,11 +11,8 @@
 
 #include "common/base/log.h"
 #include "common/http/http_text.h"
-<<<<<<< HEAD
-#include "master/buckets/table.h"
-=======
 #include "master/buckets/any_versioned.h"
->>>>>>> 8ac4e66e (Keep old servers out of a store with versioning)
+#include "master/buckets/table.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/shards/internal.h"
