@@ -11,7 +11,7 @@ struct buf;
 
 /* The document that enables object lock without a default retention. */
 #define OBJECT_LOCK_ENABLED                                                                        \
-    "<ObjectLockConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">"                  \
+    "<ObjectLockConfiguration>"                                                                    \
     "<ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"
 
 extern const struct setting_kind object_lock_kind;
