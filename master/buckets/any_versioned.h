@@ -1,4 +1,4 @@
-/* Tells whether the store uses versioning, in which case all its servers must support that. */
+/* Tells whether the store uses bucket features that servers of older releases do not know. */
 #ifndef LARDER_MASTER_BUCKETS_ANY_VERSIONED_H
 #define LARDER_MASTER_BUCKETS_ANY_VERSIONED_H
 
@@ -12,6 +12,17 @@ static inline bool any_bucket_is_versioned(const struct master *master)
     while (settings && settings->versioning == VERSIONING_NEVER)
         settings = bucket_settings_next(master, settings->bucket);
     return settings != NULL;
+}
+
+/* Returns true if any bucket has any setting. It must run on an event loop. */
+static inline bool any_bucket_has_settings(const struct master *master)
+{
+    for (const struct bucket_settings *settings = bucket_settings_next(master, ""); settings;
+         settings = bucket_settings_next(master, settings->bucket))
+        for (size_t i = 0; i < SETTING_COUNT; i++)
+            if (settings->text[i])
+                return true;
+    return false;
 }
 
 #endif

@@ -142,10 +142,13 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
         return refuse(request, ST_CONFLICT,
                       "the store runs with '%s', but this master with '%s': they must be the same",
                       request->shards->settings, report->settings);
-    if (!report->knows_versions && any_bucket_is_versioned(request->worker->master))
+    /* Such a master would also ignore bucket settings, including a policy that denies access. */
+    const struct master *master = request->worker->master;
+    if (!report->knows_versions &&
+        (any_bucket_has_settings(master) || index_has_versions(master->index)))
         return refuse(request, ST_CONFLICT,
-                      "this store uses versioning, but the master %s is too old for object "
-                      "versions: upgrade it",
+                      "the master %s is too old for object versions and bucket settings, which "
+                      "this store uses: upgrade it",
                       report->address);
     char volume[VOLUME_NAME_MAX + 1];
     if (volumes_lack_shards(request->worker->master->volumes, volume))

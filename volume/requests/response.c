@@ -15,7 +15,6 @@
 #include "common/format/properties.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
-#include "common/format/version.h"
 #include "common/http/conditions.h"
 #include "common/http/http_server.h"
 #include "volume/masters/access_list.h"
@@ -117,18 +116,6 @@ static bool add_avoided(struct buf *location, const char *avoid, const char *her
     return true;
 }
 
-/* Passes on the version that the client asked the master for. The file's name cannot tell that,
- * because a client that named no version may have been sent to the same file. */
-static void add_version(struct buf *location, struct http_request *req)
-{
-    char version[VERSION_ID_TEXT];
-    long len = flow_query(req, "versionId", version, sizeof version);
-    if (len > 0) {
-        buf_adds(location, "&versionId=");
-        key_encode(location, version, (size_t)len);
-    }
-}
-
 bool redirect_to_replica(struct flow *flow)
 {
     char master[ACCESS_LIST_ADDRESS];
@@ -155,7 +142,6 @@ bool redirect_to_replica(struct flow *flow)
     buf_adds(&location, "?avoid=");
     bool sent = add_avoided(&location, avoid, buf_text(&here));
     key_encode(&location, buf_text(&here), here.len);
-    add_version(&location, flow->req);
     secret_add_ticket(&location, TICKET_FOR_MASTER, http_request_head(flow->req));
     sent = sent && buf_ok(&here) && buf_ok(&location);
     if (sent) {

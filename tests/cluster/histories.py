@@ -1,0 +1,97 @@
+"""Writes objects with several versions, and checks that all of them are still there."""
+import base64
+import collections
+import os
+import re
+
+from harness import SLOW, poll
+from s3 import S3Test, text, texts
+
+
+def versioning(s3, bucket, status="Enabled"):
+    body = "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>" % status
+    return s3.put(bucket, body.encode(), versioning="")
+
+
+def files_by_version(cluster, key, volumes=None):
+    """Returns the paths of a key's files by version ID."""
+    name = re.escape(base64.b64encode(key.encode()).decode().replace("/", "_"))
+    found = collections.defaultdict(list)
+    for volume in cluster.volumes if volumes is None else volumes:
+        for path in cluster.files(volume):
+            if match := re.fullmatch(name + r"(?:\.(\d+[vd])|\.\d+n?)?", os.path.basename(path)):
+                found[match[1] or "null"].append(os.path.join(volume.dir, path))
+    return found
+
+
+class HistoryTest(S3Test):
+    """`self.histories` maps each key to its versions, oldest first. A delete marker's data is None."""
+
+    def enter(self, master, **options):
+        super().enter(master, **options)
+        self.histories = collections.defaultdict(dict)
+
+    def set_versioning(self, status="Enabled"):
+        self.patiently(lambda: versioning(self.s3, self.b, status), 200)
+
+    def write(self, key, data):
+        """Adds a version, or a delete marker if `data` is None, and returns its ID."""
+        response = self.expect(self.s3.delete(key) if data is None else self.s3.put(key, data), 200, 204)
+        return self.note(key, response, data)
+
+    def note(self, key, response, data):
+        version = response.headers.get("x-amz-version-id", "null")
+        self.histories[key].pop(version, None)
+        self.histories[key][version] = data
+        return version
+
+    def fill(self, count=4):
+        """Enables versioning, and gives each key a null version, a marker and two other versions."""
+        keys = ["%s/k%02d" % (self.b, n) for n in range(count)]
+        for key in keys:
+            self.write(key, b"null of " + key.encode())
+        self.set_versioning()
+        for n, key in enumerate(keys):
+            for data in (os.urandom(100 if n else 1200000), None, os.urandom(100)):
+                self.write(key, data)
+            if n % 2:
+                self.write(key, None)
+        return keys
+
+    def listed(self):
+        """Returns the keys and IDs of all versions and delete markers in the bucket."""
+        found, query = [], {}
+        while True:
+            page = self.patiently(lambda query=query: self.s3.get(self.b, versions="", **query), 200)
+            for kind in "Version", "DeleteMarker":
+                found += zip(texts(page, kind + "/Key"), texts(page, kind + "/VersionId"), strict=True)
+            if text(page, "IsTruncated") != "true":
+                return sorted((self.b + "/" + name, version) for name, version in found)
+            query = {"key-marker": text(page, "NextKeyMarker"),
+                     "version-id-marker": text(page, "NextVersionIdMarker")}
+
+    def assert_histories(self):
+        self.assertEqual(self.listed(), sorted((k, v) for k, h in self.histories.items() for v in h))
+        for key, history in self.histories.items():
+            for version, data in history.items():
+                response = self.expect(self.s3.get(key, versionId=version), 405 if data is None else 200)
+                self.assertTrue(data is None or response.body == data, (key, version))
+            latest = list(history.values())[-1]
+            response = self.expect(self.s3.get(key), 404 if latest is None else 200)
+            self.assertTrue(latest is None or response.body == latest, key)
+
+    def wait_replicas(self, cluster, volumes=None):
+        """Waits until these volumes have --replicas intact files of each version, and no others."""
+        def read(path):
+            with open(path, "rb") as file:
+                return file.read()
+
+        def complete():
+            try:
+                return all({v: [read(path) for path in paths]
+                            for v, paths in files_by_version(cluster, key, volumes).items()} ==
+                           {v: [data or b""] * cluster.replicas for v, data in history.items()}
+                           for key, history in self.histories.items())
+            except FileNotFoundError:
+                return False
+        poll("every version has its replicas", 30 * SLOW, complete, every=0.1)
