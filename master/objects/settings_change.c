@@ -17,18 +17,17 @@
 #include "common/base/json.h"
 #include "common/format/index_keys.h"
 #include "common/http/http_client.h"
-#include "common/http/http_source.h"
 #include "master/buckets/table.h"
 #include "master/context.h"
 #include "master/objects/edit.h"
 #include "master/objects/put.h"
 #include "master/objects/shard_client.h"
+#include "master/objects/text_source.h"
 #include "master/shards/settings_copies.h"
 
 enum { RESPONSE_MS = 30000 };
 
 struct changing {
-    struct http_source source; /* Supplies `value` to the PUT. */
     struct worker *worker;
     char request_id[64];
     char bucket[KEY_BUCKET_MAX + 1];
@@ -44,9 +43,6 @@ struct changing {
     struct put_operation put;
     uint64_t base;    /* The number of the settings from which `value` was made. */
     struct buf value; /* The new stored form, or the body for another shard. */
-    size_t sent;
-    const struct http_body_sink *sink; /* NULL unless the PUT is reading. */
-    void *sink_arg;
 };
 
 static void changing_free(struct changing *changing)
@@ -104,36 +100,6 @@ bool settings_change_is_void(const struct settings_change *change,
     return !settings->unknown;
 }
 
-/* --- The source of the PUT --- */
-
-static void deliver(struct changing *changing)
-{
-    const struct buf *value = &changing->value;
-    if (changing->sent < value->len)
-        changing->sent += changing->sink->data(changing->sink_arg, value->data + changing->sent,
-                                               value->len - changing->sent);
-    const struct http_body_sink *sink = changing->sink;
-    if (sink && changing->sent == value->len) {
-        changing->sink = NULL;
-        sink->end(changing->sink_arg, ST_OK);
-    }
-}
-
-static void source_resume(struct http_source *source)
-{
-    struct changing *changing = (struct changing *)source;
-    if (changing->sink)
-        schedule(changing, deliver);
-}
-
-static void source_read(struct http_source *source, const struct http_body_sink *sink, void *arg)
-{
-    struct changing *changing = (struct changing *)source;
-    changing->sink = sink;
-    changing->sink_arg = arg;
-    source_resume(source);
-}
-
 /* --- The PUT --- */
 
 static enum status validate(struct changing *changing, const struct bucket_settings *before)
@@ -165,8 +131,8 @@ static const struct bucket_settings *current(const struct changing *changing)
     return bucket_settings_of(changing->worker->master, path, (size_t)len);
 }
 
-/* Builds `value`. Returns ST_EXISTS if nothing would change. The number is at least the time,
- * because a rebuilt index may not know all earlier numbers. */
+/* Builds `value`, and makes it the source of the PUT. Returns ST_EXISTS if nothing would change.
+ * The number is at least the time, because a rebuilt index may not know all earlier numbers. */
 static enum status merge(struct changing *changing)
 {
     const struct bucket_settings *before = current(changing);
@@ -184,8 +150,10 @@ static enum status merge(struct changing *changing)
     uint64_t now = loop_wall_ms();
     changing->base = before->number;
     settings_encode(&changing->value, now > before->number ? now : before->number + 1, text);
-    changing->source.length = (int64_t)changing->value.len;
-    return buf_ok(&changing->value) ? validate(changing, before) : ST_NO_MEMORY;
+    changing->put.source =
+        text_source_new(changing->worker->loop, changing->value.data, changing->value.len);
+    return buf_ok(&changing->value) && changing->put.source ? validate(changing, before)
+                                                            : ST_NO_MEMORY;
 }
 
 static enum status check(void *arg)
@@ -230,7 +198,7 @@ static void stored(void *arg, enum status st, const char *why, const char *md5 U
     if (why && st != ST_EXISTS && !changing->error.why[0])
         explain(changing, why);
     changing->st = st;
-    changing->sink = NULL;
+    text_source_free(changing->put.source);
     schedule(changing, spread);
 }
 
@@ -238,11 +206,7 @@ static enum status store(struct changing *changing)
 {
     const struct edit_operation op = {
         .request_id = changing->request_id, .put = &changing->put, .done = stored, .arg = changing};
-    if (changing->sent) /* The key moved away and back during an earlier attempt. */
-        return ST_WRONG_SHARD;
-    changing->source = (struct http_source){.read = source_read, .resume = source_resume};
-    changing->put = (struct put_operation){
-        .source = &changing->source, .type = "application/json", .overwrite = true};
+    changing->put = (struct put_operation){.type = "application/json", .overwrite = true};
     changing->flow = put_flow;
     changing->flow.check = check;
     changing->flow.publish = add_copy;
