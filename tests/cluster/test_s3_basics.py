@@ -75,7 +75,7 @@ class BucketTest(S3Test):
         self.refused(s3.put(key, b"", x_amz_copy_source="a/b"), 404, "NoSuchBucket")
         self.refused(s3.put(key, b"w", partNumber=1), 404, "NoSuchUpload")
         self.refused(s3.delete(key, uploadId=""), 404, "NoSuchUpload")
-        self.refused(s3.delete(key, versionId="3"), 404, "NoSuchVersion")
+        self.refused(s3.delete(key, versionId="3"), 400, "InvalidArgument")
         self.refused(s3.get(b, policy=""), 404, "NoSuchBucketPolicy")
         self.assertIn(b"<LocationConstraint", s3.get(b, location="").body)
         self.assertIn(b"<VersioningConfiguration", s3.get(b, versioning="").body)
