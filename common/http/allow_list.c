@@ -26,8 +26,10 @@ static const char harmless_headers[] =
     /* These turn a feature off. */
     "x-amz-object-lock-legal-hold=OFF x-amz-object-lock-event-hold=OFF "
     "x-amz-bucket-object-lock-enabled=false "
+    /* Clients repeat this one in requests that do not create an object. */
+    "x-amz-tagging "
     /* larder-s3(7) documents that these are accepted and have no effect. */
-    "x-amz-acl x-amz-tagging x-amz-storage-class x-amz-server-side-encryption=AES256 ";
+    "x-amz-acl x-amz-storage-class x-amz-server-side-encryption=AES256 ";
 
 static bool value_is(const struct parameter *item, const char *value, size_t len)
 {

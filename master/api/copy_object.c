@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/access/stored_checksum.h"
+#include "common/format/properties.h"
 #include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
 #include "master/api/api.h"
@@ -63,7 +64,8 @@ static bool is_default_type(const char *type)
 }
 
 /* Merges the request's headers into the copy's stored headers. A header in the request replaces the
- * original's header of the same name. */
+ * original's header of the same name. The copy gets the original's tags, but not its lock or ACL.
+ */
 static enum status apply_headers(struct copy_request *copy)
 {
     const struct http_head *head = http_request_head(copy->req);
@@ -75,6 +77,12 @@ static enum status apply_headers(struct copy_request *copy)
         if (!override || !*override || stored_headers_is_internal(name))
             st = stored_headers_add(&copy->merged, name, value);
     }
+    size_t len;
+    const char *tags = stored_headers_find(copy->original.meta.headers, PROPERTY_TAGS, &len);
+    if (tags)
+        buf_addf(&copy->merged, PROPERTY_TAGS ": %.*s\n", (int)len, tags);
+    if (copy->merged.len > STORED_HEADERS_MAX)
+        st = ST_METADATA_TOO_LARGE;
     copy->put.headers = buf_text(&copy->merged);
     if (type && !is_default_type(type))
         copy->put.type = type;

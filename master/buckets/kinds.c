@@ -6,6 +6,7 @@
 #include "common/format/xml.h"
 #include "master/buckets/bucket_tags.h"
 #include "master/buckets/cors_rules.h"
+#include "master/buckets/object_lock.h"
 #include "master/buckets/settings.h"
 #include "master/buckets/versioning.h"
 
@@ -23,7 +24,7 @@ static const struct {
     [SETTING_OWNERSHIP] = {"ownershipControls", NULL},
     [SETTING_PUBLIC_ACCESS] = {"publicAccessBlock", NULL},
 
-    [SETTING_OBJECT_LOCK] = {"object-lock", NULL},
+    [SETTING_OBJECT_LOCK] = {"object-lock", &object_lock_kind},
 
     [SETTING_LIFECYCLE] = {"lifecycle", NULL},
 };

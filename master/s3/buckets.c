@@ -26,6 +26,7 @@
 #include "master/s3/host.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
+#include "master/s3/properties.h"
 #include "master/s3/removal.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
@@ -379,6 +380,8 @@ void s3_create_bucket(struct s3 *s3)
         .element = configuration_element,
         .done = configuration_read};
     struct creation *creation = s3_state(s3, sizeof *creation, creation_clear);
+    if (creation && !s3_initial_lock(s3, &creation->settings))
+        return;
     if (creation && http_request_has_body(s3->req))
         s3_read_document(s3, &document);
     else if (creation)

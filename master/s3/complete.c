@@ -31,13 +31,16 @@
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/base/text.h"
+#include "common/format/properties.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
+#include "master/buckets/object_lock.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/objects/put.h"
 #include "master/objects/reader.h"
 #include "master/objects/window.h"
+#include "master/s3/bucket_settings.h"
 #include "master/s3/checksums.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
@@ -383,6 +386,10 @@ static void located(void *arg)
         spec.length += part_at(complete, i)->size;
     enum status st = copy_object_headers(put, &complete->upload, NULL, &complete->upload_headers);
     buf_adds(&complete->headers, put->headers);
+    properties_select(&complete->headers, complete->upload.meta.headers);
+    /* The default retention is added here, because the next two lines use all remaining space. If
+     * it does not fit, the PUT reports that. */
+    (void)!object_lock_add_default(s3_settings(s3), &complete->headers, loop_wall_ms());
     add_multipart_header(complete);
     add_checksum(complete);
     put->add_index_headers = add_index_checksum;

@@ -19,6 +19,7 @@
 #include "master/s3/bucket_settings.h"
 #include "master/s3/host.h"
 #include "master/s3/operations.h"
+#include "master/s3/properties.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
 
@@ -35,6 +36,7 @@
 /* An operation that accepts these headers verifies the checksum, or refuses an unknown
  * algorithm. */
 #define CHECKSUMS "x-amz-checksum-* x-amz-trailer "
+#define LOCKING   S3_LOCK_MODE " " S3_LOCK_UNTIL " " S3_LOCK_LEGAL_HOLD " "
 #define COPYING                                                                                    \
     "x-amz-copy-source x-amz-copy-source-if-match x-amz-copy-source-if-none-match "                \
     "x-amz-copy-source-if-modified-since x-amz-copy-source-if-unmodified-since "
@@ -55,7 +57,9 @@ static const struct s3_operation operations[] = {
     {ON_OBJECT, HTTP_GET, "uploadId", WRITES, s3_list_parts,
      "max-parts part-number-marker encoding-type ", ""},
     {ON_OBJECT, HTTP_GET, "acl", READS | OBJECT_EXISTS, s3_get_setting, VERSION, ""},
-    {ON_OBJECT, HTTP_GET, "tagging", READS | OBJECT_EXISTS, s3_get_setting, VERSION, ""},
+    {ON_OBJECT, HTTP_GET, "tagging", READS, s3_get_object_tagging, VERSION, ""},
+    {ON_OBJECT, HTTP_GET, "retention", READS, s3_get_retention, VERSION, ""},
+    {ON_OBJECT, HTTP_GET, "legal-hold", READS, s3_get_legal_hold, VERSION, ""},
     {ON_OBJECT, HTTP_GET, "attributes", READS | NO_BUCKET, s3_get_attributes, VERSION,
      "x-amz-object-attributes x-amz-max-parts x-amz-part-number-marker "},
     {ON_OBJECT, HTTP_GET, NULL, READS | NO_BUCKET, s3_get_object,
@@ -65,25 +69,33 @@ static const struct s3_operation operations[] = {
     {ON_OBJECT, HTTP_PUT, "uploadId", WRITES | AT_PART, s3_upload_part, "partNumber ", CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, "partNumber", WRITES, s3_upload_part, "", CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, "acl", WRITES | OBJECT_EXISTS, s3_put_acl, VERSION, CHECKSUMS},
+    {ON_OBJECT, HTTP_PUT, "tagging", WRITES | AT_KEY, s3_put_object_tagging, VERSION, CHECKSUMS},
+    {ON_OBJECT, HTTP_PUT, "retention", WRITES | AT_KEY, s3_put_retention, VERSION, CHECKSUMS},
+    {ON_OBJECT, HTTP_PUT, "legal-hold", WRITES | AT_KEY, s3_put_legal_hold, VERSION, CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY | COPIES, s3_put_object, VERSION,
-     CONDITIONS CHECKSUMS COPYING},
-    {ON_OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY, s3_put_object, VERSION, CONDITIONS CHECKSUMS},
-    {ON_OBJECT, HTTP_POST, "uploads", WRITES, s3_create_upload, "", CONDITIONS CHECKSUMS},
+     CONDITIONS CHECKSUMS COPYING LOCKING},
+    {ON_OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY, s3_put_object, VERSION,
+     CONDITIONS CHECKSUMS LOCKING},
+    {ON_OBJECT, HTTP_POST, "uploads", WRITES, s3_create_upload, "", CONDITIONS CHECKSUMS LOCKING},
     {ON_OBJECT, HTTP_POST, "uploadId", WRITES | AT_KEY, s3_complete_upload, "",
      CONDITIONS CHECKSUMS "x-amz-mp-object-size "},
     {ON_OBJECT, HTTP_DELETE, "uploadId", WRITES, s3_abort_upload, "", ""},
-    {ON_OBJECT, HTTP_DELETE, "tagging", WRITES | OBJECT_EXISTS, s3_delete_setting, VERSION, ""},
+    {ON_OBJECT, HTTP_DELETE, "tagging", WRITES | AT_KEY, s3_delete_object_tagging, VERSION, ""},
     {ON_OBJECT, HTTP_DELETE, NULL, WRITES | AT_KEY, s3_delete_object, VERSION, CONDITIONS},
     {ON_BUCKET, HTTP_HEAD, NULL, 0, s3_head_bucket, "", ""},
     {ON_BUCKET, HTTP_GET, "uploads", 0, s3_list_uploads, LISTING, ""},
     {ON_BUCKET, HTTP_GET, "versions", 0, s3_list_versions, LISTING, ""},
     {ON_BUCKET, HTTP_GET, NULL, 0, s3_list_objects, LISTING "list-type=1 list-type=2 ", ""},
     {ON_BUCKET, HTTP_PUT, "versioning", WRITES, s3_put_versioning, "", CHECKSUMS},
+    {ON_BUCKET, HTTP_PUT, "object-lock", WRITES, s3_put_setting, "",
+     CHECKSUMS "x-amz-bucket-object-lock-token "},
     {ON_BUCKET, HTTP_PUT, "cors", WRITES, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "tagging", WRITES, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "acl", WRITES, s3_put_acl, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, NULL, NO_BUCKET, s3_create_bucket, "",
-     CHECKSUMS "x-amz-object-ownership=BucketOwnerEnforced x-amz-bucket-namespace=global "},
+     CHECKSUMS
+     "x-amz-object-ownership=BucketOwnerEnforced x-amz-bucket-namespace=global " S3_BUCKET_LOCK
+     "=true "},
     {ON_BUCKET, HTTP_POST, "delete", 0, s3_delete_objects, "", CHECKSUMS},
     {ON_BUCKET, HTTP_DELETE, NULL, WRITES, s3_delete_bucket, "", ""},
     {ON_STORE, HTTP_GET, NULL, NO_BUCKET, s3_list_buckets,

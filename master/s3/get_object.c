@@ -17,6 +17,7 @@
 #include "master/s3/checksums.h"
 #include "master/s3/operations.h"
 #include "master/s3/part_sizes.h"
+#include "master/s3/properties.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
 
@@ -76,6 +77,7 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
     const char *mode = s3_header(s3, "x-amz-checksum-mode");
     uint64_t parts = s3->state ? part_cursor_begin(&object->meta).count : 0;
     s3_version_header(s3, stored_version(object));
+    s3_property_headers(s3, lines);
     if (parts)
         http_reply_headerf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);
     if (status == 200 && mode && !strcasecmp(mode, "ENABLED")) {

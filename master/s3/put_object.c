@@ -17,6 +17,7 @@
 #include "common/access/stored_checksum.h"
 #include "common/format/stored_headers.h"
 #include "common/http/conditions.h"
+#include "master/buckets/object_lock.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
@@ -26,11 +27,13 @@
 #include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
 #include "master/s3/allows.h"
+#include "master/s3/bucket_settings.h"
 #include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
 #include "master/s3/form.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
+#include "master/s3/properties.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
 
@@ -43,6 +46,7 @@ struct writing {
     struct key key; /* The key to write. */
     struct put_operation put;
     struct buf headers;
+    struct buf copied; /* The stored headers and the type that a copy takes from its original. */
     bool is_copy;
     /* For a copy, this is the object to copy. For CreateMultipartUpload, it is the existing object,
      * against which conditions such as If-Match are checked. */
@@ -63,6 +67,7 @@ static void writing_clear(void *state)
     stored_free(&writing->original);
     stored_free(&writing->upload);
     buf_free(&writing->headers);
+    buf_free(&writing->copied);
 }
 
 /* --- Storing and responding --- */
@@ -223,7 +228,7 @@ static const char *add_checksum_header(void *arg)
 }
 
 /* Collects the headers to store with an object or an upload marker. For an upload, also checks that
- * there is space for the line that CompleteMultipartUpload will add. An upload that could never be
+ * there is space for the lines that CompleteMultipartUpload will add. An upload that could never be
  * completed is thus refused at the start. */
 static enum status collect_headers(struct writing *writing)
 {
@@ -243,6 +248,8 @@ static enum status collect_headers(struct writing *writing)
     size_t len = lines->len;
     if (!st && writing->kind == UPLOAD)
         st = stored_headers_add(lines, STORED_MULTIPART, MD5_OF_EMPTY "-10000 " MD5_OF_EMPTY);
+    if (!st && writing->kind == UPLOAD)
+        st = object_lock_add_default(s3_settings(writing->s3), lines, loop_wall_ms());
     buf_truncate(lines, len);
     if (!st && writing->kind == UPLOAD)
         st = stored_checksum_add_choice(lines, writing->requested.value.algorithm,
@@ -253,6 +260,18 @@ static enum status collect_headers(struct writing *writing)
         (writing->put.type && strlen(writing->put.type) > META_TYPE_MAX))
         return ST_METADATA_TOO_LARGE;
     return st || buf_ok(lines) ? st : ST_NO_MEMORY;
+}
+
+/* Adds the original's stored headers to the properties that have already been collected. */
+static enum status collect_copied_headers(struct writing *writing)
+{
+    enum status st = copy_object_headers(&writing->put, &writing->original, &writing->checksum,
+                                         &writing->copied);
+    buf_adds(&writing->headers, writing->put.headers);
+    writing->put.headers = buf_text(&writing->headers);
+    if (writing->headers.len > STORED_HEADERS_MAX)
+        return ST_METADATA_TOO_LARGE;
+    return st || buf_ok(&writing->headers) ? st : ST_NO_MEMORY;
 }
 
 /* A part has no stored headers except its checksum. */
@@ -279,7 +298,8 @@ static void store_body(struct writing *writing)
         s3_refuse(s3, S3_InvalidDigest, NULL);
     } else if (http_request_no_length(s3->req)) {
         s3_fail(s3, ST_LENGTH_REQUIRED, NULL);
-    } else if (s3_open_payload(s3, true)) {
+    } else if ((writing->kind == PART || s3_collect_properties(s3, NULL, &writing->headers)) &&
+               s3_open_payload(s3, true)) {
         writing->put.source = payload_source(s3->payload);
         if (checksum_of(writing)->algorithm && !checksum_of(writing)->base64[0])
             writing->put.last_headers = add_checksum_header;
@@ -340,6 +360,8 @@ static void copy(void *arg, enum status st)
         s3_refuse(s3, S3_BadDigest, "the bytes to be copied do not match the request's checksum");
         return;
     }
+    if (writing->kind == OBJECT && !s3_collect_properties(s3, object, &writing->headers))
+        return;
     if (writing->range.length == object->meta.size)
         memcpy(writing->put.md5, object->rec.md5, MD5_HEX);
     if (writing->kind == PART)
@@ -347,7 +369,7 @@ static void copy(void *arg, enum status st)
     else if (directive_is(s3, "REPLACE"))
         st = collect_headers(writing);
     else
-        st = copy_object_headers(&writing->put, object, &writing->checksum, &writing->headers);
+        st = collect_copied_headers(writing);
     writing->put.original = object;
     writing->put.original_offset = writing->range.offset;
     writing->range.failure = &writing->failure;
@@ -468,7 +490,7 @@ static void write_marker(struct writing *writing)
                   "x-amz-checksum-type needs x-amz-checksum-algorithm as well");
     else if (requested->type == CHECKSUM_FULL_OBJECT && !checksum_is_crc(algorithm))
         s3_refuse(writing->s3, S3_InvalidRequest, S3_FULL_OBJECT_NEEDS_CRC);
-    else
+    else if (s3_collect_properties(writing->s3, NULL, &writing->headers))
         store(writing, collect_headers(writing));
 }
 

@@ -24,7 +24,7 @@ static const struct unset_setting {
     {"notification", S3_OK, "NotificationConfiguration", ""},
     {"accelerate", S3_OK, "AccelerateConfiguration", ""},
     {"requestPayment", S3_OK, "RequestPaymentConfiguration", "<Payer>BucketOwner</Payer>"},
-    {"tagging", S3_NoSuchTagSet, "Tagging", "<TagSet/>"}, /* The error applies only to buckets. */
+    {"tagging", .error = S3_NoSuchTagSet},
     {"policy", .error = S3_NoSuchBucketPolicy},
     {"cors", .error = S3_NoSuchCORSConfiguration},
     {"lifecycle", .error = S3_NoSuchLifecycleConfiguration},

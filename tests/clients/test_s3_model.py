@@ -9,15 +9,17 @@ IMPLEMENTED = set("""
     PutBucketTagging
     DeleteObject DeleteObjects GetObject GetObjectAttributes HeadBucket HeadObject ListBuckets
     PutBucketCors
+    DeleteObjectTagging GetObjectTagging PutObjectTagging GetObjectLegalHold PutObjectLegalHold
+    GetObjectRetention PutObjectRetention PutObjectLockConfiguration
     ListMultipartUploads ListObjects ListObjectsV2 ListObjectVersions ListParts PutObject UploadPart
     UploadPartCopy PutBucketAcl PutObjectAcl""".split())
 # These report or delete a setting that is never set.
 UNSET = {
     200: """GetBucketAccelerateConfiguration GetBucketAcl GetBucketLocation GetBucketLogging
         GetBucketNotification GetBucketNotificationConfiguration GetBucketRequestPayment GetBucketVersioning
-        GetObjectAcl GetObjectTagging""",
+        GetObjectAcl""",
     204: """DeleteBucketCors DeleteBucketEncryption DeleteBucketLifecycle DeleteBucketOwnershipControls
-        DeleteBucketPolicy DeleteBucketReplication DeleteBucketTagging DeleteBucketWebsite DeleteObjectTagging
+        DeleteBucketPolicy DeleteBucketReplication DeleteBucketTagging DeleteBucketWebsite
         DeletePublicAccessBlock""",
     404: """GetBucketCors GetBucketEncryption GetBucketLifecycle GetBucketLifecycleConfiguration
         GetBucketOwnershipControls GetBucketPolicy GetBucketReplication GetBucketTagging GetBucketWebsite

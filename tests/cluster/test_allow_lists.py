@@ -54,14 +54,14 @@ class AllowListTest(S3Test):
 
     def test_headers_that_would_be_ignored(self):
         s3, k = self.s3, self.k
-        for name, value in (("x-amz-object-lock-legal-hold", "ON"), ("x-amz-invented", "1"),
+        for name, value in (("x-amz-object-lock-event-hold", "ON"), ("x-amz-invented", "1"),
                             ("x-amz-server-side-encryption", "aws:kms"), ("x-amz-grant-read", "id=1"),
                             ("x-amz-copy-source-range", "bytes=0-1"), ("range", "bytes=0-1"),
                             ("x-amz-metadata-directive", "MERGE")):
             self.unsupported(s3.put(k, b"other", {name: value}), name)
             self.unsupported(s3.post(k, None, {name: value}, uploads=""), name)
             self.unsupported(s3.copy(k, self.b + "/copy", {name: value}), name)
-        self.unsupported(s3.put(self.b + "-new", None, {"x-amz-bucket-object-lock-enabled": "true"}), "lock")
+        self.unsupported(s3.put(self.b + "-new", None, {"x-amz-bucket-object-lock-enabled": "maybe"}), "lock")
         self.unsupported(s3.get(k, {"x-amz-server-side-encryption-customer-key": "k"}), "customer-key")
         self.refused(s3.put(self.b + "/copy", b"body", {"x-amz-copy-source": k}), 400, "InvalidRequest")
         self.expect(s3.head(self.b + "/copy"), 404)
