@@ -140,7 +140,11 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
     *rpc = (struct rpc){.worker = worker, .req = req, .object.key = *key};
     const char *version = http_request_header(req, SHARD_RPC_VERSION);
     rpc->object.find_marker = http_request_header(req, SHARD_RPC_FIND_MARKER) != NULL;
-    if (version && !version_id_parse(&rpc->object.version, version))
+    /* An edit of a history key would bypass the rules for versions, including object locks. */
+    struct version_parts parts;
+    bool edits_history = (method == HTTP_PUT || method == HTTP_DELETE) &&
+                         version_key_split(key->bytes, key->len, &parts);
+    if (edits_history || (version && !version_id_parse(&rpc->object.version, version)))
         rpc_end(rpc, ST_BAD_REQUEST, NULL, NULL);
     else if (method == HTTP_GET)
         read_fresh(rpc);
