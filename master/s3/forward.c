@@ -31,6 +31,7 @@
 #define WRAP   "S3-"
 #define HOPS   "Larder-Hops"
 #define BUCKET "Larder-Bucket"
+#define CLIENT "Larder-Client"
 
 enum {
     WATCH_MS = 500,
@@ -193,6 +194,8 @@ static struct http_call *start_call(struct forward *forward)
     if (s3->hops || shards_active(s3->worker->master->shards))
         buf_addf(&lines, "%s" HOPS ": %u\r\n" BUCKET ": /%s", lines.len ? "\r\n" : "", s3->hops + 1,
                  s3->host_bucket);
+    if (s3->peer)
+        buf_addf(&lines, "%s" CLIENT ": %s", lines.len ? "\r\n" : "", s3->peer);
     const char *const headers[] = {lines.data, NULL};
     const struct http_call_spec spec = {.method = head->method_name,
                                         .url = url.data,
@@ -296,6 +299,9 @@ bool s3_unwrap(struct s3 *s3)
         s3->hops = (unsigned)strtoul(hops, NULL, 10);
         (void)snprintf(s3->host_bucket, sizeof s3->host_bucket, "%s", bucket + 1);
     }
+    /* Only another master may say who the client is. Without a secret, none can be told apart. */
+    if (!secret_is_set() || secret_has_signed(s3->head))
+        s3->peer = secret_is_set() ? s3_header(s3, CLIENT) : NULL;
     struct http_head *head = malloc(sizeof *head);
     if (!head) {
         s3_fail(s3, ST_NO_MEMORY, NULL);

@@ -35,6 +35,8 @@ struct s3 {
     char host_bucket[KEY_BUCKET_MAX + 1]; /* The bucket in the host name, or "". */
     const struct s3_probe *probe;         /* The health probe that the request may be, or NULL. */
     struct signer signer;
+    const char *peer; /* The client's "ADDRESS:PORT", or NULL if forwarding has lost it. */
+    void (*allowed)(struct s3 *s3); /* The callback of s3_authorize_eager(). */
     struct key key;       /* The key "/BUCKET/NAME", or "/BUCKET/" for a request on a bucket. */
     size_t bucket_len;    /* The length of "/BUCKET/", or 0 if the request names no bucket. */
     bool bucket_unmarked; /* The bucket has keys but no marker yet (buckets.c). */
@@ -99,7 +101,8 @@ bool s3_parameter(const struct s3 *s3, const char *name, struct buf *out) MUST_C
 /* Adds quotes to a single unquoted ETag, which S3 accepts but HTTP does not, and returns `buffer`.
  * Returns any other `tags`, including NULL, unchanged. */
 const char *s3_quoted(const char *tags, char buffer[META_ETAG]);
-/* Returns whether the request's account has the permission for `key`. */
+/* Returns whether the credentials file gives the request's account the permission for `key`. To
+ * decide whether a request is allowed, use allows.h. */
 bool s3_may(const struct s3 *s3, enum right right, const struct key *key);
 
 /* --- Building the XML response --- */
