@@ -11,6 +11,7 @@ from shards import Groups, Shards, ShardsTest
 
 VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
           "/ü /%41?": b"odd", "/" + "long" * 200: b"long", "/large": bytes(range(256)) * 8000}
+ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 
 class UpgradeTest(ShardsTest):
@@ -91,6 +92,52 @@ class UpgradeTest(ShardsTest):
         self.assertIs(store.writer(), new)
         store.url = new.url
         self.assert_whole(store)
+
+    def versioned_store(self, kind=Shards, **options):
+        store = self.new_store(kind, volumes=1, replicas=1, **options,
+                               master_options=["--s3", str(free_port())])
+        s3 = door_of(store.master)
+        self.expect(s3.put("/bucket"), 200)
+        self.soon(lambda: s3.put("/bucket", ENABLED, versioning=""), 200)
+        for value in b"old", b"new":
+            self.expect(s3.put("/bucket/key", value), 200)
+        return store
+
+    def as_earlier(self, master):
+        """Returns the master's command line for the earlier release, without --s3."""
+        argv = [self.earlier + "/larder-master", *master.argv[1:]]
+        return argv[:argv.index("--s3")] + argv[argv.index("--s3") + 2:] if "--s3" in argv else argv
+
+    def assert_refuses_index(self, store):
+        done = subprocess.run(self.as_earlier(store.master), capture_output=True, text=True,
+                              timeout=20 * SLOW)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("open-failed", done.stderr)
+
+    def test_no_downgrade_after_versioning(self):
+        store = self.versioned_store()
+        self.tool(store, "backup", store.path("backup"))
+        store.master.stop()
+        self.assert_refuses_index(store)
+        store.start_master()
+        self.assertEqual(self.expect(store.get("/bucket/key"), 200).body, b"new")
+        store.lose_index(store.master)
+        restore = ["restore", store.path("backup"), "--db", store.path("index")]
+        done = subprocess.run([self.earlier + "/larder", *restore], capture_output=True, text=True)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("version 2", done.stderr)
+        self.tool(store, *restore)
+        self.assert_refuses_index(store)
+
+    @unittest.skipUnless(have_etcd(), "no etcd")
+    def test_old_master_cannot_follow_versions(self):
+        store = self.versioned_store(Groups, masters=1, etcds=1)
+        old = store.add_master()
+        old.argv = self.as_earlier(old)
+        old.start(wait=False)
+        poll("the old master refuses the log or the checkpoint", 20 * SLOW,
+             lambda: "damaged-entry" in old.log_text() or "version 2" in old.log_text())
+        self.assertNotEqual(store.get_at(old, "/bucket/key", "stale", follow=False).status, 302)
 
     def test_new_master_with_old_volume_servers(self):
         """Old volume servers know no batches, so they must get one request at a time."""

@@ -62,6 +62,11 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct bu
     return ST_OK;
 }
 
+bool index_has_versions(const struct index *index UNUSED)
+{
+    return false;
+}
+
 void index_id(struct index *index UNUSED, char id[IDENTITY_SIZE + 1])
 {
     memcpy(id, "0123456789abcdef0123456789abcdef", IDENTITY_SIZE + 1);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/format/version.h"
 #include "tests/fuzz/fuzz.h"
 
 static bool same_key(const struct key *a, const struct key *b)
@@ -30,6 +31,9 @@ static void check_path(const struct key *key, uint64_t generation, enum naming n
     struct key again;
     uint64_t parsed;
     enum naming as;
+    struct version_id id = version_key_object(&again, key);
+    if (id.kind != VERSION_NONE && id.kind != VERSION_SIDECAR)
+        return; /* The files of a version key are named after its object's key. */
     check(name_path(&path, key, generation, naming) == ST_OK, "every key has a path");
     check(naming == NAMING_MKV || can_exist(buf_text(&path)), "no component is too long");
     if (can_exist(buf_text(&path)) && !strstr(buf_text(&path), "//")) {
@@ -39,6 +43,19 @@ static void check_path(const struct key *key, uint64_t generation, enum naming n
         check(as == naming || (generation == 0 && name_is_same_in_both(key)), "and its naming");
     }
     buf_free(&path);
+}
+
+/* A version ID or a history key that is accepted has no other spelling. */
+static void check_version(const struct key *key)
+{
+    struct key again;
+    char text[VERSION_ID_TEXT];
+    struct version_id id = version_key_object(&again, key);
+    if (id.kind != VERSION_NONE)
+        check(!version_key(&again, &again, id) && same_key(key, &again),
+              "a history key is rebuilt");
+    if (version_id_parse(&id, key->bytes + 1))
+        check(strcmp(version_id_text(id, text), key->bytes + 1) == 0, "a version ID is rebuilt");
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
@@ -54,6 +71,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         check_path(&key, 0, NAMING_LARDER);
         check_path(&key, generation, NAMING_LARDER);
         check_path(&key, 0, NAMING_MKV);
+        for (naming = NAMING_VERSION; generation && naming <= NAMING_NULL_MARKER; naming++)
+            check_path(&key, generation, naming);
+        check_version(&key);
     }
     char *copy = malloc(len);
     if (!copy)

@@ -1,0 +1,258 @@
+/* Edits in a bucket with versioning: refusals, races, and failures at every step. */
+#include "common/http/http_source.h"
+#include "tests/flow/versions_fixture.h"
+
+static const struct edit_operation plain;
+static const struct version_id null_id = {VERSION_NULL, 0};
+
+static struct version_id add(const struct edit_flow *flow, enum versioning versioning)
+{
+    world.settings.versioning = versioning;
+    ck_assert_int_eq(run(flow, plain), ST_OK);
+    return world.result.id;
+}
+
+static enum status destroy(struct version_id id, const struct version_seen *seen)
+{
+    return run(&delete_flow, (struct edit_operation){.version = id, .seen = seen});
+}
+
+static struct key key_for(struct version_id id)
+{
+    struct key key = fake_key;
+    ck_assert(id.kind == VERSION_NONE || !version_key(&key, &fake_key, id));
+    return key;
+}
+
+static bool in_history(struct version_id id)
+{
+    struct key key = key_for(id);
+    return entry_of("", &key) != NULL;
+}
+
+static bool is_current(struct version_id id)
+{
+    struct record rec;
+    bool found = !index_get(NULL, &fake_key, &rec) &&
+                 version_id_equal(id, version_id_of(rec.generation, rec.naming));
+    record_free(&rec);
+    return found;
+}
+
+START_TEST(only_s3_marks_a_missing_key)
+{
+    world.settings.versioning = VERSIONING_ENABLED;
+    ck_assert_int_eq(run(&delete_flow, (struct edit_operation){.exclusive = true}), ST_NOT_FOUND);
+    ck_assert_int_eq(run(&unlink_flow, (struct edit_operation){.exclusive = true}), ST_NOT_FOUND);
+    ck_assert(in_history(add(&delete_flow, VERSIONING_ENABLED)));
+}
+END_TEST
+
+START_TEST(protect_refuses_to_destroy_the_current_object)
+{
+    fake_config.protect = true;
+    (void)add(&put_flow, VERSIONING_SUSPENDED);
+    ck_assert_int_eq(run(&delete_flow, plain), ST_PROTECTED);
+    ck_assert_int_eq(destroy(null_id, NULL), ST_PROTECTED);
+    struct version_id marker = add(&unlink_flow, VERSIONING_SUSPENDED);
+    ck_assert_int_eq(destroy(marker, NULL), ST_OK);
+    ck_assert(is_current(null_id));
+    (void)add(&delete_flow, VERSIONING_ENABLED);
+    ck_assert_int_eq(destroy(null_id, NULL), ST_OK);
+}
+END_TEST
+
+START_TEST(a_locked_version_can_be_hidden_but_not_destroyed)
+{
+    struct version_id id = add(&put_flow, VERSIONING_ENABLED);
+    world.lock = ST_OBJECT_LOCKED;
+    ck_assert_int_eq(destroy(id, NULL), ST_OBJECT_LOCKED);
+    (void)add(&delete_flow, VERSIONING_ENABLED);
+    ck_assert_int_eq(destroy(id, NULL), ST_OBJECT_LOCKED);
+    ck_assert(in_history(id));
+}
+END_TEST
+
+START_TEST(versions_survive_lost_settings)
+{
+    struct version_id id = add(&put_flow, VERSIONING_ENABLED);
+    (void)add(_i ? &put_flow : &delete_flow, VERSIONING_NEVER);
+    ck_assert(in_history(id));
+    world.settings.unknown = true;
+    ck_assert_int_eq(run(_i ? &put_flow : &delete_flow, plain), ST_LAGGING);
+}
+END_TEST
+
+START_TEST(a_hidden_object_does_not_become_a_version)
+{
+    struct record rec = {.state = KEY_UNLINKED};
+    ck_assert_int_eq(record_add_place(&rec, "v1:1"), ST_OK);
+    store_record(&fake_key, &rec);
+    ck_assert(is_current(add(&put_flow, VERSIONING_ENABLED)));
+    ck_assert(!in_history(null_id));
+    ck_assert_ptr_nonnull(strstr(entry_of(INDEX_WORK, &fake_key), "tombstone 0\n"));
+}
+END_TEST
+
+START_TEST(a_job_acts_only_on_what_it_saw)
+{
+    struct version_id old = add(&put_flow, VERSIONING_ENABLED);
+    struct version_seen seen = {.generation = old.generation, .noncurrent = true};
+    ck_assert_int_eq(destroy(old, &seen), ST_CONDITION);
+    struct version_id marker = add(&delete_flow, VERSIONING_ENABLED);
+    const struct version_seen last = {.generation = marker.generation, .alone = true};
+    ck_assert_int_eq(destroy((struct version_id){0}, &seen), ST_CONDITION);
+    ck_assert_int_eq(destroy(marker, &last), ST_CONDITION);
+    seen.time_ms = loop_wall_ms() + 1;
+    ck_assert_int_eq(destroy(old, &seen), ST_CONDITION);
+    seen.time_ms--;
+    ck_assert_int_eq(destroy(old, &seen), ST_OK);
+    struct version_id newer = add(&put_flow, VERSIONING_ENABLED);
+    ck_assert_int_eq(destroy(marker, &last), ST_CONDITION);
+    ck_assert_int_eq(destroy(newer, NULL), ST_OK);
+    ck_assert_int_eq(destroy(marker, &last), ST_OK);
+}
+END_TEST
+
+START_TEST(conditions_apply_to_the_named_version)
+{
+    struct edit_operation op = {.version = add(&put_flow, VERSIONING_ENABLED), .match = "\"x\""};
+    struct version_id marker = add(&delete_flow, VERSIONING_ENABLED);
+    ck_assert_int_eq(run(&delete_flow, op), ST_CONDITION);
+    ck_assert_int_eq(run(&delete_flow, (struct edit_operation){.version = marker, .match = "*"}),
+                     ST_CONDITION);
+    op.match = "\"" FAKE_MD5 "\"";
+    ck_assert_int_eq(run(&delete_flow, op), ST_OK);
+}
+END_TEST
+
+START_TEST(a_put_fails_if_the_settings_change)
+{
+    char lock[] = "on";
+    struct version_id id = add(&put_flow, VERSIONING_ENABLED);
+    start(&put_flow, plain);
+    if (_i)
+        world.settings.text[SETTING_OBJECT_LOCK] = lock;
+    else
+        world.settings.versioning = VERSIONING_SUSPENDED;
+    ck_assert_int_eq(finish(), ST_BUSY);
+    ck_assert(is_current(id));
+}
+END_TEST
+
+START_TEST(an_edit_waits_for_a_locked_version)
+{
+    struct version_id old = add(&put_flow, VERSIONING_ENABLED);
+    struct version_id newer = add(&put_flow, VERSIONING_ENABLED);
+    struct key key = key_for(old);
+    ck_assert(keylock_try_background(fake_master.locks, &key));
+    ck_assert_int_eq(destroy(newer, NULL), ST_BUSY);
+    start(&delete_flow, (struct edit_operation){.version = newer});
+    time_passes(1000);
+    ck_assert(!world.ended && !world.pending);
+    keylock_release(fake_master.locks, &key);
+    ck_assert_int_eq(finish(), ST_OK);
+    ck_assert(is_current(old));
+}
+END_TEST
+
+START_TEST(a_moved_version_is_flagged_if_it_lacks_replicas)
+{
+    struct key key = key_for(add(&put_flow, VERSIONING_ENABLED));
+    fake_config.replicas = 4;
+    volumes_are(5);
+    (void)add(&put_flow, VERSIONING_ENABLED);
+    ck_assert_ptr_nonnull(strstr(entry_of(INDEX_WORK, &key), "few 3\n"));
+}
+END_TEST
+
+static const struct http_body_sink *sink;
+static void *sink_arg;
+
+static void read_source(struct http_source *source UNUSED, const struct http_body_sink *to,
+                        void *arg)
+{
+    sink = to;
+    sink_arg = arg;
+}
+
+START_TEST(a_stalled_put_notices_a_marker_that_overtook_it)
+{
+    struct http_source source = {.read = read_source};
+    const struct put_operation put = {.source = &source, .overwrite = true};
+    const struct version_id marker = {VERSION_MARKER, WALL_MS + 5000};
+    struct record rec = {
+        .state = KEY_LIVE, .generation = marker.generation, .naming = NAMING_MARKER};
+    struct key key = key_for(marker);
+    world.settings.versioning = VERSIONING_ENABLED;
+    start(&put_flow, (struct edit_operation){.put = &put});
+    finish_commit();
+    time_passes(1000);
+    finish_commit();
+    ck_assert_uint_eq(keylock_count(fake_master.locks), 0);
+    ck_assert_int_eq(record_add_place(&rec, "v1:1"), ST_OK);
+    store_record(&key, &rec);
+    sink->end(sink_arg, ST_OK);
+    finish_upload();
+    finish_commit();
+    upload_ends(ST_OK, "SSS");
+    ck_assert_int_eq(finish(), ST_OK);
+    ck_assert_uint_gt(world.result.id.generation, marker.generation);
+    ck_assert(is_current(world.result.id) && in_history(marker));
+}
+END_TEST
+
+static unsigned scenario;
+
+/* Overwrites the newer of two versions, marks it as deleted, or destroys it. */
+static void play(unsigned allocation, unsigned commit)
+{
+    teardown();
+    setup();
+    struct version_id old = add(&put_flow, VERSIONING_ENABLED);
+    struct version_id newer = add(&put_flow, VERSIONING_ENABLED);
+    world.failing_commit = commit;
+    memory_arm(allocation);
+    enum status st =
+        scenario == 2 ? destroy(newer, NULL) : run(scenario ? &delete_flow : &put_flow, plain);
+    memory.left = 0;
+    ck_assert(st || commit != 1);
+    if (is_current(newer))
+        ck_assert(st && in_history(old) && !in_history(newer));
+    else if (scenario == 2)
+        ck_assert(is_current(old) && !in_history(old) && !in_history(newer));
+    else
+        ck_assert(!st && in_history(old) && in_history(newer));
+}
+
+static void play_without_memory(unsigned allocation)
+{
+    play(allocation, 0);
+}
+
+START_TEST(a_failure_never_leaves_half_a_move)
+{
+    scenario = (unsigned)_i;
+    play(0, 1);
+    play(0, 2);
+    memory_sweep(play_without_memory);
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{only_s3_marks_a_missing_key, 1},
+                                   {protect_refuses_to_destroy_the_current_object, 1},
+                                   {a_locked_version_can_be_hidden_but_not_destroyed, 1},
+                                   {versions_survive_lost_settings, 2},
+                                   {a_hidden_object_does_not_become_a_version, 1},
+                                   {a_job_acts_only_on_what_it_saw, 1},
+                                   {conditions_apply_to_the_named_version, 1},
+                                   {a_put_fails_if_the_settings_change, 2},
+                                   {an_edit_waits_for_a_locked_version, 1},
+                                   {a_moved_version_is_flagged_if_it_lacks_replicas, 1},
+                                   {a_stalled_put_notices_a_marker_that_overtook_it, 1},
+                                   {a_failure_never_leaves_half_a_move, 3},
+                                   {NULL, 0}};
+    return play_all("master_versions", tests, setup, teardown);
+}
