@@ -74,7 +74,8 @@ void edit_request_start(struct worker *worker, struct http_request *req, const s
     op.rebalance = &request->rebalance;
     op.result = &request->version;
     /* Without versioning, versionId=null merely names the current object. */
-    if (!input_version(req, "versionId", &op.version) || flow == &rebalance_flow ||
+    if (!input_version(req, "versionId", &op.version) ||
+        (flow != &delete_flow && flow != &unlink_flow) ||
         (op.version.kind == VERSION_NULL && flow == &unlink_flow &&
          bucket_settings_of(worker->master, key->bytes, key->len)->versioning == VERSIONING_NEVER))
         op.version = (struct version_id){VERSION_NONE, 0};
