@@ -119,6 +119,11 @@ bool json_is_list(const struct json *value)
     return json_is_array(unwrap(value));
 }
 
+bool json_is_map(const struct json *value)
+{
+    return json_is_object(unwrap(value));
+}
+
 size_t json_count(const struct json *array)
 {
     return json_array_size(unwrap(array));

@@ -39,6 +39,7 @@ void json_free(struct json *json);
  * `fallback`. */
 struct json *json_member(const struct json *object, const char *name);
 bool json_is_list(const struct json *value); /* Returns true for any array, even an empty one. */
+bool json_is_map(const struct json *value);  /* Returns true for any object, even an empty one. */
 size_t json_count(const struct json *array);
 struct json *json_item(const struct json *array, size_t i);
 const char *json_text(const struct json *value); /* Returns a string value as UTF-8. */

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "common/http/http_server.h"
-#include "master/api/api.h"
+#include "master/api/permit.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
 #include "master/config.h"
@@ -21,13 +21,16 @@
 #include "master/objects/health.h"
 #include "master/shards/route.h"
 
-/* A read on its way through the gate. Nothing else uses the request while it waits. If the client
- * disconnects meanwhile, the response is discarded. */
+/* A request on its way through the gate. Nothing else uses the request while it waits. If the
+ * client disconnects meanwhile, the response is discarded. */
 struct gate {
     struct worker *worker;
     struct http_request *req;
     gate_route *serve;
     const struct route *route;
+    /* If this is set, it is called instead of `serve`, and also after a refusal. */
+    void (*done)(void *arg, bool passed);
+    void *arg;
     struct read_index_wait wait;
 };
 
@@ -80,12 +83,19 @@ void gate_responding(const struct master *master, struct http_request *req)
 
 /* --- Reads --- */
 
-/* Refuses a read. A known problem with etcd is the more useful explanation, so it takes precedence
- * over `otherwise`. */
-static void refuse(struct http_request *req, enum status st, const char *otherwise)
+static void refuse(const struct gate *gate, enum status st, const char *why)
+{
+    http_reply_status(gate->req, st, why);
+    if (gate->done)
+        gate->done(gate->arg, false);
+}
+
+/* A known problem with etcd is the more useful explanation, so it takes precedence over
+ * `otherwise`. */
+static void refuse_lagging(const struct gate *gate, enum status st, const char *otherwise)
 {
     char error[ETCD_PROBLEM_MAX];
-    http_reply_status(req, st, etcd_problem(error) ? error : otherwise);
+    refuse(gate, st, etcd_problem(error) ? error : otherwise);
 }
 
 /* Serves the read. The sequence number is taken first, so the data is at least as new as the header
@@ -93,6 +103,10 @@ static void refuse(struct http_request *req, enum status st, const char *otherwi
 static void read_now(const struct gate *gate)
 {
     const struct master *master = gate->worker->master;
+    if (gate->done) {
+        gate->done(gate->arg, true);
+        return;
+    }
     add_sequence(master, gate->req, index_sequence(master->index));
     gate->serve(gate->worker, gate->req, gate->route);
 }
@@ -101,7 +115,7 @@ static void gate_passed(void *arg, enum status st)
 {
     struct gate *gate = arg;
     if (st)
-        refuse(gate->req, st, NULL);
+        refuse_lagging(gate, st, NULL);
     else
         read_now(gate);
     free(gate);
@@ -114,7 +128,7 @@ static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
     struct cluster *cluster = read->worker->master->cluster;
     struct gate *gate = malloc(sizeof *gate);
     if (!gate) {
-        http_reply_status(read->req, ST_NO_MEMORY, NULL);
+        refuse(read, ST_NO_MEMORY, NULL);
         return;
     }
     *gate = *read;
@@ -126,29 +140,37 @@ static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
         read_index_pass(cluster, &gate->wait, min_sequence);
 }
 
-/* Refuses, redirects, serves or queues a read. */
+/* ?avoid reports a missing replica, and only the leader can record that. Returns whether the read
+ * was redirected there. */
+static bool redirect_report(struct worker *worker, struct http_request *req)
+{
+    return http_request_has(req, "avoid") && !cluster_may_write(worker->master->cluster) &&
+           redirect(worker, req);
+}
+
+/* Refuses, redirects, serves or queues a read, or a write that waits to be authorized. */
 static void pass_read(const struct gate *gate)
 {
     const struct master *master = gate->worker->master;
     struct http_request *req = gate->req;
     /* The client must not get data that is older than this sequence number. */
-    const char *requested = http_request_header(req, "Larder-Sequence");
+    const char *requested = is_read(req) ? http_request_header(req, "Larder-Sequence") : NULL;
     const char *why_void = cluster_why_no_index(master->cluster);
     /* A request with ?rows fetches this shard's part of a merged listing, and is never served
      * stale. An outdated index could lack keys that have just moved here. Their old shard no longer
      * has them either, so the listing would omit them. */
-    bool stale = (master->config->stale_reads || http_request_has(req, "stale")) &&
+    bool stale = (master->config->stale_reads || http_request_has(req, "stale")) && is_read(req) &&
                  !http_request_has(req, "rows");
     uint64_t min_sequence = 0;
     if (requested && !read_sequence(master, requested, &min_sequence))
-        http_reply_status(req, ST_BAD_REQUEST, "Larder-Sequence must be a number");
+        refuse(gate, ST_BAD_REQUEST, "Larder-Sequence must be a number");
     else if (why_void)
-        http_reply_status(req, ST_LAGGING, why_void);
-    else if (http_request_has(req, "avoid") && !cluster_may_write(master->cluster) &&
-             redirect(gate->worker, req))
-        return; /* ?avoid reports a missing replica, and only the leader can record that. */
+        refuse(gate, ST_LAGGING, why_void);
+    else if (!gate->done && redirect_report(gate->worker, req))
+        return;
     else if (!stale && cluster_is_attaching(master->cluster))
-        refuse(req, ST_LAGGING, "this master has not compared its index with the log in etcd yet");
+        refuse_lagging(gate, ST_LAGGING,
+                       "this master has not compared its index with the log in etcd yet");
     else if (stale && min_sequence <= index_sequence(master->index))
         read_now(gate);
     else
@@ -168,4 +190,29 @@ void gate_start_eager(struct worker *worker, struct http_request *req, bool loca
         serve(worker, req, route);
     else if (!redirect(worker, req))
         http_reply_status(req, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));
+}
+
+/* A redirect to the leader carries a ticket, which the leader does not question. A follower must
+ * therefore authorize a write itself, with settings that are up to date. */
+void gate_await_eager(struct worker *worker, struct http_request *req,
+                      void (*done)(void *arg, bool passed), void *arg)
+{
+    const struct gate gate = {.worker = worker, .req = req, .done = done, .arg = arg};
+    struct master *master = worker->master;
+    char text[HEALTH_TEXT], leader[CLUSTER_ADDRESS_MAX];
+    if (!is_read(req) && cluster_may_write(master->cluster))
+        done(arg, true);
+    else if (!is_read(req) && !cluster_leader(master->cluster, leader))
+        refuse(&gate, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));
+    else
+        pass_read(&gate);
+}
+
+void gate_resume_eager(struct worker *worker, struct http_request *req, gate_route *serve,
+                       const struct route *route)
+{
+    if (!is_read(req))
+        gate_start_eager(worker, req, false, serve, route);
+    else if (!redirect_report(worker, req))
+        read_now(&(struct gate){.worker = worker, .req = req, .serve = serve, .route = route});
 }

@@ -90,4 +90,7 @@ extern const struct action_facts {
     unsigned right;
 } actions[ACTION_COUNT];
 
+/* Returns the action that takes the place of `action` if the request names a version. */
+enum action action_on_version(enum action action);
+
 #endif

@@ -1,11 +1,239 @@
-/* Decides whether an S3 request is allowed. */
+/* Finds the action that an S3 operation stands for, and describes the request to the decision. */
 #include "master/s3/allows.h"
 
+#include <string.h>
+#include <strings.h>
+
+#include "master/buckets/access_settings.h"
+#include "master/context.h"
+#include "master/http/authorize.h"
+#include "master/objects/stored.h"
+#include "master/s3/bucket_settings.h"
+#include "master/s3/dispatch.h"
+#include "master/s3/operations.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
+
+#define NONE ACTION_COUNT
+
+/* The actions for each selector of dispatch.c, by method. A POST counts as a PUT. An operation that
+ * is missing here is refused. */
+struct row {
+    const char *selector;
+    enum action get, put, remove;
+};
+
+static const struct row on_object[] = {
+    {"", ACTION_GetObject, ACTION_PutObject, ACTION_DeleteObject},
+    {"uploadId", ACTION_ListMultipartUploadParts, ACTION_PutObject, ACTION_AbortMultipartUpload},
+    {"uploads", NONE, ACTION_PutObject, NONE},
+    {"partNumber", NONE, ACTION_PutObject, NONE},
+    {"attributes", ACTION_GetObjectAttributes, NONE, NONE},
+    {"acl", ACTION_GetObjectAcl, ACTION_PutObjectAcl, NONE},
+    {"tagging", ACTION_GetObjectTagging, ACTION_PutObjectTagging, ACTION_DeleteObjectTagging},
+    {"retention", ACTION_GetObjectRetention, ACTION_PutObjectRetention, NONE},
+    {"legal-hold", ACTION_GetObjectLegalHold, ACTION_PutObjectLegalHold, NONE},
+    {NULL, NONE, NONE, NONE},
+};
+
+/* In S3, deleting most settings needs the permission to put them. */
+#define SETTING(selector, name)                                                                    \
+    {                                                                                              \
+        selector, ACTION_Get##name, ACTION_Put##name, ACTION_Put##name                             \
+    }
+
+static const struct row on_bucket[] = {
+    {"", ACTION_ListBucket, ACTION_CreateBucket, ACTION_DeleteBucket},
+    {"versions", ACTION_ListBucketVersions, NONE, NONE},
+    {"uploads", ACTION_ListBucketMultipartUploads, NONE, NONE},
+    {"policy", ACTION_GetBucketPolicy, ACTION_PutBucketPolicy, ACTION_DeleteBucketPolicy},
+    {"policyStatus", ACTION_GetBucketPolicyStatus, NONE, NONE},
+    {"location", ACTION_GetBucketLocation, NONE, NONE},
+    {"logging", ACTION_GetBucketLogging, NONE, NONE},
+    {"notification", ACTION_GetBucketNotification, NONE, NONE},
+    {"accelerate", ACTION_GetAccelerateConfiguration, NONE, NONE},
+    {"requestPayment", ACTION_GetBucketRequestPayment, NONE, NONE},
+    {"website", ACTION_GetBucketWebsite, NONE, ACTION_DeleteBucketWebsite},
+    SETTING("acl", BucketAcl),
+    SETTING("publicAccessBlock", BucketPublicAccessBlock),
+    SETTING("ownershipControls", BucketOwnershipControls),
+    SETTING("cors", BucketCORS),
+    SETTING("tagging", BucketTagging),
+    SETTING("versioning", BucketVersioning),
+    SETTING("object-lock", BucketObjectLockConfiguration),
+    SETTING("lifecycle", LifecycleConfiguration),
+    SETTING("replication", ReplicationConfiguration),
+    SETTING("encryption", EncryptionConfiguration),
+    {NULL, NONE, NONE, NONE},
+};
+
+static bool is_on_setting(const struct s3 *s3)
+{
+    return s3->operation->start == s3_get_setting || s3->operation->start == s3_delete_setting;
+}
+
+static enum action action_of(const struct s3 *s3)
+{
+    const struct s3_operation *op = s3->operation;
+    const char *selector = op->selector        ? op->selector
+                           : is_on_setting(s3) ? s3_named_setting(s3)
+                                               : "";
+    const struct row *row = op->target == ON_OBJECT ? on_object : on_bucket;
+    while (row->selector && strcmp(row->selector, selector) != 0)
+        row++;
+    enum action action = s3_reads(s3)                ? row->get
+                         : op->method == HTTP_DELETE ? row->remove
+                                                     : row->put;
+    return s3->head->query_len && s3_version(s3).kind ? action_on_version(action) : action;
+}
+
+static struct access describe(const struct s3 *s3, enum action action, const char *key, size_t len)
+{
+    return (struct access){.account = s3->signer.account,
+                           .action = action,
+                           .right = actions[action].right,
+                           .key = key,
+                           .len = len,
+                           .head = s3->head,
+                           .peer = s3->peer};
+}
+
+static bool is_allowed(const struct s3 *s3, const struct access *access)
+{
+    return access_decide(s3->worker->master, access) == ACCESS_ALLOWED;
+}
 
 bool s3_allows(const struct s3 *s3, enum action action, const char *key, size_t len)
 {
-    unsigned right = actions[action].right;
-    return right ? account_may(s3->signer.account, right, key, len)
-                 : account_may_see(s3->signer.account, key, len);
+    const struct access access = describe(s3, action, key, len);
+    return is_allowed(s3, &access);
+}
+
+bool s3_allows_object(const struct s3 *s3, enum action action, const struct stored *object)
+{
+    if (object->version.kind)
+        action = action_on_version(action);
+    struct access access = describe(s3, action, object->key.bytes, object->key.len);
+    access.object = object->meta.headers ? object->meta.headers : "";
+    return is_allowed(s3, &access);
+}
+
+bool s3_allows_with_upload(const struct s3 *s3, enum action action)
+{
+    struct access access = describe(s3, action, s3->key.bytes, s3->key.len);
+    access.object = "";
+    access.with_upload = true;
+    return is_allowed(s3, &access);
+}
+
+bool s3_allows_fully(const struct s3 *s3)
+{
+    enum action action = action_of(s3);
+    return action != NONE && s3_allows(s3, action, s3->key.bytes, s3->key.len);
+}
+
+/* --- The operation's own action --- */
+
+static bool sees_bucket(const struct s3 *s3)
+{
+    return account_may_see(s3->signer.account, s3->key.bytes, s3->bucket_len);
+}
+
+/* A follower's settings may be outdated at this point, and an object may have an ACL. */
+bool s3_may_be_allowed(const struct s3 *s3)
+{
+    if (!s3->bucket_len)
+        return s3->signer.account != account_nobody();
+    return sees_bucket(s3) || s3->worker->master->cluster || s3->operation->target == ON_OBJECT ||
+           s3_settings(s3)->number || s3_settings(s3)->unknown;
+}
+
+/* Returns the permission that the credentials file must give. Requests that neither reveal nor
+ * change a setting need less than their action does. */
+static unsigned right_needed(const struct s3 *s3, enum action action)
+{
+    if (s3->operation->start == s3_head_bucket)
+        return 0;
+    if (action == ACTION_PutBucketAcl)
+        return RIGHT_WRITE; /* See change_bucket_acl(). */
+    if (actions[action].right != RIGHT_ADMIN || !is_on_setting(s3))
+        return actions[action].right;
+    return s3_reads(s3) ? 0 : RIGHT_WRITE; /* See s3_allows_fully(). */
+}
+
+static void decided(void *arg, enum status st, const char *why)
+{
+    struct s3 *s3 = arg;
+    if (st == ST_NOT_FOUND)
+        s3_fail_reading(s3, &s3->key, st);
+    else if (s3_check(s3, st, why))
+        s3->allowed(s3);
+}
+
+/* Returns whether the operation needs no action of its own. */
+static bool is_exempt(const struct s3 *s3)
+{
+    const struct bucket_settings *settings;
+    if (!s3->signer.account || !s3->bucket_len)
+        return true;
+    /* DeleteObjects checks each of its keys. */
+    return s3->operation->start == s3_delete_objects &&
+           (sees_bucket(s3) || (settings = s3_settings(s3))->text[SETTING_POLICY] ||
+            settings->text[SETTING_ACL]);
+}
+
+/* Returns whether an upload may give its object the tags and the lock that it asks for. */
+static bool allows_extras(const struct s3 *s3)
+{
+    const char *tags = s3_header(s3, "x-amz-tagging");
+    const char *mode = s3_header(s3, "x-amz-object-lock-mode");
+    const char *hold = s3_header(s3, "x-amz-object-lock-legal-hold");
+    return (!tags || !*tags || s3_allows_with_upload(s3, ACTION_PutObjectTagging)) &&
+           (!mode || !*mode || s3_allows_with_upload(s3, ACTION_PutObjectRetention)) &&
+           (!hold || strcasecmp(hold, "ON") != 0 ||
+            s3_allows_with_upload(s3, ACTION_PutObjectLegalHold));
+}
+
+void s3_authorize_eager(struct s3 *s3, void (*allowed)(struct s3 *s3))
+{
+    if (is_exempt(s3)) {
+        allowed(s3);
+        return;
+    }
+    enum action action = action_of(s3);
+    if (action == NONE) {
+        s3_refuse(s3, S3_NotImplemented, NULL);
+        return;
+    }
+    if (action == ACTION_PutObject && !allows_extras(s3)) {
+        s3_fail(s3, ST_DENIED, NULL);
+        return;
+    }
+    struct access access = describe(s3, action, s3->key.bytes, s3->key.len);
+    char listed[KEY_BUCKET_MAX + 2 + 4096];
+    if (actions[action].scope == SCOPE_LISTING) {
+        long len = key_query(s3->head->query, s3->head->query_len, "prefix",
+                             listed + s3->bucket_len, sizeof listed - s3->bucket_len);
+        access.key = memcpy(listed, s3->key.bytes, s3->bucket_len);
+        access.len += len > 0 ? (size_t)len : 0;
+    }
+    access.right = right_needed(s3, action);
+    s3->allowed = allowed;
+    authorize_eager(s3->worker, &access, s3_version(s3), decided, s3);
+}
+
+bool s3_credentials_make_public(const struct s3 *s3)
+{
+    struct credentials *credentials = s3->worker->master->credentials;
+    struct account *anonymous;
+    if (!credentials || public_access_has(s3_settings(s3), RESTRICT_PUBLIC_BUCKETS) ||
+        !credentials_find(credentials, NULL, &anonymous))
+        return false;
+    const struct key *key = &s3->key;
+    bool sees = key->len == s3->bucket_len
+                    ? account_may_see(anonymous, key->bytes, key->len)
+                    : account_may(anonymous, RIGHT_DOWNLOAD, key->bytes, key->len) ||
+                          account_may(anonymous, RIGHT_WRITE, key->bytes, key->len);
+    account_release(anonymous);
+    return sees;
 }

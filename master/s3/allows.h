@@ -1,4 +1,4 @@
-/* Decides whether an S3 request is allowed. */
+/* Asks the access decision (buckets/access.h) about S3 requests. */
 #ifndef LARDER_MASTER_S3_ALLOWS_H
 #define LARDER_MASTER_S3_ALLOWS_H
 
@@ -9,9 +9,29 @@
 #include "master/buckets/action.h"
 
 struct s3;
+struct stored;
+
+/* Returns false if the request is certain to be denied, even before the index is up to date. */
+bool s3_may_be_allowed(const struct s3 *s3) MUST_CHECK;
+/* Checks the operation's own action, and calls `allowed` unless it refuses the request. */
+void s3_authorize_eager(struct s3 *s3, void (*allowed)(struct s3 *s3));
+/* Checks the operation's own action strictly. s3_authorize_eager() lets more accounts ask for a
+ * setting or delete it, because tools routinely do so. That holds only if it is not configured. */
+bool s3_allows_fully(const struct s3 *s3) MUST_CHECK;
 
 /* Returns whether the request's sender may perform `action`. `key` is "/BUCKET/NAME" for an object,
- * "/BUCKET/PREFIX" for a listing, and "/BUCKET/" for a bucket. It may be in any bucket. */
+ * "/BUCKET/PREFIX" for a listing, and "/BUCKET/" for a bucket. It may be in any bucket. The result
+ * is false if it would depend on the object's ACL or tags. */
 bool s3_allows(const struct s3 *s3, enum action action, const char *key, size_t len) MUST_CHECK;
+/* Works like s3_allows() for an object that has been looked up, whether or not it was found.
+ * If a version was looked up, the action for versions is used. */
+bool s3_allows_object(const struct s3 *s3, enum action action,
+                      const struct stored *object) MUST_CHECK;
+/* Returns whether an upload may also perform `action` on its new object. */
+bool s3_allows_with_upload(const struct s3 *s3, enum action action) MUST_CHECK;
+
+/* Returns whether the credentials file gives anonymous clients access to the request's object. If
+ * the request names only a bucket, returns whether they have access to any key in it. */
+bool s3_credentials_make_public(const struct s3 *s3) MUST_CHECK;
 
 #endif

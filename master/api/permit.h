@@ -1,0 +1,26 @@
+/* Authenticates and authorizes requests on the native port if the master has --credentials. */
+#ifndef LARDER_MASTER_API_PERMIT_H
+#define LARDER_MASTER_API_PERMIT_H
+
+#include "master/api/api.h"
+
+/* How a request continues once it is allowed. */
+struct permit_next {
+    gate_route *to_gate; /* It has not been through the gate (gate_start_eager()) yet. */
+    gate_route *serve;   /* It has. */
+    const struct route *route;
+};
+
+/* Calls one of the functions in `next`, which is copied, or refuses the request. */
+void permit_start_eager(struct worker *worker, struct http_request *req, enum permission permission,
+                        const struct permit_next *next);
+
+/* These two functions split gate_start_eager() for a request on a key or prefix, so that it can be
+ * authorized in between. The first waits until the local index is up to date, even for a write that
+ * will be redirected. It calls `done` once, with false if it has refused the request. */
+void gate_await_eager(struct worker *worker, struct http_request *req,
+                      void (*done)(void *arg, bool passed), void *arg);
+void gate_resume_eager(struct worker *worker, struct http_request *req, gate_route *serve,
+                       const struct route *route);
+
+#endif

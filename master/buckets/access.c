@@ -1,0 +1,160 @@
+/* Combines the credentials file, the bucket's settings and the object's ACL into one decision. */
+#include "master/buckets/access.h"
+
+#include <string.h>
+
+#include "common/format/properties.h"
+#include "common/format/scheme.h"
+#include "common/format/stored_headers.h"
+#include "master/buckets/access_settings.h"
+#include "master/buckets/policy.h"
+
+/* Returns the permission in a bucket's ACL that allows the action, or 0 if none does. */
+static unsigned bucket_permission(const struct access *access)
+{
+    switch (access->action) {
+    case ACTION_ListBucket:
+    case ACTION_ListBucketVersions:
+    case ACTION_ListBucketMultipartUploads:
+        return ACL_READ;
+    case ACTION_PutObjectAcl:
+    case ACTION_PutObjectTagging:
+        return access->with_upload ? ACL_WRITE : 0;
+    case ACTION_PutObject:
+    case ACTION_DeleteObject:
+    case ACTION_AbortMultipartUpload:
+    case ACTION_ListMultipartUploadParts:
+        return ACL_WRITE;
+    case ACTION_GetBucketAcl:
+        return ACL_READ_ACP;
+    case ACTION_PutBucketAcl:
+        return ACL_WRITE_ACP;
+    default:
+        return 0;
+    }
+}
+
+/* Returns the permission in an object's ACL that allows the action, or 0 if none does. */
+static unsigned object_permission(enum action action)
+{
+    switch (action) {
+    case ACTION_GetObject:
+    case ACTION_GetObjectVersion:
+    case ACTION_GetObjectAttributes:
+    case ACTION_GetObjectVersionAttributes:
+        return ACL_READ;
+    case ACTION_GetObjectAcl:
+    case ACTION_GetObjectVersionAcl:
+        return ACL_READ_ACP;
+    case ACTION_PutObjectAcl:
+    case ACTION_PutObjectVersionAcl:
+        return ACL_WRITE_ACP;
+    default:
+        return 0;
+    }
+}
+
+static const char *signer_name(const struct access *access)
+{
+    return account_is_anonymous(access->account) ? NULL : account_name(access->account);
+}
+
+static enum policy_effect ask_policy(const struct policy *policy, const struct access *access)
+{
+    if (!policy)
+        return POLICY_SILENT;
+    struct policy_request request = {.account = signer_name(access),
+                                     .action = access->action,
+                                     .key = access->key,
+                                     .len = access->len,
+                                     .head = access->head,
+                                     .native = access->native,
+                                     .peer = access->peer,
+                                     .secure = url_scheme_is_tls()};
+    if (access->object &&
+        !(request.tags = stored_headers_find(access->object, PROPERTY_TAGS, &request.tags_len))) {
+        request.tags = "";
+        request.tags_len = 0;
+    }
+    return policy_evaluate(policy, &request);
+}
+
+static bool credentials_allow(const struct access *access)
+{
+    return access->right ? account_may(access->account, access->right, access->key, access->len)
+                         : account_may_see(access->account, access->key, access->len);
+}
+
+/* A prefix such as "/" or "/lo" covers whole buckets. Only the credentials file can allow such a
+ * listing, and each of those buckets can deny it. */
+static enum access_decision decide_across_buckets(const struct master *master,
+                                                  const struct access *access)
+{
+    if (!credentials_allow(access))
+        return ACCESS_NOT_GRANTED;
+    for (const struct bucket_settings *settings = bucket_settings_next(master, ""); settings;
+         settings = bucket_settings_next(master, settings->bucket)) {
+        char key[KEY_BUCKET_MAX + 3] = "/";
+        struct access inside = *access;
+        inside.key = key;
+        inside.len = (size_t)(stpcpy(stpcpy(key + 1, settings->bucket), "/") - key);
+        if (access->len < inside.len && !memcmp(key, access->key, access->len) &&
+            ask_policy(settings->parsed[SETTING_POLICY], &inside) == POLICY_DENIES)
+            return ACCESS_DENIED;
+    }
+    return bucket_settings_incomplete(master) ? ACCESS_NOT_KNOWN : ACCESS_ALLOWED;
+}
+
+static enum access_decision ask_acls(const struct bucket_settings *settings,
+                                     const struct access *access)
+{
+    bool groups = !public_access_has(settings, IGNORE_PUBLIC_ACLS);
+    unsigned on_object = access->with_upload ? 0 : object_permission(access->action);
+    if (acl_granted(bucket_acl(settings), signer_name(access), groups) & bucket_permission(access))
+        return ACCESS_ALLOWED;
+    if (!on_object || bucket_acl_use(settings) == ACLS_OFF)
+        return ACCESS_NOT_GRANTED;
+    if (!access->object)
+        return ACCESS_NEEDS_OBJECT;
+    struct acl acl = {0};
+    acl.text = stored_headers_find(access->object, PROPERTY_ACL, &acl.len);
+    return acl.text && acl_granted(acl, signer_name(access), groups) & on_object
+               ? ACCESS_ALLOWED
+               : ACCESS_NOT_GRANTED;
+}
+
+/* As in S3, no policy can stop an administrator from repairing the policy itself. */
+static bool is_about_policy(enum action action)
+{
+    return action == ACTION_GetBucketPolicy || action == ACTION_PutBucketPolicy ||
+           action == ACTION_DeleteBucketPolicy;
+}
+
+enum access_decision access_decide(const struct master *master, const struct access *access)
+{
+    if (!access->account || (is_about_policy(access->action) &&
+                             account_may(access->account, RIGHT_ADMIN, access->key, access->len)))
+        return ACCESS_ALLOWED;
+    if (access->len < 2 || !memchr(access->key + 1, '/', access->len - 1)) {
+        if (actions[access->action].scope == SCOPE_LISTING)
+            return decide_across_buckets(master, access);
+        return credentials_allow(access) ? ACCESS_ALLOWED : ACCESS_NOT_GRANTED;
+    }
+    const struct bucket_settings *settings = bucket_settings_of(master, access->key, access->len);
+    const struct policy *policy = settings->parsed[SETTING_POLICY];
+    if (settings->unknown)
+        return ACCESS_NOT_KNOWN;
+    if (!access->object && policy_reads_object(policy, access->action))
+        return ACCESS_NEEDS_OBJECT;
+    enum policy_effect effect = ask_policy(policy, access);
+    bool restricted = public_access_has(settings, RESTRICT_PUBLIC_BUCKETS);
+    if (effect == POLICY_DENIES)
+        return ACCESS_DENIED;
+    if (credentials_allow(access) && !(restricted && account_is_anonymous(access->account)))
+        return ACCESS_ALLOWED;
+    if (!bucket_settings_trusted(master))
+        return ACCESS_NOT_GRANTED;
+    if (effect == POLICY_ALLOWS && !(restricted && policy_is_public(policy)))
+        return ACCESS_ALLOWED;
+    return ask_acls(settings, access);
+}

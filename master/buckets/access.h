@@ -1,0 +1,46 @@
+/*
+ * The one decision on whether an account may do something with a bucket or an object. Both the S3
+ * endpoint and the native API use it. A Deny in the bucket's policy wins. Otherwise the credentials
+ * file, an Allow in the policy, or an ACL is enough.
+ */
+#ifndef LARDER_MASTER_ACCESS_H
+#define LARDER_MASTER_ACCESS_H
+
+#include "master/buckets/action.h"
+
+struct http_head;
+struct master;
+
+struct access {
+    const struct account *account; /* NULL, which is allowed everything, or the sender. */
+    enum action action;
+    /* The permission that the credentials file must give. It is normally the action's own. */
+    unsigned right;
+    /* "/BUCKET/NAME" for an object, "/BUCKET/PREFIX" for a listing, and "/BUCKET/" otherwise. The
+     * native API also has keys and prefixes outside of any bucket. */
+    const char *key;
+    size_t len;
+    const struct http_head *head;
+    bool native;
+    const char *peer; /* The client's "ADDRESS:PORT", or NULL if it is not known. */
+    /* The action is part of an upload, so an ACL that allows the upload allows it too. */
+    bool with_upload;
+    /* The stored headers of the object, "" if it does not exist, or NULL if it has not been looked
+     * up. */
+    const char *object;
+};
+
+enum access_decision {
+    ACCESS_ALLOWED,
+    ACCESS_NOT_GRANTED,
+    ACCESS_DENIED,      /* A policy denies it. */
+    ACCESS_NOT_KNOWN,   /* This master has not loaded the settings that would decide. */
+    ACCESS_NEEDS_OBJECT /* The object's ACL or tags decide. Set `object`, and ask again. */
+};
+
+/* Runs on an event loop, and neither allocates nor reads the index. On a follower, call it only
+ * after the read index has been passed, because the settings could otherwise be outdated. */
+enum access_decision access_decide(const struct master *master,
+                                   const struct access *access) MUST_CHECK;
+
+#endif

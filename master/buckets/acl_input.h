@@ -1,0 +1,27 @@
+/*
+ * Translates the three forms in which S3 clients send an ACL into grants. Each function appends to
+ * an ACL that has been started with acl_begin(). If it refuses its input, it fills in `error` and
+ * returns false.
+ */
+#ifndef LARDER_MASTER_ACL_INPUT_H
+#define LARDER_MASTER_ACL_INPUT_H
+
+#include "master/buckets/acl.h"
+#include "master/buckets/settings.h"
+
+struct xml;
+
+#define ACL_URI_EVERYONE      "http://acs.amazonaws.com/groups/global/AllUsers"
+#define ACL_URI_AUTHENTICATED "http://acs.amazonaws.com/groups/global/AuthenticatedUsers"
+
+/* Adds the grants of a canned ACL, such as "public-read". */
+bool acl_add_canned(struct buf *out, const char *name, const char *owner, const char *bucket_owner,
+                    struct setting_error *error) MUST_CHECK;
+/* Adds the grantees in an x-amz-grant- header, such as `id="ann", uri="..."`. */
+bool acl_add_header(struct buf *out, enum acl_permission permission, const char *value,
+                    struct setting_error *error) MUST_CHECK;
+/* Adds the grants of an <AccessControlPolicy>, which may not name an owner other than `owner`. */
+bool acl_add_document(struct buf *out, const struct xml *root, const char *owner,
+                      struct setting_error *error) MUST_CHECK;
+
+#endif

@@ -1,0 +1,452 @@
+/* Parses and evaluates the conditions of a bucket policy. The two tables list all that exist. */
+#include "master/buckets/condition.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/json.h"
+#include "common/format/key.h"
+#include "common/format/query.h"
+#include "common/http/http_head.h"
+
+#define DIGITS "0123456789"
+
+enum { VALUE_MAX = 4096, ABSENT = -1, NOT_KNOWN = -2 };
+
+enum type { TEXT, NUMBER, BOOLEAN, ADDRESS, ANY_TYPE };
+enum test { EQUAL, EQUAL_IN_ANY_CASE, LIKE, SAME_NUMBER, LESS, GREATER, IN_NETWORK, IS_ABSENT };
+
+static const struct condition_operator {
+    const char *name;
+    enum type type;
+    enum test test;
+    bool negated;       /* The condition holds if no value passes the test. */
+    bool holds_without; /* The condition holds if the request lacks the key. */
+} operators[] = {
+    {"StringEquals", TEXT, EQUAL, false, false},
+    {"StringNotEquals", TEXT, EQUAL, true, true},
+    {"StringEqualsIgnoreCase", TEXT, EQUAL_IN_ANY_CASE, false, false},
+    {"StringNotEqualsIgnoreCase", TEXT, EQUAL_IN_ANY_CASE, true, true},
+    {"StringLike", TEXT, LIKE, false, false},
+    {"StringNotLike", TEXT, LIKE, true, true},
+    {"NumericEquals", NUMBER, SAME_NUMBER, false, false},
+    {"NumericNotEquals", NUMBER, SAME_NUMBER, true, true},
+    {"NumericLessThan", NUMBER, LESS, false, false},
+    {"NumericGreaterThanEquals", NUMBER, LESS, true, false},
+    {"NumericGreaterThan", NUMBER, GREATER, false, false},
+    {"NumericLessThanEquals", NUMBER, GREATER, true, false},
+    {"Bool", BOOLEAN, EQUAL_IN_ANY_CASE, false, false},
+    {"IpAddress", ADDRESS, IN_NETWORK, false, false},
+    {"NotIpAddress", ADDRESS, IN_NETWORK, true, true},
+    {"Null", ANY_TYPE, IS_ABSENT, false, false},
+};
+
+enum source {
+    HEADER,
+    S3_HEADER,
+    DIRECTIVE,
+    COPY_SOURCE,
+    PREFIX,
+    LIST_PARAMETER,
+    SOURCE_IP,
+    SECURE_TRANSPORT,
+    REQUEST_TAG,
+    EXISTING_TAG
+};
+
+/* A name that ends with '/' is followed by the name of a tag. The header or parameter that a key
+ * stands for is the part of its name after the colon, unless `field` is set. */
+static const struct condition_key {
+    const char *name;
+    enum type type;
+    enum source source;
+    const char *field;
+} keys[] = {
+    {"aws:SourceIp", ADDRESS, SOURCE_IP, NULL},
+    {"aws:SecureTransport", BOOLEAN, SECURE_TRANSPORT, NULL},
+    {"aws:Referer", TEXT, HEADER, NULL},
+    {"aws:UserAgent", TEXT, HEADER, "User-Agent"},
+    {"s3:prefix", TEXT, PREFIX, NULL},
+    {"s3:delimiter", TEXT, LIST_PARAMETER, NULL},
+    {"s3:max-keys", NUMBER, LIST_PARAMETER, NULL},
+    {"s3:x-amz-acl", TEXT, S3_HEADER, NULL},
+    {"s3:x-amz-grant-read", TEXT, S3_HEADER, NULL},
+    {"s3:x-amz-grant-write", TEXT, S3_HEADER, NULL},
+    {"s3:x-amz-grant-read-acp", TEXT, S3_HEADER, NULL},
+    {"s3:x-amz-grant-write-acp", TEXT, S3_HEADER, NULL},
+    {"s3:x-amz-grant-full-control", TEXT, S3_HEADER, NULL},
+    {"s3:x-amz-copy-source", TEXT, COPY_SOURCE, NULL},
+    {"s3:x-amz-metadata-directive", TEXT, DIRECTIVE, NULL},
+    {"s3:RequestObjectTag/", TEXT, REQUEST_TAG, NULL},
+    {"s3:ExistingObjectTag/", TEXT, EXISTING_TAG, NULL},
+};
+
+const char *strings_next(const struct buf *list, const char *previous)
+{
+    size_t at = previous ? (size_t)(previous - list->data) + strlen(previous) + 1 : 0;
+    return at < list->len ? list->data + at : NULL;
+}
+
+/* After a mismatch, only the last '*' takes more text, so the time is at most quadratic. */
+bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ignore_case)
+{
+    const char *after_star = NULL;
+    size_t at = 0, resume = 0;
+    while (at < len) {
+        unsigned char wanted = (unsigned char)*pattern, found = (unsigned char)text[at];
+        if (wanted == '*') {
+            after_star = ++pattern;
+            resume = at;
+        } else if (wanted == '?') {
+            pattern++;
+            do
+                at++;
+            while (at < len && (text[at] & 0xc0) == 0x80); /* The rest of a UTF-8 character. */
+        } else if (wanted && (ignore_case ? tolower(wanted) == tolower(found) : wanted == found)) {
+            pattern++;
+            at++;
+        } else if (after_star) {
+            pattern = after_star;
+            at = ++resume;
+        } else {
+            return false;
+        }
+    }
+    return !pattern[strspn(pattern, "*")];
+}
+
+/* --- Networks --- */
+
+/* An IPv4 network is represented by its IPv4-mapped IPv6 form. */
+struct network {
+    struct in6_addr address;
+    unsigned bits;
+};
+
+static bool is_number(const char *text)
+{
+    return *text && !text[strspn(text, DIGITS)];
+}
+
+/* Parses "ADDRESS" or "ADDRESS/BITS". */
+static bool parse_network(const char *text, struct network *network)
+{
+    char address[INET6_ADDRSTRLEN + sizeof "::ffff:"];
+    size_t len = strcspn(text, "/");
+    bool is_v4 = !memchr(text, ':', len);
+    unsigned long most = is_v4 ? 32 : 128, bits = most;
+    if (len >= INET6_ADDRSTRLEN)
+        return false;
+    if (text[len] &&
+        (!is_number(text + len + 1) || (bits = strtoul(text + len + 1, NULL, 10)) > most))
+        return false;
+    (void)snprintf(address, sizeof address, "%s%.*s", is_v4 ? "::ffff:" : "", (int)len, text);
+    network->bits = (unsigned)(128 - most + bits);
+    return (!is_v4 || memchr(text, '.', len)) &&
+           inet_pton(AF_INET6, address, &network->address) == 1;
+}
+
+static bool is_in_network(const char *address, const char *range)
+{
+    struct network client, network;
+    if (!parse_network(address, &client) || !parse_network(range, &network) ||
+        IN6_IS_ADDR_V4MAPPED(&client.address) != IN6_IS_ADDR_V4MAPPED(&network.address))
+        return false;
+    for (unsigned bit = 0; bit < network.bits; bit++)
+        if ((client.address.s6_addr[bit / 8] ^ network.address.s6_addr[bit / 8]) & 0x80 >> bit % 8)
+            return false;
+    return true;
+}
+
+/* Like S3, this counts a network as public if it is larger than a /8 in IPv4 or a /32 in IPv6. */
+bool condition_limits_network(const struct condition *condition)
+{
+    struct network network;
+    if (condition->comparison->test != IN_NETWORK || condition->comparison->negated)
+        return false;
+    for (const char *at = NULL; (at = strings_next(&condition->values, at));)
+        if (!parse_network(at, &network) ||
+            network.bits < (IN6_IS_ADDR_V4MAPPED(&network.address) ? 96 + 8 : 32))
+            return false;
+    return true;
+}
+
+/* --- Parsing --- */
+
+static bool refuse(char why[POLICY_WHY], const char *what, const char *name, const char *problem)
+{
+    (void)snprintf(why, POLICY_WHY, "the condition %s '%.100s' %s; see larder-policies(7)", what,
+                   name, problem);
+    return false;
+}
+
+static void find_operator(struct condition *condition, const char *name)
+{
+    for (size_t i = 0; i < sizeof operators / sizeof operators[0]; i++) {
+        size_t len = strlen(operators[i].name);
+        if (strncmp(name, operators[i].name, len) != 0 ||
+            (name[len] && (operators[i].test == IS_ABSENT || strcmp(name + len, "IfExists") != 0)))
+            continue;
+        condition->comparison = &operators[i];
+        condition->if_exists = name[len] != 0;
+    }
+}
+
+static void find_key(struct condition *condition, const char *name)
+{
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        size_t len = strlen(keys[i].name);
+        if (strncasecmp(name, keys[i].name, len) != 0 ||
+            (keys[i].name[len - 1] == '/') != (name[len] != 0))
+            continue;
+        condition->key = &keys[i];
+        buf_adds(&condition->tag, name + len);
+    }
+}
+
+/* Appends a string, a number or a boolean as text. Returns false if the operator cannot use it. */
+static bool add_value(struct condition *condition, const struct json *value)
+{
+    char number[24];
+    struct network network;
+    const char *text = json_text(value);
+    if (json_int(value, -1) >= 0) {
+        (void)snprintf(number, sizeof number, "%" PRId64, json_int(value, 0));
+        text = number;
+    } else if (json_bool(value, false) == json_bool(value, true)) {
+        text = json_bool(value, false) ? "true" : "false";
+    }
+    if (!text)
+        return false;
+    buf_add(&condition->values, text, strlen(text) + 1);
+    switch (condition->comparison->type) {
+    case TEXT:
+        return !strstr(text, "${");
+    case NUMBER:
+        return is_number(text);
+    case ADDRESS:
+        return parse_network(text, &network);
+    default:
+        return !strcasecmp(text, "true") || !strcasecmp(text, "false");
+    }
+}
+
+bool condition_parse(struct condition *condition, const char *comparison, const char *key,
+                     const struct json *values, char why[POLICY_WHY])
+{
+    find_operator(condition, comparison);
+    find_key(condition, key);
+    if (!condition->comparison)
+        return refuse(why, "operator", comparison, "is not implemented");
+    if (!condition->key)
+        return refuse(why, "key", key, "is not implemented");
+    enum type type = condition->comparison->type;
+    if (type != ANY_TYPE && type != condition->key->type &&
+        (type != TEXT || condition->key->type == ADDRESS))
+        return refuse(why, "key", key, "cannot be compared with that operator");
+    bool valid = json_count(values) || add_value(condition, values);
+    for (size_t i = 0; valid && i < json_count(values); i++)
+        valid = add_value(condition, json_item(values, i));
+    if (!valid)
+        return refuse(why, "key", key,
+                      "has a value that does not suit the operator, or that contains a variable");
+    if (json_count(values) > 1 && condition->comparison->negated &&
+        !condition->comparison->holds_without)
+        return refuse(why, "operator", comparison, "takes only one value");
+    return (buf_ok(&condition->values) && buf_ok(&condition->tag)) ||
+           refuse(why, "key", key, "does not fit in memory");
+}
+
+void condition_free(struct condition *condition)
+{
+    buf_free(&condition->tag);
+    buf_free(&condition->values);
+}
+
+/* --- Reading a key's value. A `long` result is its length, ABSENT or NOT_KNOWN. --- */
+
+static long copy_value(char value[VALUE_MAX], const char *text, size_t len)
+{
+    if (len >= VALUE_MAX)
+        return NOT_KNOWN;
+    memcpy(value, text, len);
+    value[len] = 0;
+    return (long)len;
+}
+
+static long copy_text(char value[VALUE_MAX], const char *text)
+{
+    return text ? copy_value(value, text, strlen(text)) : ABSENT;
+}
+
+static long decode_form(char value[VALUE_MAX], const char *text, size_t len)
+{
+    char spaced[VALUE_MAX];
+    if (copy_value(spaced, text, len) < 0)
+        return NOT_KNOWN;
+    for (char *plus = spaced; (plus = strchr(plus, '+'));)
+        *plus = ' ';
+    long decoded = key_decode(value, VALUE_MAX - 1, spaced, len);
+    if (decoded < 0)
+        return NOT_KNOWN;
+    value[decoded] = 0;
+    return decoded;
+}
+
+static long read_tag(char value[VALUE_MAX], const char *tags, size_t len, const char *name)
+{
+    struct parameter tag;
+    for (size_t at = 0; query_next(tags, len, &at, &tag);)
+        if (decode_form(value, tag.name, tag.name_len) >= 0 && !strcmp(value, name))
+            return decode_form(value, tag.value_len ? tag.value : "", tag.value_len);
+    return ABSENT;
+}
+
+/* Yields "BUCKET/NAME" however the client has spelled it, so that no spelling evades a Deny. */
+static long read_copy_source(char value[VALUE_MAX], const struct policy_request *request)
+{
+    const struct http_head *head = request->head;
+    const char *source = request->native ? NULL : http_head_header(head, "x-amz-copy-source");
+    long len = ABSENT;
+    if (request->native) {
+        len = key_query(head->query, head->query_len, "from", value, VALUE_MAX);
+    } else if (source) {
+        const char *version = strstr(source, "?versionId=");
+        len = key_decode(value, VALUE_MAX - 1, source,
+                         version ? (size_t)(version - source) : strlen(source));
+        len = len < 0 ? NOT_KNOWN : len;
+    }
+    if (len > 0 && value[0] == '/')
+        memmove(value, value + 1, (size_t)--len);
+    if (len >= 0)
+        value[len] = 0;
+    return len;
+}
+
+static long read_prefix(char value[VALUE_MAX], const struct policy_request *request)
+{
+    const char *slash = memchr(request->key + 1, '/', request->len - 1);
+    size_t len = slash ? request->len - (size_t)(slash + 1 - request->key) : 0;
+    if (!len && !key_query_has(request->head->query, request->head->query_len, "prefix"))
+        return ABSENT;
+    return copy_value(value, request->key + request->len - len, len);
+}
+
+static long read_address(char value[VALUE_MAX], const char *peer)
+{
+    if (!peer)
+        return NOT_KNOWN;
+    return *peer == '[' ? copy_value(value, peer + 1, strcspn(peer + 1, "%]"))
+                        : copy_value(value, peer, strcspn(peer, ":"));
+}
+
+static long read_value(char value[VALUE_MAX], const struct condition *condition,
+                       const struct policy_request *request)
+{
+    const struct condition_key *key = condition->key;
+    const struct http_head *head = request->head;
+    const char *field = key->field ? key->field : strchr(key->name, ':') + 1;
+    const char *tags;
+    long len;
+    if (!condition_applies(condition, request->action))
+        return ABSENT;
+    switch (key->source) {
+    case HEADER:
+        return copy_text(value, http_head_header(head, field));
+    case S3_HEADER:
+    case DIRECTIVE:
+        len = request->native ? ABSENT : copy_text(value, http_head_header(head, field));
+        for (long i = 0; key->source == DIRECTIVE && i < len; i++)
+            value[i] = (char)toupper((unsigned char)value[i]);
+        return len;
+    case COPY_SOURCE:
+        return read_copy_source(value, request);
+    case PREFIX:
+        return read_prefix(value, request);
+    case LIST_PARAMETER:
+        return request->native ? ABSENT
+                               : key_query(head->query, head->query_len, field, value, VALUE_MAX);
+    case SOURCE_IP:
+        return read_address(value, request->peer);
+    case SECURE_TRANSPORT:
+        return copy_text(value, request->secure ? "true" : "false");
+    case REQUEST_TAG:
+        /* The tags of a PutObjectTagging are in its body, which has not been read yet. */
+        if (head->method == HTTP_PUT && key_query_has(head->query, head->query_len, "tagging"))
+            return NOT_KNOWN;
+        tags = request->native ? NULL : http_head_header(head, "x-amz-tagging");
+        return tags ? read_tag(value, tags, strlen(tags), condition->tag.data) : ABSENT;
+    case EXISTING_TAG:
+        return request->tags
+                   ? read_tag(value, request->tags, request->tags_len, condition->tag.data)
+                   : NOT_KNOWN;
+    }
+    return NOT_KNOWN;
+}
+
+/* --- Evaluating --- */
+
+bool condition_applies(const struct condition *condition, enum action action)
+{
+    switch (condition->key->source) {
+    case PREFIX:
+    case LIST_PARAMETER:
+        return actions[action].scope == SCOPE_LISTING;
+    case EXISTING_TAG:
+        return actions[action].scope == SCOPE_OBJECT && action != ACTION_PutObject &&
+               action != ACTION_DeleteObject && action != ACTION_DeleteObjectVersion &&
+               action != ACTION_AbortMultipartUpload && action != ACTION_ListMultipartUploadParts &&
+               action != ACTION_BypassGovernanceRetention;
+    default:
+        return true;
+    }
+}
+
+bool condition_reads_object(const struct condition *condition)
+{
+    return condition->key->source == EXISTING_TAG;
+}
+
+static bool passes(enum test test, const char *value, long len, const char *wanted)
+{
+    switch (test) {
+    case EQUAL:
+        return strlen(wanted) == (size_t)len && !strcmp(value, wanted);
+    case EQUAL_IN_ANY_CASE:
+        return strlen(wanted) == (size_t)len && !strcasecmp(value, wanted);
+    case LIKE:
+        return wildcard_matches(wanted, value, (size_t)len, false);
+    case SAME_NUMBER:
+        return strtoull(value, NULL, 10) == strtoull(wanted, NULL, 10);
+    case LESS:
+        return strtoull(value, NULL, 10) < strtoull(wanted, NULL, 10);
+    case GREATER:
+        return strtoull(value, NULL, 10) > strtoull(wanted, NULL, 10);
+    case IN_NETWORK:
+        return is_in_network(value, wanted);
+    case IS_ABSENT:
+        return (len == ABSENT) == !strcasecmp(wanted, "true");
+    }
+    return false;
+}
+
+enum truth condition_test(const struct condition *condition, const struct policy_request *request)
+{
+    const struct condition_operator *comparison = condition->comparison;
+    char value[VALUE_MAX];
+    value[0] = 0;
+    long len = read_value(value, condition, request);
+    if (len == NOT_KNOWN || (len >= 0 && comparison->type == NUMBER && !is_number(value)))
+        return TRUTH_UNDECIDED;
+    if (len == ABSENT && comparison->test != IS_ABSENT)
+        return condition->if_exists || comparison->holds_without ? TRUTH_YES : TRUTH_NO;
+    bool passed = false;
+    for (const char *at = NULL; !passed && (at = strings_next(&condition->values, at));)
+        passed = passes(comparison->test, value, len, at);
+    return passed != comparison->negated ? TRUTH_YES : TRUTH_NO;
+}

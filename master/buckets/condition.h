@@ -1,0 +1,65 @@
+/* The conditions in a bucket policy's statements (larder-policies(7)). */
+#ifndef LARDER_MASTER_CONDITION_H
+#define LARDER_MASTER_CONDITION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+#include "master/buckets/action.h"
+
+struct http_head;
+struct json;
+
+/* What a policy can ask about a request. */
+struct policy_request {
+    const char *account; /* The sender's name, or NULL if the request is not signed. */
+    enum action action;
+    /* "/BUCKET/NAME" for an object, "/BUCKET/PREFIX" for a listing, and "/BUCKET/" otherwise. */
+    const char *key;
+    size_t len;
+    const struct http_head *head;
+    bool native;      /* The request uses the native API, which has none of S3's headers. */
+    const char *peer; /* The client's "ADDRESS:PORT", or NULL if it is not known. */
+    bool secure;      /* The request came over TLS. */
+    /* The tags of the existing object, in the form of a query, or NULL if they are not known. */
+    const char *tags;
+    size_t tags_len;
+};
+
+/* A condition is undecided if it asks about something that is not known. The order of the values
+ * makes the minimum of several the result of their conjunction. */
+enum truth { TRUTH_NO, TRUTH_UNDECIDED, TRUTH_YES };
+
+struct condition {
+    const struct condition_operator *comparison;
+    const struct condition_key *key;
+    bool if_exists;
+    struct buf tag;    /* The name of the tag, if the key is about a tag. */
+    struct buf values; /* Each value is followed by a NUL. */
+};
+
+enum { POLICY_WHY = 320 };
+
+/* Parses one key of a Condition element into a zeroed `condition`. Returns false and explains in
+ * `why` if it is invalid or not implemented. Call condition_free() in either case. */
+bool condition_parse(struct condition *condition, const char *comparison, const char *key,
+                     const struct json *values, char why[POLICY_WHY]) MUST_CHECK;
+void condition_free(struct condition *condition);
+
+enum truth condition_test(const struct condition *condition, const struct policy_request *request);
+/* Returns whether the condition's key can have a value in a request for `action`. */
+bool condition_applies(const struct condition *condition, enum action action);
+bool condition_reads_object(const struct condition *condition);
+/* Returns whether the condition limits clients to networks that are too small to count as
+ * public. */
+bool condition_limits_network(const struct condition *condition);
+
+/* Matches a pattern in which '*' stands for any text and '?' for one character. */
+bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ignore_case);
+/* Iterates over a list of strings that are each followed by a NUL. `previous` is NULL for the first
+ * one, and the result is NULL after the last. */
+const char *strings_next(const struct buf *list, const char *previous);
+
+#endif

@@ -1,0 +1,30 @@
+/* Bucket policies (larder-policies(7)). A parsed policy never changes, so any thread may use it. */
+#ifndef LARDER_MASTER_POLICY_H
+#define LARDER_MASTER_POLICY_H
+
+#include "master/buckets/condition.h"
+
+enum { POLICY_BYTES_MAX = 20 * 1024 };
+
+struct policy;
+
+/* Parses the policy of the named bucket. Returns NULL and explains in `why` if the policy is
+ * invalid, or has an element that is not implemented. */
+struct policy *policy_parse(const char *bucket, const char *text, size_t len,
+                            char why[POLICY_WHY]) MUST_CHECK;
+void policy_free(struct policy *policy);
+
+/* The remaining functions accept NULL, and treat it as a policy without statements. */
+
+enum policy_effect { POLICY_SILENT, POLICY_ALLOWS, POLICY_DENIES };
+
+/* A Deny takes precedence. If a condition is undecided, a Deny applies and an Allow does not. */
+enum policy_effect policy_evaluate(const struct policy *policy,
+                                   const struct policy_request *request);
+/* Returns whether the policy allows something to everyone, not only to certain networks. */
+bool policy_is_public(const struct policy *policy);
+bool policy_has_deny(const struct policy *policy);
+/* Returns whether the effect for `action` may depend on the tags of the existing object. */
+bool policy_reads_object(const struct policy *policy, enum action action);
+
+#endif

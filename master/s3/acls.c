@@ -1,0 +1,327 @@
+/*
+ * Reads and changes ACLs. A bucket's ACL is one of its settings, and an object's is one of its
+ * properties. If there is none, the requesting account is reported as the owner.
+ */
+#include "master/s3/acls.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/format/properties.h"
+#include "common/format/stored_headers.h"
+#include "common/format/xml.h"
+#include "master/buckets/access_settings.h"
+#include "master/buckets/acl_input.h"
+#include "master/context.h"
+#include "master/objects/stored.h"
+#include "master/s3/allows.h"
+#include "master/s3/bucket_settings.h"
+#include "master/s3/properties.h"
+#include "master/s3/s3.h"
+
+static const struct {
+    const char *name;
+    enum acl_permission permission;
+} grant_headers[] = {{"x-amz-grant-read", ACL_READ},
+                     {"x-amz-grant-write", ACL_WRITE},
+                     {"x-amz-grant-read-acp", ACL_READ_ACP},
+                     {"x-amz-grant-write-acp", ACL_WRITE_ACP},
+                     {"x-amz-grant-full-control", ACL_FULL_CONTROL}};
+
+static struct acl acl_in(const struct buf *text)
+{
+    return (struct acl){buf_text(text), text->len};
+}
+
+static struct acl object_acl(const struct s3 *s3, const struct stored *object)
+{
+    struct acl acl = {0};
+    if (bucket_acl_use(s3_settings(s3)) != ACLS_OFF)
+        acl.text = stored_headers_find(object->meta.headers, PROPERTY_ACL, &acl.len);
+    return acl.text ? acl : (struct acl){0};
+}
+
+static const char *owner_of(const struct s3 *s3, struct acl acl, char owner[ACL_NAME_SIZE])
+{
+    return acl_owner(acl, owner) ? owner : account_name(s3->signer.account);
+}
+
+/* --- Sending an ACL --- */
+
+static void add_grant(struct s3 *s3, enum acl_permission permission, enum acl_grantee grantee,
+                      const char *name)
+{
+    buf_addf(&s3->xml,
+             "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" "
+             "xsi:type=\"%s\">",
+             grantee == ACL_ACCOUNT ? "CanonicalUser" : "Group");
+    if (grantee == ACL_ACCOUNT) {
+        s3_xml(s3, "ID", name);
+        s3_xml(s3, "DisplayName", name);
+    } else {
+        s3_xml(s3, "URI", grantee == ACL_GROUP_EVERYONE ? ACL_URI_EVERYONE : ACL_URI_AUTHENTICATED);
+    }
+    buf_addf(&s3->xml, "</Grantee><Permission>%s</Permission></Grant>",
+             acl_permission_name(permission));
+}
+
+static void send_acl(struct s3 *s3, struct acl acl)
+{
+    char buffer[ACL_NAME_SIZE];
+    const char *owner = owner_of(s3, acl, buffer);
+    struct acl_grant grant;
+    s3_xml_begin(s3, "AccessControlPolicy");
+    buf_adds(&s3->xml, "<Owner>");
+    s3_xml(s3, "ID", owner);
+    s3_xml(s3, "DisplayName", owner);
+    buf_adds(&s3->xml, "</Owner><AccessControlList>");
+    if (!acl.len)
+        add_grant(s3, ACL_FULL_CONTROL, ACL_ACCOUNT, owner);
+    for (size_t at = 0; acl_next(acl, &at, &grant);)
+        add_grant(s3, grant.permission, grant.grantee, grant.name);
+    buf_adds(&s3->xml, "</AccessControlList>");
+    s3_respond(s3, 200);
+}
+
+void s3_get_bucket_acl(struct s3 *s3)
+{
+    send_acl(s3, bucket_acl(s3_settings(s3)));
+}
+
+static void send_object_acl(struct s3 *s3, const struct stored *object)
+{
+    send_acl(s3, object_acl(s3, object));
+}
+
+void s3_get_object_acl(struct s3 *s3)
+{
+    s3_find_properties_eager(s3, send_object_acl);
+}
+
+/* --- Reading the ACL in a request --- */
+
+/* Some clients send headers without a value, which count as absent. */
+static const char *header(const struct s3 *s3, const char *name)
+{
+    const char *value = s3_header(s3, name);
+    return value && *value ? value : NULL;
+}
+
+static bool has_grant_header(const struct s3 *s3)
+{
+    bool found = false;
+    for (size_t i = 0; i < sizeof grant_headers / sizeof grant_headers[0]; i++)
+        found |= header(s3, grant_headers[i].name) != NULL;
+    return found;
+}
+
+static bool has_acl_header(const struct s3 *s3)
+{
+    return header(s3, "x-amz-acl") || has_grant_header(s3);
+}
+
+static bool grantees_exist(const struct s3 *s3, struct acl acl, const char *owner,
+                           struct setting_error *error)
+{
+    struct credentials *credentials = s3->worker->master->credentials;
+    struct acl_grant grant;
+    struct account *account;
+    for (size_t at = 0; acl_next(acl, &at, &grant);) {
+        if (grant.grantee != ACL_ACCOUNT || !strcmp(grant.name, owner))
+            continue;
+        if (!credentials || !strcmp(grant.name, ANONYMOUS) ||
+            !credentials_find(credentials, grant.name, &account))
+            return setting_refuse(error, "InvalidArgument",
+                                  "the ID of a grantee must be an access key of this store");
+        account_release(account);
+    }
+    return true;
+}
+
+/* Builds the ACL in the request's headers, or in `document` if that is not NULL. `previous` is the
+ * ACL that it replaces. */
+static bool parse_acl(const struct s3 *s3, const struct xml *document, struct acl previous,
+                      struct buf *out, struct setting_error *error)
+{
+    char buffers[2][ACL_NAME_SIZE];
+    const char *owner = owner_of(s3, previous, buffers[0]);
+    const char *canned = header(s3, "x-amz-acl");
+    int forms = (canned != NULL) + has_grant_header(s3) + (document != NULL);
+    bool valid = true;
+    if (forms != 1)
+        return setting_refuse(error, "InvalidRequest",
+                              "send exactly one of these: x-amz-acl, x-amz-grant- headers, or an "
+                              "<AccessControlPolicy>");
+    acl_begin(out, owner);
+    if (canned) {
+        bool has_owner = acl_owner(bucket_acl(s3_settings(s3)), buffers[1]);
+        return acl_add_canned(out, canned, owner, has_owner ? buffers[1] : owner, error);
+    }
+    if (document)
+        valid = acl_add_document(out, document, owner, error);
+    for (size_t i = 0; valid && i < sizeof grant_headers / sizeof grant_headers[0]; i++)
+        if (header(s3, grant_headers[i].name))
+            valid = acl_add_header(out, grant_headers[i].permission,
+                                   header(s3, grant_headers[i].name), error);
+    if (valid && !acl_is_valid(acl_in(out)))
+        return setting_refuse(error, "InvalidArgument", "an ACL can have at most 100 grants");
+    return valid && grantees_exist(s3, acl_in(out), owner, error);
+}
+
+/* Works like parse_acl(), and also applies the bucket's settings. Returns false if it has refused
+ * the request. */
+static bool read_acl(struct s3 *s3, const struct xml *document, struct acl previous,
+                     struct buf *out)
+{
+    const struct bucket_settings *settings = s3_settings(s3);
+    struct setting_error error;
+    if (!parse_acl(s3, document, previous, out, &error))
+        s3_refuse_setting(s3, &error);
+    else if (!buf_ok(out))
+        s3_fail(s3, ST_NO_MEMORY, NULL);
+    else if (public_access_has(settings, BLOCK_PUBLIC_ACLS) && acl_is_public(acl_in(out)))
+        s3_refuse(s3, S3_AccessDenied, BLOCKED_ACL);
+    else
+        return true;
+    return false;
+}
+
+/* An object needs no stored ACL if its owner's FULL_CONTROL is the only grant. */
+static bool is_default(struct acl acl)
+{
+    struct acl_grant grant;
+    size_t at = 0;
+    return acl_is_private(acl) && acl_next(acl, &at, &grant) &&
+           grant.permission == ACL_FULL_CONTROL && at == acl.len;
+}
+
+bool s3_collect_acl(struct s3 *s3, struct buf *lines)
+{
+    if (!has_acl_header(s3))
+        return true;
+    const struct bucket_settings *settings = s3_settings(s3);
+    enum acl_use use = bucket_acl_use(settings);
+    bool ignored = use == ACLS_UNDECIDED && !has_grant_header(s3), collected = false;
+    struct buf acl = BUF_INIT;
+    if (ignored && !public_access_has(settings, BLOCK_PUBLIC_ACLS))
+        return true;
+    if (read_acl(s3, NULL, (struct acl){0}, &acl)) {
+        if (ignored || is_default(acl_in(&acl)))
+            collected = true;
+        else if (use == ACLS_OFF)
+            s3_refuse(s3, S3_AccessControlListNotSupported, NULL);
+        else if (!s3_allows_with_upload(s3, ACTION_PutObjectAcl))
+            s3_fail(s3, ST_DENIED, "an upload with this ACL needs the permission s3:PutObjectAcl");
+        else
+            collected = s3_check(s3, stored_headers_add(lines, PROPERTY_ACL, acl.data), NULL);
+    }
+    buf_free(&acl);
+    return collected;
+}
+
+/* Any account that can create a bucket may send x-amz-acl and BucketOwnerEnforced, because clients
+ * do so unasked. They take effect only if the account may also change the bucket's settings. */
+bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, struct buf *acl)
+{
+    const char *ownership = header(s3, "x-amz-object-ownership");
+    const char *document = ownership ? ownership_document(ownership) : NULL;
+    if (ownership && !document) {
+        s3_refuse(s3, S3_InvalidArgument,
+                  "x-amz-object-ownership must be BucketOwnerEnforced, BucketOwnerPreferred or "
+                  "ObjectWriter");
+        return false;
+    }
+    if (!s3_may(s3, RIGHT_ADMIN, &s3->key)) {
+        bool needs_admin =
+            has_grant_header(s3) || (ownership && strcmp(ownership, "BucketOwnerEnforced") != 0);
+        return s3_check(s3, needs_admin ? ST_DENIED : ST_OK, NULL);
+    }
+    change->text[SETTING_OWNERSHIP] = document;
+    if (!has_acl_header(s3))
+        return true;
+    if (!read_acl(s3, NULL, (struct acl){0}, acl))
+        return false;
+    if (!is_default(acl_in(acl)))
+        change->text[SETTING_ACL] = acl->data;
+    return true;
+}
+
+/* --- PutBucketAcl and PutObjectAcl --- */
+
+/* Returns false if it has refused the request. */
+static bool check_effect(struct s3 *s3, struct acl acl)
+{
+    if (!acl_is_private(acl) || !s3_credentials_make_public(s3))
+        return true;
+    s3_refuse(s3, S3_NotImplemented,
+              "A private ACL would have no effect, because anonymous clients would keep their "
+              "access. Change the 'anonymous' line in the master's --credentials file");
+    return false;
+}
+
+/* An account that may write to the bucket but not change its settings may still confirm that a
+ * bucket without an ACL is private, as some clients do. */
+static void change_bucket_acl(struct s3 *s3, const struct xml *document)
+{
+    struct acl previous = bucket_acl(s3_settings(s3));
+    struct buf acl = BUF_INIT;
+    if (read_acl(s3, document, previous, &acl) && check_effect(s3, acl_in(&acl))) {
+        if (s3_allows(s3, ACTION_PutBucketAcl, s3->key.bytes, s3->key.len))
+            s3_change_settings(s3, &(struct settings_change){.text[SETTING_ACL] = acl.data}, 200);
+        else if (!previous.len && acl_is_private(acl_in(&acl)))
+            s3_respond(s3, 200);
+        else
+            s3_fail(s3, ST_DENIED, NULL);
+    }
+    buf_free(&acl);
+}
+
+/* An account that may write objects but not read them must not be able to make them readable. */
+static bool is_write_only(const struct s3 *s3)
+{
+    return s3_may(s3, RIGHT_WRITE, &s3->key) && !s3_may(s3, RIGHT_DOWNLOAD, &s3->key);
+}
+
+static void change_object_acl(struct s3 *s3, const struct stored *object)
+{
+    const struct buf *body = &s3->document;
+    struct xml *document = NULL;
+    struct buf acl = BUF_INIT;
+    if (body->len && xml_parse(&document, body->data, body->len)) {
+        s3_refuse(s3, S3_MalformedACLError, NULL);
+    } else if (read_acl(s3, document, object_acl(s3, object), &acl) &&
+               check_effect(s3, acl_in(&acl))) {
+        if (!acl_is_private(acl_in(&acl)) && is_write_only(s3))
+            s3_fail(s3, ST_DENIED, "an access key that may not read an object cannot share it");
+        else
+            s3_change_property(s3, PROPERTY_ACL, is_default(acl_in(&acl)) ? "" : acl.data, 200);
+    }
+    xml_free(document);
+    buf_free(&acl);
+}
+
+/* The document is parsed again from s3->document once the object's present owner is known. */
+static void find_object(struct s3 *s3, const struct xml *document UNUSED)
+{
+    s3_find_properties_eager(s3, change_object_acl);
+}
+
+static void put_acl(struct s3 *s3, void (*change)(struct s3 *s3, const struct xml *document))
+{
+    if (bucket_acl_use(s3_settings(s3)) == ACLS_OFF)
+        s3_refuse(s3, S3_AccessControlListNotSupported, NULL);
+    else if (!header(s3, "x-amz-acl") && http_request_has_body(s3->req))
+        s3_read_property(s3, "AccessControlPolicy", change);
+    else
+        change(s3, NULL);
+}
+
+void s3_put_bucket_acl(struct s3 *s3)
+{
+    put_acl(s3, change_bucket_acl);
+}
+
+void s3_put_object_acl(struct s3 *s3)
+{
+    put_acl(s3, find_object);
+}
