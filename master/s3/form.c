@@ -325,11 +325,19 @@ static void fields_ended(void *arg, enum status st)
         refuse_body(s3, MULTIPART_MALFORMED);
 }
 
+/* A form with the wrong enctype is recognized too, so that it gets a helpful refusal. */
+static bool has_form_type(const struct http_head *head)
+{
+    const char *type = http_head_header(head, "Content-Type");
+    return type && text_choice("multipart/form-data|application/x-www-form-urlencoded|text/plain",
+                               type, strcspn(type, "; \t")) >= 0;
+}
+
 bool s3_may_be_form(const struct s3 *s3)
 {
     const struct http_head *head = s3->head;
     struct parameter parameter;
-    if (head->method != HTTP_POST)
+    if (head->method != HTTP_POST || !has_form_type(head))
         return false;
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
         if (!allow_parameter("", &parameter))

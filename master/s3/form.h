@@ -14,8 +14,8 @@ struct form;
 struct http_source;
 struct s3;
 
-/* Returns whether the request is a POST whose query selects no operation. It is a form if its
- * target is a bucket. */
+/* Returns whether the request is a POST with a form's Content-Type, and a query that selects no
+ * operation. It is an upload form if its target is a bucket. */
 bool s3_may_be_form(const struct s3 *s3) MUST_CHECK;
 /*
  * Reads the fields, and checks their signature and their policy. Unless it refuses the request, it

@@ -168,6 +168,15 @@ class Forms(FormTest):
         for name in ("x-amz-copy-source", "x-amz-server-side-encryption-customer-key"):
             self.refused(self.submit(self.signed(**{name: self.b + "/k"})), 501, "NotImplemented")
 
+    def test_versions_and_locks(self):
+        self.b += "-locked"
+        self.ok(self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}))
+        answer = self.expect(self.submit(self.signed(**{"x-amz-object-lock-legal-hold": "ON"})), 204)
+        version = answer.headers["x-amz-version-id"]
+        self.expect(self.submit(self.signed(), b"newer"), 204)
+        self.refused(self.s3.delete(self.b + "/k", versionId=version), 403, "AccessDenied")
+        self.assertEqual(self.s3.get(self.b + "/k", versionId=version).body, b"content")
+
     def test_malformed_bodies(self):
         fields = self.signed()
         body = body_of(fields)
