@@ -6,7 +6,8 @@
  * A request goes through these steps, each of which may respond to it:
  *
  * 1. A CORS preflight, or a browser's request for the welcome page, gets its response.
- * 2. With --credentials, the request is authenticated and authorized (api/permit.c).
+ * 2. With --credentials, the request is authenticated and authorized (api/permit.c). For a key or a
+ *    prefix, the authorization follows the wait of step 3.
  * 3. In a master cluster, a write is redirected to the leader, and a read waits until the index is
  *    up to date (api/gate.c).
  * 4. Unsupported parameters and headers are refused (api/supported.c).
@@ -27,6 +28,7 @@
 #include "master/admin/replica_info.h"
 #include "master/api/account.h"
 #include "master/api/api.h"
+#include "master/api/permit.h"
 #include "master/api/settings_rpc.h"
 #include "master/context.h"
 #include "master/http/cors.h"
@@ -254,6 +256,14 @@ static bool is_local(const struct http_request *req, const struct route *route)
            !route->reads_index && !http_request_has(req, "rows");
 }
 
+static void pass_gate(struct worker *worker, struct http_request *req, const struct route *route)
+{
+    if (worker->master->cluster)
+        gate_start_eager(worker, req, is_local(req, route), dispatch, route);
+    else
+        dispatch(worker, req, route);
+}
+
 void router_handle(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
@@ -261,12 +271,11 @@ void router_handle(struct http_request *req, void *arg)
         return;
     const struct route *route =
         is_admin(req) ? find_admin_route(http_request_head(req)) : find_key_route(req);
-    if (worker->master->credentials && !permit_request(worker->master, req, route->permission))
-        return;
-    if (worker->master->cluster)
-        gate_start_eager(worker, req, is_local(req, route), dispatch, route);
+    if (worker->master->credentials)
+        permit_start_eager(worker, req, route->permission,
+                           &(struct permit_next){pass_gate, dispatch, route});
     else
-        dispatch(worker, req, route);
+        pass_gate(worker, req, route);
 }
 
 /* Returns the class under which the request's latency is recorded. */

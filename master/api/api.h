@@ -42,10 +42,6 @@ enum permission {
     PERMIT_ANYONE
 };
 
-/* Authenticates the request and checks its permission. Returns false if it has refused it. */
-bool permit_request(const struct master *master, struct http_request *req,
-                    enum permission permission) MUST_CHECK;
-
 /*
  * gate_start_eager() calls `serve` once this member of a master cluster may handle the request.
  * Otherwise it redirects or refuses the request. Do not call it on a master without a cluster.

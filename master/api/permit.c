@@ -1,13 +1,16 @@
 /*
  * Authenticates and authorizes requests on the native port if the master has --credentials.
  *
- * A request is allowed if its route is open to anyone, if it is signed with the cluster secret, or
- * if its account has the necessary permission.
+ * A request is allowed if its route is open to anyone, or if it is signed with the cluster secret.
+ * Otherwise, a request for a key or a prefix is put to the access decision (buckets/access.h) once
+ * the index is up to date, and any other request needs the admin permission.
  *
- * The necessary permission must depend only on the method, path and query. A redirected request is
- * authorized by a ticket (secret.h), which signs only those three, so the client could change
- * anything else.
+ * The action must depend only on the method, path and query. A redirected request is authorized by
+ * a ticket (secret.h), which signs only those three, so the client could change anything else.
  */
+#include "master/api/permit.h"
+
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/access/secret.h"
@@ -15,72 +18,25 @@
 #include "common/base/loop.h"
 #include "common/format/key.h"
 #include "common/http/http_request.h"
-#include "master/api/api.h"
 #include "master/context.h"
+#include "master/http/authorize.h"
 #include "master/http/input.h"
 #include "master/http/sandbox.h"
+
+struct permit {
+    struct worker *worker;
+    struct http_request *req;
+    enum permission permission;
+    struct permit_next next;
+    struct account *account;
+    bool at_source; /* The source of a copy is being checked. Its destination is allowed. */
+    size_t len;
+    char path[KEY_CAPACITY]; /* The decoded key, or the prefix of a listing. */
+};
 
 static bool is_path(const struct http_head *head, const char *path)
 {
     return head->path_len == strlen(path) && memcmp(head->path, path, head->path_len) == 0;
-}
-
-/* Returns a message that names the permission that the account lacks, or NULL if the request is
- * allowed. `path` is the decoded key, or the prefix of a listing. */
-static const char *missing_permission(const struct account *account, const struct http_request *req,
-                                      enum permission permission, const char *path, size_t len)
-{
-    struct key from;
-    if (permission == PERMIT_ADMIN || permission == PERMIT_VOLUME || key_is_admin(path, len))
-        return account_may(account, RIGHT_ADMIN, "/", 1)
-                   ? NULL
-                   : "this request needs an access key with the admin permission and no prefix "
-                     "restriction (see --credentials)";
-    if (permission == PERMIT_DOWNLOAD || permission == PERMIT_READ) {
-        if (!account_may(account, RIGHT_DOWNLOAD, path, len))
-            return "this access key may not read that key or that entire prefix (see "
-                   "--credentials)";
-        return permission == PERMIT_DOWNLOAD || account_may(account, RIGHT_LIST, path, len)
-                   ? NULL
-                   : "this access key may only download objects there; this request needs the "
-                     "read permission (see 'larder key list')";
-    }
-    if (!account_may(account, RIGHT_WRITE, path, len))
-        return "this access key may not write that key; see the master's credentials file";
-    if (http_request_method(req) == HTTP_PUT && input_key(req, "from", &from) &&
-        !account_may(account, RIGHT_DOWNLOAD, from.bytes, from.len))
-        return "this access key may not read the source key in from= (see --credentials)";
-    return NULL;
-}
-
-static enum status check_account(struct credentials *credentials, const struct http_request *req,
-                                 enum permission permission, char explanation[SIGNATURE_WHY],
-                                 const char **why)
-{
-    const struct http_head *head = http_request_head(req);
-    const struct signature_context context = {
-        .now_ms = loop_wall_ms(), .basic = http_request_is_private(req), .why = explanation};
-    struct signer signer;
-    enum status st = signature_check(credentials, head, &context, &signer);
-    if (st)
-        return st;
-    char path[KEY_CAPACITY];
-    long len = key_decode(path, sizeof path, head->path, head->path_len);
-    if (signer.in_url) {
-        st = ST_DENIED;
-        *why =
-            "presigned URLs are accepted only on the S3 port (--s3). Create the URL for that port";
-    } else if (signer.version2) {
-        st = ST_DENIED;
-        *why = "version 2 signatures are accepted only on the S3 port (--s3). Use version 4";
-    } else if (len < 0) {
-        st = ST_BAD_REQUEST;
-        *why = INVALID_KEY;
-    } else if ((*why = missing_permission(signer.account, req, permission, path, (size_t)len))) {
-        st = account_is_anonymous(signer.account) ? ST_UNSIGNED : ST_DENIED;
-    }
-    account_release(signer.account);
-    return st;
 }
 
 /* Returns advice for an unsigned request that probably comes from another server, which has no
@@ -96,35 +52,202 @@ static const char *advice_to_unsigned(const struct http_head *head)
     return NULL;
 }
 
-bool permit_request(const struct master *master, struct http_request *req,
-                    enum permission permission)
+static void refuse(const struct permit *permit, enum status st, const char *why)
 {
-    const struct http_head *head = http_request_head(req);
-    const char *why = NULL;
-    char explanation[SIGNATURE_WHY];
-    explanation[0] = 0;
-    enum status st;
-    if (permission == PERMIT_ANYONE || (permission == PERMIT_VOLUME && !secret_is_set()))
-        return true;
-    if (secret_is_set() && secret_is_claimed(head)) {
-        why = secret_refusal(head, TICKET_FOR_MASTER);
-        st = why ? ST_SIGNATURE : ST_OK;
-    } else if (sandbox_is_forged(master, req)) {
-        st = ST_DENIED;
-        why = "a web page of another origin may not use this password; if the page is yours, name "
-              "its origin in --cors";
-    } else {
-        st = check_account(master->credentials, req, permission, explanation, &why);
-        if (explanation[0])
-            why = explanation;
-    }
-    if (st == ST_UNSIGNED) {
-        why = advice_to_unsigned(head);
+    struct http_request *req = permit->req;
+    if (st == ST_DENIED && account_is_anonymous(permit->account)) {
+        st = ST_UNSIGNED;
+        why = advice_to_unsigned(http_request_head(req));
         /* Basic authentication is offered only if others cannot read the connection. */
         http_reply_headerf(req, "WWW-Authenticate", "%s realm=\"larder\"",
                            http_request_is_private(req) ? "Basic" : "AWS4-HMAC-SHA256");
     }
+    http_reply_status(req, st, why);
+}
+
+/* --- Requests for a key or a prefix --- */
+
+/* A malformed version counts as none here. The handler refuses it. */
+static struct version_id named_version(const struct http_request *req)
+{
+    struct version_id version;
+    if (http_request_head(req)->query_len && input_version(req, "versionId", &version))
+        return version;
+    return (struct version_id){0};
+}
+
+static bool is_copy(const struct permit *permit, struct key *source)
+{
+    return http_request_method(permit->req) == HTTP_PUT &&
+           http_request_head(permit->req)->query_len && input_key(permit->req, "from", source);
+}
+
+static enum action action_of(const struct permit *permit)
+{
+    const struct http_request *req = permit->req;
+    if (permit->permission == PERMIT_READ)
+        return http_request_has(req, "versions") ? ACTION_ListBucketVersions : ACTION_ListBucket;
+    enum action action = permit->permission == PERMIT_DOWNLOAD || permit->at_source
+                             ? ACTION_GetObject
+                         : http_request_method(req) == HTTP_PUT ? ACTION_PutObject
+                                                                : ACTION_DeleteObject;
+    return named_version(req).kind ? action_on_version(action) : action;
+}
+
+static struct access describe(const struct permit *permit, const char *key, size_t len)
+{
+    enum action action = action_of(permit);
+    return (struct access){.account = permit->account,
+                           .action = action,
+                           .right = actions[action].right,
+                           .key = key,
+                           .len = len,
+                           .head = http_request_head(permit->req),
+                           .native = true,
+                           .peer = http_request_peer(permit->req)};
+}
+
+/* Returns a message that names the permission that the account lacks. */
+static const char *missing_permission(const struct permit *permit)
+{
+    if (permit->at_source)
+        return "this access key may not read the source key in from= (see --credentials)";
+    if (permit->permission == PERMIT_WRITE)
+        return "this access key may not write that key; see the master's credentials file";
+    return account_may(permit->account, RIGHT_DOWNLOAD, permit->path, permit->len)
+               ? "this access key may only download objects there; this request needs the read "
+                 "permission (see 'larder key list')"
+               : "this access key may not read that key or that entire prefix (see --credentials)";
+}
+
+static void permit_free(struct permit *permit)
+{
+    account_release(permit->account);
+    free(permit);
+}
+
+static void decided(void *arg, enum status st, const char *why)
+{
+    struct permit *permit = arg;
+    struct key source;
+    if (!st && !permit->at_source && is_copy(permit, &source)) {
+        permit->at_source = true;
+        const struct access access = describe(permit, source.bytes, source.len);
+        authorize_eager(permit->worker, &access, named_version(permit->req), decided, permit);
+        return;
+    }
     if (st)
-        http_reply_status(req, st, why);
-    return !st;
+        refuse(permit, st, st == ST_DENIED && !why ? missing_permission(permit) : why);
+    else if (permit->worker->master->cluster)
+        gate_resume_eager(permit->worker, permit->req, permit->next.serve, permit->next.route);
+    else
+        permit->next.serve(permit->worker, permit->req, permit->next.route);
+    permit_free(permit);
+}
+
+static void index_current(void *arg, bool passed)
+{
+    struct permit *permit = arg;
+    if (!passed) {
+        permit_free(permit);
+        return;
+    }
+    const struct access access = describe(permit, permit->path, permit->len);
+    authorize_eager(permit->worker, &access, named_version(permit->req), decided, permit);
+}
+
+/* Takes over the account. The usual request on a single master needs no memory. */
+static void authorize_key(const struct permit *start)
+{
+    const struct master *master = start->worker->master;
+    const struct access access = describe(start, start->path, start->len);
+    struct permit *permit = NULL;
+    struct key source;
+    if (!master->cluster && !is_copy(start, &source) &&
+        access_decide(master, &access) == ACCESS_ALLOWED)
+        start->next.serve(start->worker, start->req, start->next.route);
+    else if (!(permit = malloc(sizeof *permit)))
+        http_reply_status(start->req, ST_NO_MEMORY, NULL);
+    if (!permit) {
+        account_release(start->account);
+        return;
+    }
+    *permit = *start;
+    if (master->cluster)
+        gate_await_eager(permit->worker, permit->req, index_current, permit);
+    else
+        index_current(permit, true);
+}
+
+/* --- Authenticating --- */
+
+/* Sets the account and the path. Returns false if it has refused the request. */
+static bool authenticate(struct permit *permit)
+{
+    const struct http_head *head = http_request_head(permit->req);
+    char explanation[SIGNATURE_WHY];
+    const struct signature_context context = {.now_ms = loop_wall_ms(),
+                                              .basic = http_request_is_private(permit->req),
+                                              .why = explanation};
+    struct signer signer;
+    explanation[0] = 0;
+    enum status st = signature_check(permit->worker->master->credentials, head, &context, &signer);
+    long len = key_decode(permit->path, sizeof permit->path, head->path, head->path_len);
+    permit->account = st == ST_UNSIGNED ? account_nobody() : signer.account;
+    permit->len = len < 0 ? 0 : (size_t)len;
+    if (st && st != ST_UNSIGNED)
+        refuse(permit, st, explanation[0] ? explanation : NULL);
+    else if (signer.in_url)
+        refuse(
+            permit, ST_DENIED,
+            "presigned URLs are accepted only on the S3 port (--s3). Create the URL for that port");
+    else if (signer.version2)
+        refuse(permit, ST_DENIED,
+               "version 2 signatures are accepted only on the S3 port (--s3). Use version 4");
+    else if (len < 0)
+        refuse(permit, st ? ST_DENIED : ST_BAD_REQUEST, INVALID_KEY);
+    else
+        return true;
+    account_release(permit->account);
+    return false;
+}
+
+static void check_account(struct permit *permit)
+{
+    if (!authenticate(permit))
+        return;
+    if (permit->permission != PERMIT_ADMIN && permit->permission != PERMIT_VOLUME &&
+        !key_is_admin(permit->path, permit->len)) {
+        authorize_key(permit);
+        return;
+    }
+    if (account_may(permit->account, RIGHT_ADMIN, "/", 1))
+        permit->next.to_gate(permit->worker, permit->req, permit->next.route);
+    else
+        refuse(permit, ST_DENIED,
+               "this request needs an access key with the admin permission and no prefix "
+               "restriction (see --credentials)");
+    account_release(permit->account);
+}
+
+void permit_start_eager(struct worker *worker, struct http_request *req, enum permission permission,
+                        const struct permit_next *next)
+{
+    const struct http_head *head = http_request_head(req);
+    const char *why;
+    if (permission == PERMIT_ANYONE || (permission == PERMIT_VOLUME && !secret_is_set())) {
+        next->to_gate(worker, req, next->route);
+    } else if (secret_is_set() && secret_is_claimed(head)) {
+        if ((why = secret_refusal(head, TICKET_FOR_MASTER)))
+            http_reply_status(req, ST_SIGNATURE, why);
+        else
+            next->to_gate(worker, req, next->route);
+    } else if (sandbox_is_forged(worker->master, req)) {
+        http_reply_status(req, ST_DENIED,
+                          "a web page of another origin may not use this password; if the page is "
+                          "yours, name its origin in --cors");
+    } else {
+        check_account(&(struct permit){
+            .worker = worker, .req = req, .permission = permission, .next = *next});
+    }
 }

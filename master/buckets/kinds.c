@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/format/xml.h"
+#include "master/buckets/access_settings.h"
 #include "master/buckets/bucket_tags.h"
 #include "master/buckets/cors_rules.h"
 #include "master/buckets/object_lock.h"
@@ -19,10 +20,10 @@ static const struct {
 
     [SETTING_CORS] = {"cors", &cors_rules_kind},
 
-    [SETTING_POLICY] = {"policy", NULL},
-    [SETTING_ACL] = {"acl", NULL},
-    [SETTING_OWNERSHIP] = {"ownershipControls", NULL},
-    [SETTING_PUBLIC_ACCESS] = {"publicAccessBlock", NULL},
+    [SETTING_POLICY] = {"policy", &policy_kind},
+    [SETTING_ACL] = {"acl", &acl_kind},
+    [SETTING_OWNERSHIP] = {"ownershipControls", &ownership_kind},
+    [SETTING_PUBLIC_ACCESS] = {"publicAccessBlock", &public_access_kind},
 
     [SETTING_OBJECT_LOCK] = {"object-lock", &object_lock_kind},
 

@@ -20,6 +20,7 @@
 #include "master/objects/catalog.h"
 #include "master/objects/put.h"
 #include "master/objects/stored.h"
+#include "master/s3/acls.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
@@ -255,6 +256,7 @@ struct creation {
     bool unsupported;                /* The configuration asks for a directory bucket. */
     struct settings_change settings; /* The settings that the new bucket starts with. */
     struct buf tag, tags;            /* The XML of the current tag, and of all tags so far. */
+    struct buf acl;
 };
 
 static void creation_clear(void *state)
@@ -262,6 +264,7 @@ static void creation_clear(void *state)
     struct creation *creation = state;
     buf_free(&creation->tag);
     buf_free(&creation->tags);
+    buf_free(&creation->acl);
 }
 
 static void created(void *arg, enum status st, const char *why, const char *md5 UNUSED)
@@ -306,7 +309,10 @@ static void create_unless_in_host(struct s3 *s3, enum status st)
  * before it uploads. */
 static void create_missing(struct s3 *s3, enum status st)
 {
-    const struct creation *creation = s3->state;
+    struct creation *creation = s3->state;
+    /* Clients send these two with every CreateBucket, and must not change an existing bucket. */
+    if (!st)
+        creation->settings.text[SETTING_ACL] = creation->settings.text[SETTING_OWNERSHIP] = NULL;
     bool has_settings = !settings_change_is_void(&creation->settings, s3_settings(s3));
     struct key in_host;
     /* ST_LAGGING means that the master cannot confirm that the bucket is missing, for example in a
@@ -380,6 +386,8 @@ void s3_create_bucket(struct s3 *s3)
         .element = configuration_element,
         .done = configuration_read};
     struct creation *creation = s3_state(s3, sizeof *creation, creation_clear);
+    if (creation && !s3_collect_bucket_access(s3, &creation->settings, &creation->acl))
+        return;
     if (creation && !s3_initial_lock(s3, &creation->settings))
         return;
     if (creation && http_request_has_body(s3->req))

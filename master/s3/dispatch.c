@@ -16,6 +16,7 @@
 #include "common/access/digests.h"
 #include "common/access/query_headers.h"
 #include "common/http/allow_list.h"
+#include "master/s3/acls.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/host.h"
 #include "master/s3/operations.h"
@@ -56,7 +57,7 @@ static const char *const restricting_headers[] = {"If-Match", "If-None-Match",
 static const struct s3_operation operations[] = {
     {ON_OBJECT, HTTP_GET, "uploadId", WRITES, s3_list_parts,
      "max-parts part-number-marker encoding-type ", ""},
-    {ON_OBJECT, HTTP_GET, "acl", READS | OBJECT_EXISTS, s3_get_setting, VERSION, ""},
+    {ON_OBJECT, HTTP_GET, "acl", READS, s3_get_object_acl, VERSION, ""},
     {ON_OBJECT, HTTP_GET, "tagging", READS, s3_get_object_tagging, VERSION, ""},
     {ON_OBJECT, HTTP_GET, "retention", READS, s3_get_retention, VERSION, ""},
     {ON_OBJECT, HTTP_GET, "legal-hold", READS, s3_get_legal_hold, VERSION, ""},
@@ -68,21 +69,23 @@ static const struct s3_operation operations[] = {
      CHECKSUMS COPYING "x-amz-copy-source-range "},
     {ON_OBJECT, HTTP_PUT, "uploadId", WRITES | AT_PART, s3_upload_part, "partNumber ", CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, "partNumber", WRITES, s3_upload_part, "", CHECKSUMS},
-    {ON_OBJECT, HTTP_PUT, "acl", WRITES | OBJECT_EXISTS, s3_put_acl, VERSION, CHECKSUMS},
+    {ON_OBJECT, HTTP_PUT, "acl", WRITES | AT_KEY, s3_put_object_acl, VERSION, CHECKSUMS S3_GRANTS},
     {ON_OBJECT, HTTP_PUT, "tagging", WRITES | AT_KEY, s3_put_object_tagging, VERSION, CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, "retention", WRITES | AT_KEY, s3_put_retention, VERSION, CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, "legal-hold", WRITES | AT_KEY, s3_put_legal_hold, VERSION, CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY | COPIES, s3_put_object, VERSION,
-     CONDITIONS CHECKSUMS COPYING LOCKING},
+     S3_GRANTS CONDITIONS CHECKSUMS COPYING LOCKING},
     {ON_OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY, s3_put_object, VERSION,
-     CONDITIONS CHECKSUMS LOCKING},
-    {ON_OBJECT, HTTP_POST, "uploads", WRITES, s3_create_upload, "", CONDITIONS CHECKSUMS LOCKING},
+     S3_GRANTS CONDITIONS CHECKSUMS LOCKING},
+    {ON_OBJECT, HTTP_POST, "uploads", WRITES, s3_create_upload, "",
+     S3_GRANTS CONDITIONS CHECKSUMS LOCKING},
     {ON_OBJECT, HTTP_POST, "uploadId", WRITES | AT_KEY, s3_complete_upload, "",
      CONDITIONS CHECKSUMS "x-amz-mp-object-size "},
     {ON_OBJECT, HTTP_DELETE, "uploadId", WRITES, s3_abort_upload, "", ""},
     {ON_OBJECT, HTTP_DELETE, "tagging", WRITES | AT_KEY, s3_delete_object_tagging, VERSION, ""},
     {ON_OBJECT, HTTP_DELETE, NULL, WRITES | AT_KEY, s3_delete_object, VERSION, CONDITIONS},
     {ON_BUCKET, HTTP_HEAD, NULL, 0, s3_head_bucket, "", ""},
+    {ON_BUCKET, HTTP_GET, "acl", 0, s3_get_bucket_acl, "", ""},
     {ON_BUCKET, HTTP_GET, "uploads", 0, s3_list_uploads, LISTING, ""},
     {ON_BUCKET, HTTP_GET, "versions", 0, s3_list_versions, LISTING, ""},
     {ON_BUCKET, HTTP_GET, NULL, 0, s3_list_objects, LISTING "list-type=1 list-type=2 ", ""},
@@ -91,11 +94,14 @@ static const struct s3_operation operations[] = {
      CHECKSUMS "x-amz-bucket-object-lock-token "},
     {ON_BUCKET, HTTP_PUT, "cors", WRITES, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "tagging", WRITES, s3_put_setting, "", CHECKSUMS},
-    {ON_BUCKET, HTTP_PUT, "acl", WRITES, s3_put_acl, "", CHECKSUMS},
+    {ON_BUCKET, HTTP_PUT, "acl", WRITES, s3_put_bucket_acl, "", CHECKSUMS S3_GRANTS},
+    {ON_BUCKET, HTTP_PUT, "policy", WRITES, s3_put_policy, "",
+     CHECKSUMS "x-amz-confirm-remove-self-bucket-access=false "},
+    {ON_BUCKET, HTTP_PUT, "publicAccessBlock", WRITES, s3_put_setting, "", CHECKSUMS},
+    {ON_BUCKET, HTTP_PUT, "ownershipControls", WRITES, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, NULL, NO_BUCKET, s3_create_bucket, "",
-     CHECKSUMS
-     "x-amz-object-ownership=BucketOwnerEnforced x-amz-bucket-namespace=global " S3_BUCKET_LOCK
-     "=true "},
+     CHECKSUMS S3_GRANTS "x-amz-object-ownership x-amz-bucket-namespace=global " S3_BUCKET_LOCK
+                         "=true "},
     {ON_BUCKET, HTTP_POST, "delete", 0, s3_delete_objects, "", CHECKSUMS},
     {ON_BUCKET, HTTP_DELETE, NULL, WRITES, s3_delete_bucket, "", ""},
     {ON_STORE, HTTP_GET, NULL, NO_BUCKET, s3_list_buckets,

@@ -3,13 +3,14 @@
  * share, and then starts the operation.
  *
  * 1. endpoint_open() recognizes health probes (probe.h), checks the signature, parses the bucket
- *    and key, chooses the operation, and checks the account's permissions. An upload form is
+ *    and key, and chooses the operation. An upload form is
  *    first translated into a PUT (form.h).
  * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
  *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
  * 3. index_current() waits if the index still has to be checked against the volume servers, and
  *    fails the request if the index cannot be trusted (enum index_doubt in shards.h).
- * 4. index_trusted() checks that the bucket exists.
+ * 4. index_trusted() checks that the request is allowed (allows.h), which it can do only now that
+ *    the bucket's settings are up to date. authorized() checks that the bucket exists.
  * 5. bucket_checked() checks that the object exists, if the operation requires that.
  * 6. start_operation() starts the operation.
  */
@@ -26,6 +27,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/objects/stored.h"
+#include "master/s3/allows.h"
 #include "master/s3/bucket_cors.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/dispatch.h"
@@ -49,14 +51,6 @@ static enum s3_error read_target(struct s3 *s3)
     return path->len == 1 ? S3_OK : s3_read_path(&s3->key, &s3->bucket_len, path->data, path->len);
 }
 
-static bool is_allowed(const struct s3 *s3)
-{
-    unsigned needs = s3->operation->needs;
-    if (needs & (READS | WRITES))
-        return s3_may(s3, needs & WRITES ? RIGHT_WRITE : RIGHT_DOWNLOAD, &s3->key);
-    return !s3->bucket_len || account_may_see(s3->signer.account, s3->key.bytes, s3->bucket_len);
-}
-
 static void start_operation(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
@@ -74,15 +68,23 @@ static void bucket_checked(struct s3 *s3, enum status st)
         start_operation(s3, st);
 }
 
+static void authorized(struct s3 *s3)
+{
+    if (s3->operation->needs & NO_BUCKET)
+        bucket_checked(s3, ST_OK);
+    else
+        s3_find_bucket_eager(s3, &s3->key, !s3_reads(s3), bucket_checked);
+}
+
 static void index_trusted(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
-    if (!st && s3_settings(s3)->unknown)
-        s3_fail(s3, ST_LAGGING, SETTINGS_UNKNOWN);
-    else if (st || s3->operation->needs & NO_BUCKET)
+    if (st)
         bucket_checked(s3, st);
+    else if (s3_settings(s3)->unknown)
+        s3_fail(s3, ST_LAGGING, SETTINGS_UNKNOWN);
     else
-        s3_find_bucket_eager(s3, &s3->key, !s3_reads(s3), bucket_checked);
+        s3_authorize_eager(s3, authorized);
 }
 
 static void index_current(void *arg, enum status st)
@@ -135,7 +137,9 @@ static bool authenticate(struct s3 *s3)
                                               .why = why};
     enum status st =
         signature_check(s3->worker->master->credentials, s3->head, &context, &s3->signer);
-    return s3_check(s3, st, why[0] ? why : NULL);
+    if (st == ST_UNSIGNED) /* A bucket's policy or an ACL may still allow the request. */
+        s3->signer.account = account_nobody();
+    return st == ST_UNSIGNED || s3_check(s3, st, why[0] ? why : NULL);
 }
 
 /* Adds to s3->head the headers that the client sent as query parameters, as a presigned URL does
@@ -171,18 +175,18 @@ static void warn_of_encryption(const struct s3 *s3)
 static bool choose_operation(struct s3 *s3)
 {
     enum s3_error error = read_target(s3);
-    if (error) {
+    if (error && s3->signer.account == account_nobody())
+        s3_fail(s3, ST_DENIED, NULL);
+    else if (error)
         s3_refuse(s3, error, NULL);
-        return false;
-    }
-    return s3_dispatch(s3);
+    return !error && s3_dispatch(s3);
 }
 
 static void route(struct s3 *s3)
 {
     if (!choose_operation(s3))
         return;
-    if (!is_allowed(s3)) {
+    if (!s3_may_be_allowed(s3)) {
         s3_fail(s3, ST_DENIED, NULL);
     } else if (s3_check_version(s3)) {
         warn_of_encryption(s3);
@@ -284,7 +288,7 @@ void s3_handle_buckets(struct worker *worker, struct http_request *req)
     if (start != s3_list_buckets && start != s3_create_bucket && start != s3_delete_bucket)
         s3_refuse(s3, S3_NotImplemented,
                   "This route only lists, creates and deletes buckets. Use the S3 port (--s3)");
-    else if (!is_allowed(s3))
+    else if (!s3_may_be_allowed(s3))
         s3_fail(s3, ST_DENIED, NULL);
     else
         serve_or_forward(s3);

@@ -14,6 +14,7 @@
 #include "master/http/input.h"
 #include "master/http/relay.h"
 #include "master/objects/stored.h"
+#include "master/s3/allows.h"
 #include "master/s3/checksums.h"
 #include "master/s3/operations.h"
 #include "master/s3/part_sizes.h"
@@ -48,6 +49,9 @@ static enum status narrow(void *arg, const struct stored *object, struct conditi
     struct s3 *s3 = arg;
     struct part_request *part = s3->state;
     s3->probe = NULL; /* The object exists, so the request is meant for it. */
+    /* A private object may have replaced the one whose ACL or tags allowed the request. */
+    if (!s3_allows_object(s3, ACTION_GetObject, object))
+        return ST_DENIED;
     conditions->if_match = s3_quoted(conditions->if_match, s3->match);
     conditions->if_none_match = s3_quoted(conditions->if_none_match, s3->none_match);
     if (!part)

@@ -11,6 +11,7 @@
 #include "master/context.h"
 #include "master/objects/sidecar.h"
 #include "master/objects/stored.h"
+#include "master/s3/acls.h"
 #include "master/s3/allows.h"
 #include "master/s3/document.h"
 #include "master/s3/operations.h"
@@ -164,7 +165,8 @@ void s3_read_property(struct s3 *s3, const char *root,
 
 bool s3_collect_properties(struct s3 *s3, const struct stored *original, struct buf *lines)
 {
-    return s3_collect_lock(s3, lines) && s3_collect_tags(s3, original, lines);
+    return s3_collect_lock(s3, lines) && s3_collect_tags(s3, original, lines) &&
+           s3_collect_acl(s3, lines);
 }
 
 void s3_property_headers(const struct s3 *s3, const char *lines)

@@ -426,6 +426,11 @@ static void original_found(void *arg, enum status st)
                                           .object = object,
                                           .length = object->meta.size};
     enum s3_error error = range ? read_range(range, &writing->range) : S3_OK;
+    /* The object's ACL or tags may decide, so the permission is checked only after the lookup. */
+    if (!s3_allows_object(s3, ACTION_GetObject, object)) {
+        s3_fail(s3, ST_DENIED, NULL);
+        return;
+    }
     if (!st)
         add_source_version(s3, object);
     if (object->is_marker && st == ST_NOT_FOUND) {
@@ -467,9 +472,6 @@ static void find_original(struct writing *writing, const char *source)
     buf_free(&path);
     if (!good || key->len == bucket_len)
         s3_refuse(s3, S3_InvalidArgument, "x-amz-copy-source must be BUCKET/KEY, percent-encoded");
-    else if (!s3_allows(s3, version ? ACTION_GetObjectVersion : ACTION_GetObject, key->bytes,
-                        key->len))
-        s3_fail(s3, ST_DENIED, NULL);
     else if (version &&
              !version_id_parse(&writing->original.version, version + strlen("?versionId=")))
         s3_refuse(s3, S3_InvalidArgument, S3_INVALID_VERSION);

@@ -3,12 +3,15 @@
  * reported as not configured, even if larder does not implement it, because many tools check
  * settings before they start.
  */
+#include <stdio.h>
 #include <string.h>
 
+#include "master/buckets/access_settings.h"
+#include "master/buckets/policy.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/s3/allows.h"
 #include "master/s3/bucket_settings.h"
-#include "master/s3/document.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
@@ -17,7 +20,7 @@ static const struct unset_setting {
     enum s3_error error;
     const char *root, *content; /* The root element and the content of a successful response. */
 } settings[] = {
-    {"acl", S3_OK, "AccessControlPolicy", NULL},
+    {"policyStatus", S3_OK, "PolicyStatus", NULL}, /* The content is computed. */
     {"location", S3_OK, "LocationConstraint", ""},
     {"versioning", S3_OK, "VersioningConfiguration", ""},
     {"logging", S3_OK, "BucketLoggingStatus", ""},
@@ -56,9 +59,20 @@ static bool is_configured(const struct s3 *s3)
     return setting != SETTING_COUNT && s3_settings(s3)->text[setting];
 }
 
+static bool is_public(const struct s3 *s3)
+{
+    const struct bucket_settings *bucket = s3_settings(s3);
+    return policy_is_public(bucket->parsed[SETTING_POLICY]) || s3_credentials_make_public(s3) ||
+           (acl_is_public(bucket_acl(bucket)) && !public_access_has(bucket, IGNORE_PUBLIC_ACLS));
+}
+
 void s3_get_setting(struct s3 *s3)
 {
     const struct unset_setting *setting = find(s3);
+    if (is_configured(s3) && !s3_allows_fully(s3)) {
+        s3_fail(s3, ST_DENIED, NULL);
+        return;
+    }
     if (is_configured(s3)) {
         s3_send_setting(s3, s3_setting_of(s3));
         return;
@@ -68,36 +82,11 @@ void s3_get_setting(struct s3 *s3)
         return;
     }
     s3_xml_begin(s3, setting->root);
-    if (setting->content) {
+    if (setting->content)
         buf_adds(&s3->xml, setting->content);
-    } else {
-        s3_xml_account(s3, "Owner");
-        buf_adds(
-            &s3->xml,
-            "<AccessControlList><Grant><Grantee "
-            "xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=\"CanonicalUser\">");
-        s3_xml_account(s3, NULL);
-        buf_adds(&s3->xml,
-                 "</Grantee><Permission>FULL_CONTROL</Permission></Grant></AccessControlList>");
-    }
+    else
+        s3_xml(s3, "IsPublic", is_public(s3) ? "true" : "false");
     s3_respond(s3, 200);
-}
-
-/* Returns whether the credentials file gives anonymous clients access to the object. If the request
- * names only a bucket, returns whether they have access to any key in it. */
-static bool is_public(const struct s3 *s3)
-{
-    struct credentials *credentials = s3->worker->master->credentials;
-    struct account *anonymous;
-    if (!credentials || !credentials_find(credentials, NULL, &anonymous))
-        return false;
-    const struct key *key = &s3->key;
-    bool sees = key->len == s3->bucket_len
-                    ? account_may_see(anonymous, key->bytes, key->len)
-                    : account_may(anonymous, RIGHT_DOWNLOAD, key->bytes, key->len) ||
-                          account_may(anonymous, RIGHT_WRITE, key->bytes, key->len);
-    account_release(anonymous);
-    return sees;
 }
 
 /*
@@ -115,64 +104,41 @@ void s3_delete_setting(struct s3 *s3)
         change.text[setting] = "";
     if (!unset || unset == S3_ObjectLockConfigurationNotFoundError)
         s3_refuse(s3, S3_NotImplemented, NULL);
+    else if (is_configured(s3) && !s3_allows_fully(s3))
+        s3_fail(s3, ST_DENIED, NULL);
     else if (is_configured(s3))
         s3_change_settings(s3, &change, 204);
     else if (unset == S3_NoSuchCORSConfiguration && s3->worker->master->config->cors.count)
         s3_refuse(s3, S3_NotImplemented,
                   "CORS cannot be turned off for one bucket, because --cors enables it for the "
                   "whole store. Change that option on the master");
-    else if (unset == S3_NoSuchBucketPolicy && is_public(s3))
+    else if (unset == S3_NoSuchBucketPolicy && s3_credentials_make_public(s3))
         s3_refuse(s3, S3_NotImplemented,
                   "The bucket has no policy, but it would stay public. To make it private, change "
                   "the 'anonymous' line in the master's --credentials file");
-    else if (setting != SETTING_COUNT) /* This may repeat a deletion that some shards lack. */
-        s3_change_settings(s3, &change, 204);
+    else if (setting != SETTING_COUNT && s3_allows_fully(s3))
+        s3_change_settings(s3, &change, 204); /* Some shards may lack an earlier deletion. */
     else
         s3_respond(s3, 204);
 }
 
-/* --- Setting an ACL, which succeeds only if the ACL is private --- */
-
-struct acl {
-    struct s3 *s3;
-    bool differs;
-};
-
-static bool acl_element(void *state, const char *name, const char *text)
+/* A Deny must not appear to protect a store that lets everyone do everything. */
+static void policy_read(struct s3 *s3, const char *text)
 {
-    struct acl *acl = state;
-    acl->differs |=
-        !strcmp(name, "URI") || !strcmp(name, "EmailAddress") ||
-        (!strcmp(name, "ID") && strcmp(text, account_name(acl->s3->signer.account)) != 0) ||
-        (!strcmp(name, "Permission") && strcmp(text, "FULL_CONTROL") != 0);
-    return true;
-}
-
-static void acl_read(void *state)
-{
-    const struct acl *acl = state;
-    if (acl->differs)
-        s3_refuse(acl->s3, S3_NotImplemented,
-                  "larder has no ACLs; set permissions in the master's --credentials file");
-    else if (is_public(acl->s3))
-        s3_refuse(acl->s3, S3_NotImplemented,
-                  "A private ACL would have no effect, because anonymous clients would keep their "
-                  "access. Change the 'anonymous' line in the master's --credentials file");
+    char bucket[KEY_BUCKET_MAX + 1], why[POLICY_WHY];
+    (void)snprintf(bucket, sizeof bucket, "%.*s", (int)s3->bucket_len - 2, s3->key.bytes + 1);
+    struct policy *policy =
+        s3->worker->master->credentials ? NULL : policy_parse(bucket, text, strlen(text), why);
+    if (policy_has_deny(policy))
+        s3_refuse(s3, S3_NotImplemented,
+                  "A Deny would have no effect, because this store is open to everyone. Start the "
+                  "master with --credentials");
     else
-        s3_respond(acl->s3, 200);
+        s3_change_settings(s3, &(struct settings_change){.text[SETTING_POLICY] = text}, 204);
+    policy_free(policy);
 }
 
-void s3_put_acl(struct s3 *s3)
+void s3_put_policy(struct s3 *s3)
 {
-    static const struct s3_document document = {
-        .root = "AccessControlPolicy", .checksums = true, .element = acl_element, .done = acl_read};
-    const char *canned = s3_header(s3, "x-amz-acl");
-    struct acl *acl = s3_state(s3, sizeof *acl, NULL);
-    if (acl && !canned && http_request_has_body(s3->req)) {
-        s3_read_document(s3, &document);
-    } else if (acl) {
-        acl->differs = !canned || (strcmp(canned, "private") != 0 &&
-                                   strcmp(canned, "bucket-owner-full-control") != 0);
-        acl_read(acl);
-    }
+    s3_read_setting(s3, SETTING_POLICY, policy_read);
 }
