@@ -94,6 +94,23 @@ class Forms(FormTest):
         self.expect(self.post(body_of({"key": "k"}), path="/dropbox"), 204)
         self.has("/dropbox/k", b"content")
 
+    def test_acls_and_bucket_policies(self):
+        anonymous = door_of(self.cluster.master)
+        self.b += "-open"
+        self.ok(self.s3.put(self.b, None, {"x-amz-acl": "public-read-write",
+                                           "x-amz-object-ownership": "ObjectWriter"}))
+        self.expect(self.submit({"key": "k", "acl": "public-read"}), 204)
+        self.ok(self.s3.put(self.b, None, {"x-amz-acl": "private"}, acl=""))
+        self.refused(self.submit({"key": "k"}), 403, "AccessDenied")
+        self.assertEqual(self.ok(anonymous.get(self.b + "/k")).body, b"content")
+        statements = [{"Effect": effect, "Principal": "*", "Action": "s3:PutObject",
+                       "Resource": "arn:aws:s3:::%s/%s/*" % (self.b[1:], effect)}
+                      for effect in ("Allow", "Deny")]
+        policy = json.dumps({"Version": "2012-10-17", "Statement": statements}).encode()
+        self.expect(self.s3.put(self.b, policy, policy=""), 204)
+        self.expect(self.submit({"key": "Allow/k"}), 204)
+        self.refused(self.submit(self.signed(key="Deny/k")), 403, "AccessDenied")
+
     def test_conditions(self):
         fields = self.signed(["StArTs-WiTh", "$CoNtEnT-tYpE", "image/"], ["eq", "$x-amz-meta-a", "1"],
                              ["starts-with", "$key", "up/"])
