@@ -15,62 +15,97 @@ struct options {
     bool bypass_governance;
 };
 
-struct item {
+/* An element of the list. */
+struct entry {
+    struct options options;
+    const char *key, *match;
+};
+
+/* Consecutive entries with the same key. They are deleted one after the other, because they would
+ * otherwise compete for the key's lock, and some could time out. */
+struct run {
     struct removal *removal;
-    const char *key;
-    bool conditional;
-    struct version_id version;
+    size_t offset, end; /* The part of the list that is still to be deleted. */
+    struct entry entry; /* The entry that is being deleted. */
     struct version_result result;
 };
 
-static void report(const struct item *item, enum status st, const char *why)
+/* Reads the entry at `offset`, and returns the offset of the next one. */
+static size_t read_entry(const struct removal *removal, size_t offset, struct entry *entry)
 {
-    struct removal *removal = item->removal;
-    removal->version = item->version;
-    removal->result = item->result;
+    memcpy(&entry->options, removal->list.data + offset, sizeof entry->options);
+    entry->key = removal->list.data + offset + sizeof entry->options;
+    entry->match = entry->key + strlen(entry->key) + 1;
+    return (size_t)(entry->match - removal->list.data) + strlen(entry->match) + 1;
+}
+
+static void report(const struct run *run, enum status st, const char *why)
+{
+    struct removal *removal = run->removal;
+    removal->version = run->entry.options.version;
+    removal->result = run->result;
     if (removal->each)
-        removal->each(removal->arg, item->key, st, why);
+        removal->each(removal->arg, run->entry.key, st, why);
+}
+
+static edit_done deleted;
+
+/* Starts the run's next deletion. If none is left, frees the run and returns false. */
+static bool continue_run(struct run *run)
+{
+    const struct entry *entry = &run->entry;
+    while (run->offset < run->end) {
+        run->offset = read_entry(run->removal, run->offset, &run->entry);
+        run->result = (struct version_result){.is_marker = false};
+        const struct edit_operation operation = {.request_id = run->removal->request,
+                                                 .match = *entry->match ? entry->match : NULL,
+                                                 .version = entry->options.version,
+                                                 .bypass_governance =
+                                                     entry->options.bypass_governance,
+                                                 .result = &run->result,
+                                                 .done = deleted,
+                                                 .arg = run};
+        struct key key;
+        enum status st = key_from_bytes(&key, entry->key, strlen(entry->key));
+        if (!st && !(st = shard_edit_submit(run->removal->worker, &key, &operation)))
+            return true;
+        report(run, st, NULL);
+    }
+    free(run);
+    return false;
 }
 
 static void deleted(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
-    struct item *item = arg;
-    struct removal *removal = item->removal;
-    report(item, st == ST_NOT_FOUND && !item->conditional ? ST_OK : st, why);
-    free(item);
-    window_finish(&removal->window);
+    struct run *run = arg;
+    struct removal *removal = run->removal;
+    report(run, st == ST_NOT_FOUND && !*run->entry.match ? ST_OK : st, why);
+    if (!continue_run(run))
+        window_finish(&removal->window);
 }
 
-static bool delete_next(void *arg, size_t i UNUSED)
+/* The window counts entries, so this may be called after the runs have taken all of them. */
+static bool start_run(void *arg, size_t i UNUSED)
 {
     struct removal *removal = arg;
-    struct options options;
-    memcpy(&options, removal->list.data + removal->offset, sizeof options);
-    const char *name = removal->list.data + removal->offset + sizeof options;
-    const char *match = name + strlen(name) + 1;
-    removal->offset += sizeof options + strlen(name) + strlen(match) + 2;
-
-    struct key key;
-    const struct item wanted = {
-        .removal = removal, .key = name, .conditional = *match != 0, .version = options.version};
-    struct item *item = malloc(sizeof *item);
-    enum status st = item ? key_from_bytes(&key, name, strlen(name)) : ST_NO_MEMORY;
-    if (!st) {
-        *item = wanted;
-        const struct edit_operation operation = {.request_id = removal->request,
-                                                 .match = *match ? match : NULL,
-                                                 .version = options.version,
-                                                 .bypass_governance = options.bypass_governance,
-                                                 .result = &item->result,
-                                                 .done = deleted,
-                                                 .arg = item};
-        st = shard_edit_submit(removal->worker, &key, &operation);
+    struct entry first, next;
+    size_t offset = removal->offset;
+    if (offset == removal->list.len)
+        return false;
+    removal->offset = read_entry(removal, offset, &first);
+    while (removal->offset < removal->list.len) {
+        size_t after = read_entry(removal, removal->offset, &next);
+        if (strcmp(first.key, next.key) != 0)
+            break;
+        removal->offset = after;
     }
-    if (st) {
-        free(item);
-        report(&wanted, st, NULL);
+    struct run *run = malloc(sizeof *run);
+    if (!run) {
+        removal->window.st = ST_NO_MEMORY;
+        return false;
     }
-    return !st;
+    *run = (struct run){.removal = removal, .offset = offset, .end = removal->offset};
+    return continue_run(run);
 }
 
 static void all_deleted(void *arg, enum status st)
@@ -102,7 +137,7 @@ void removal_start(struct removal *removal)
         (struct window){.worker = removal->worker,
                         .count = removal->count,
                         .width = removal->background ? AT_ONCE_IN_BACKGROUND : AT_ONCE,
-                        .start = delete_next,
+                        .start = start_run,
                         .done = all_deleted,
                         .arg = removal,
                         .st = buf_ok(&removal->list) ? ST_OK : ST_NO_MEMORY};

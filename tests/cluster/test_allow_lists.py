@@ -96,7 +96,8 @@ class AllowListTest(S3Test):
     def test_native_changes(self):
         c, k = self.cluster, self.k
         for method, query, status in (
-                ("DELETE", "versionId=12345", 501), ("GET", "versionId=12345", 501),
+                ("DELETE", "versionId=12345", 400), ("GET", "versionId=12345", 400),
+                ("DELETE", "versionId=12345v", 404), ("GET", "versionId=12345v", 404),
                 ("DELETE", "annotation", 501), ("DELETE", "unlnk", 400), ("DELETE", "unlink=false", 400),
                 ("UNLINK", "dry-run", 400), ("REBALANCE", "to=volume", 400)):
             self.expect(c.request(method, k, query=query), status)
