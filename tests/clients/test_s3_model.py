@@ -11,6 +11,7 @@ IMPLEMENTED = set("""
     PutBucketCors
     DeleteObjectTagging GetObjectTagging PutObjectTagging GetObjectLegalHold PutObjectLegalHold
     GetObjectRetention PutObjectRetention PutObjectLockConfiguration
+    PutBucketVersioning
     ListMultipartUploads ListObjects ListObjectsV2 ListObjectVersions ListParts PutObject UploadPart
     UploadPartCopy PutBucketAcl PutObjectAcl""".split())
 # These report or delete a setting that is never set.
