@@ -40,9 +40,7 @@ static enum status sidecar_check(void *arg)
 static void sidecar_stored(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct sidecar_edit *sidecar = arg;
-    struct version_result *result = sidecar->edit.op.result;
-    if (!st && result)
-        *result = (struct version_result){.id = stored_version(&sidecar->object)};
+    sidecar->edit.result.id = stored_version(&sidecar->object);
     edit_end(&sidecar->edit, st, why);
 }
 
