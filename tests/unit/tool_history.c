@@ -101,6 +101,17 @@ START_TEST(the_tombstone_of_the_key_covers_only_null_versions)
 }
 END_TEST
 
+START_TEST(a_newer_version_deletes_an_unlinked_object)
+{
+    begin(NULL);
+    add_copy(0, 0, "")->unlinked = true;
+    add("null", NULL);
+    file(6, NAMING_VERSION);
+    add("6v", NULL);
+    expect("key=version:6,tombstone,garbage");
+}
+END_TEST
+
 START_TEST(a_null_marker_hides_older_versions)
 {
     begin(NULL);
@@ -162,6 +173,7 @@ int main(void)
 {
     const TTest *const tests[] = {the_newest_surviving_version_becomes_current,
                                   the_tombstone_of_the_key_covers_only_null_versions,
+                                  a_newer_version_deletes_an_unlinked_object,
                                   a_null_marker_hides_older_versions,
                                   an_unchanged_history_is_not_stored_again,
                                   an_older_version_replaces_a_deleted_one_in_one_commit,

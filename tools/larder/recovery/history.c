@@ -134,11 +134,16 @@ static enum status store(const struct history *history, struct history_entry ent
     return history->store(history->arg, &entry);
 }
 
-/* Moves the null version, if there is one, from the object's key to its version key. */
+/* Moves the null version, if there is one, from the object's key to its version key. An unlinked
+ * object is deleted instead, as the master does when it writes a newer version. */
 static enum status displace_null(struct history *history)
 {
     if (!info_is_visible(&history->own.record))
         return ST_OK;
+    if (history->own.record.state == KEY_UNLINKED) {
+        history->own.changed = history->own.reread = true;
+        return record_mark_deleted(&history->own.record);
+    }
     history->null.changed = history->own.changed || !history->had_null;
     history->null.reread = history->own.reread || !history->had_null;
     history->own.changed |= !history->had_null;
