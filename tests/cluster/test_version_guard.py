@@ -94,7 +94,8 @@ class GuardTest(HistoryTest, ShardsTest):
         old.stop()
         self.assert_refused(old, "too old")
         self.run_from(old, BIN)
-        poll("versioning can be enabled", 20 * SLOW, lambda: versioning(self.s3, self.b).status == 200, every=0.1)
+        poll("versioning can be enabled", 20 * SLOW, every=0.1,
+             condition=lambda: versioning(self.s3, self.b).status == 200)
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/format/version.h"
 #include "tests/unit/suite.h"
 
 static unsigned seed = 16;
@@ -148,12 +149,46 @@ START_TEST(a_group_keeps_its_newest_masters)
 }
 END_TEST
 
+/* Shard 4 leaves, and the batch that the destination has taken ends within a history. */
+START_TEST(a_history_follows_its_object)
+{
+    struct shard_map *map = map_of(1, 0, 4);
+    struct key key, newer, older;
+    for (unsigned n = 0;; n++) {
+        key.len = (size_t)snprintf(key.bytes, sizeof key.bytes, "/b/%u", n);
+        struct shard_route route = shard_map_route(map, key.bytes, key.len);
+        if (route.from == 4 && route.to == 1)
+            break;
+    }
+    char *taken = shard_map_find(map, 4)->taken;
+    ck_assert_int_eq(version_key(&newer, &key, (struct version_id){VERSION_MARKER, 9}), ST_OK);
+    ck_assert_int_eq(version_key(&older, &key, (struct version_id){VERSION_OBJECT, 8}), ST_OK);
+    set(taken, key.bytes);
+    ck_assert_uint_eq(shard_map_owner(map, newer.bytes, newer.len), 4);
+
+    set(taken, older.bytes + strlen(KEY_HISTORY));
+    ck_assert_uint_eq(shard_map_owner(map, key.bytes, key.len), 1);
+    ck_assert_uint_eq(shard_map_owner(map, newer.bytes, newer.len), 1);
+    ck_assert_uint_eq(shard_map_owner(map, older.bytes, older.len), 4);
+    ck_assert(shard_map_awaits_history(map, &key));
+    ck_assert(!shard_map_awaits_history(map, &newer));
+
+    shard_position_after(taken, key.bytes, key.len);
+    ck_assert_uint_eq(shard_map_owner(map, older.bytes, older.len), 1);
+    ck_assert(!shard_map_awaits_history(map, &key));
+    free(map);
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_new_shard_takes_an_even_share_from_each, redirects_end_at_the_one_owner,
-        a_lost_index_is_placed_by_the_others,      what_was_written_is_read_and_damage_does_no_harm,
-        a_group_keeps_its_newest_masters,          NULL};
+    const TTest *const tests[] = {a_new_shard_takes_an_even_share_from_each,
+                                  redirects_end_at_the_one_owner,
+                                  a_lost_index_is_placed_by_the_others,
+                                  what_was_written_is_read_and_damage_does_no_harm,
+                                  a_group_keeps_its_newest_masters,
+                                  a_history_follows_its_object,
+                                  NULL};
     Suite *suite = suite_create("shard map");
     suite_case(suite, "shard map", tests);
     return suite_run(suite);
