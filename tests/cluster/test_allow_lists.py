@@ -126,7 +126,7 @@ class PresignedTest(S3Test, MastersTest):
             s3, k = self.s3, self.b + "/k"
             self.ok(s3.put(k, b"v", expires=600, x_amz_meta_owner="ann b", **PLACEHOLDER))
             self.has(k, b"v", {"x-amz-meta-owner": "ann b"})
-            self.refused(s3.put(k, b"w", expires=600, **LOCK), 501, "NotImplemented")
+            self.refused(s3.put(k, b"w", expires=600, **LOCK), 400, "InvalidRequest")
             self.refused(s3.put(k, b"w", expires=600, x_amz_checksum_crc32="AAAAAQ=="), 400, "BadDigest")
             self.refused(s3.put(k, b"w", expires=600, x_amz_meta_a="1\r\nb: 2"), 400, "InvalidArgument")
             self.refused(s3.put(k, b"w", {"x-amz-meta-a": "1"}, expires=600, x_amz_meta_a="2"), 400,
