@@ -92,7 +92,8 @@ class VersionTest(S3Test, ShardsTest):
             plain = [row for row in rows if "\x01" not in row[0]]  # XML cannot hold that character.
             for name, version, _, _ in set(rows) - set(plain):
                 self.expect(self.s3.delete(self.b + "/" + name, versionId=version), 204)
-            objects = "".join("<Object><Key>%s</Key><VersionId>%s</VersionId></Object>" % r[:2] for r in plain)
+            objects = "".join("<Object><Key>%s</Key><VersionId>%s</VersionId></Object>" % row[:2]
+                              for row in plain)
             response = self.ok(self.s3.post(self.b, ("<Delete>%s</Delete>" % objects).encode(), delete=""))
             self.assertCountEqual(texts(response, "Deleted/VersionId"), [row[1] for row in plain])
             self.assertCountEqual(texts(response, "Deleted/DeleteMarkerVersionId"),
@@ -139,7 +140,8 @@ class OneMaster(VersionTest):
         listed, start = [], ""
         for _ in range(3):
             page = json.loads(self.ok(c.request("GET", self.b, query="list&versions&limit=1" + start)).body)
-            listed += [(e["key"], e["version"], e["latest"], e["marker"], e["size"]) for e in page["versions"]]
+            listed += [(e["key"], e["version"], e["latest"], e["marker"], e["size"])
+                       for e in page["versions"]]
             start = "&start=" + page["next"]
         self.assertEqual(page["next"], "")
         self.assertEqual(listed, [(quote(key), marker, True, True, 0), (quote(key), two, False, False, 6),
