@@ -42,8 +42,8 @@ class TagsAndLocks(ClientTest):
                                      ObjectLockRetainUntilDate=year(2140),
                                      ObjectLockLegalHoldStatus="ON")["VersionId"]
         head = self.s3.head_object(**self.key)
-        self.assertEqual([head["ObjectLock" + name] for name in ("Mode", "RetainUntilDate", "LegalHoldStatus")],
-                         ["GOVERNANCE", year(2140), "ON"])
+        lock = [head["ObjectLock" + name] for name in ("Mode", "RetainUntilDate", "LegalHoldStatus")]
+        self.assertEqual(lock, ["GOVERNANCE", year(2140), "ON"])
         retention = {"Mode": "GOVERNANCE", "RetainUntilDate": year(2141)}
         self.s3.put_object_retention(**self.key, Retention=retention)
         self.assertEqual(self.s3.get_object_retention(**self.key)["Retention"], retention)

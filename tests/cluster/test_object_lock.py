@@ -7,7 +7,7 @@ import unittest
 from access import Secret, basic, file_with
 from harness import SLOW, Cluster, poll
 from masters import have_etcd
-from s3 import S3Test, delete_document, door_of, text, texts, with_door
+from s3 import S3Test, door_of, text, texts, with_door
 from shards import Joining, ShardsTest
 from test_s3_permissions import Doors
 
@@ -37,7 +37,8 @@ class LockTest(S3Test):
 
     def retain(self, mode, until, fields=None, **query):
         body = "<Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate>" % (mode, until) if mode else ""
-        return self.s3.put(self.k, ("<Retention>%s</Retention>" % body).encode(), fields, retention="", **query)
+        return self.s3.put(self.k, ("<Retention>%s</Retention>" % body).encode(), fields,
+                           retention="", **query)
 
     def hold(self, status, **query):
         return self.s3.put(self.k, ("<LegalHold><Status>%s</Status></LegalHold>" % status).encode(),
@@ -117,7 +118,8 @@ class Requests(LockTest):
         self.assertEqual(self.lock_of(self.k), ("GOVERNANCE", EARLY, None))
         self.ok(self.retain(None, None, BYPASS))
         self.expect(self.s3.delete(self.k, versionId=version), 204)
-        self.expect(self.s3.delete(self.k, BYPASS, versionId=self.put({MODE: "GOVERNANCE", UNTIL: EARLY})), 204)
+        version = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
+        self.expect(self.s3.delete(self.k, BYPASS, versionId=version), 204)
 
     def test_compliance_binds_every_route(self):
         version = self.put()
@@ -128,8 +130,9 @@ class Requests(LockTest):
         self.is_locked(version, BYPASS)
         self.expect(self.cluster.request("DELETE", self.k, query="versionId=" + version), 403)
         self.assertEqual(self.cluster.larder("rm", self.k).returncode, 0)  # This adds a delete marker.
-        batch = delete_document(["k"]).replace(b"</Key>", b"</Key><VersionId>%s</VersionId>" % version.encode())
-        self.assertEqual(texts(self.s3.post(self.b, batch, BYPASS, delete=""), "Error/Code"), ["AccessDenied"])
+        batch = "<Delete><Object><Key>k</Key><VersionId>%s</VersionId></Object></Delete>" % version
+        answer = self.s3.post(self.b, batch.encode(), BYPASS, delete="")
+        self.assertEqual(texts(answer, "Error/Code"), ["AccessDenied"])
         self.refused(self.s3.delete(self.b), 409, "BucketNotEmpty")
         self.is_locked(version, BYPASS)
 
