@@ -86,10 +86,10 @@ struct index {
     bool reopened;       /* The database was reopened, and watchers have not been reset yet. */
     bool shards_changed; /* options.shards needs to be called. */
     bool buckets_stale;  /* options.buckets needs to be called for all buckets. */
-    struct buf buckets;  /* The buckets that the batch concerns, each followed by a NUL. */
     bool id_marked;      /* The stored INDEX_ID ends with INDEX_ID_VERSIONS. */
     bool suspects_next;  /* Writing the batch must increment `suspicions`. */
     bool restored_next;  /* The value that `restored` has once the batch is written. */
+    struct buf buckets;  /* The buckets that the batch concerns, each followed by a NUL. */
     _Atomic uint64_t space_ok_until_ms; /* Until this loop_now_ms(), free space is not rechecked. */
     struct ldb_batch *batch;            /* Empty between writes. */
     uint64_t synced; /* In a cluster, the last sequence number that is on disk. */

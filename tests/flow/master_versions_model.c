@@ -238,7 +238,7 @@ static void step(void)
     bool enabled = *versioning == VERSIONING_ENABLED;
     unsigned choice = model.count >= VERSIONS_MAX ? 19 : pick(20);
     size_t some = model.count ? pick((unsigned)model.count) : 0;
-    fake_now = pick(20) ? fake_now + pick(2) * pick(10) : fake_now - pick(5);
+    fake_now = pick(20) ? fake_now + (pick(2) ? pick(10) : 0) : fake_now - pick(5);
     if (choice == 0)
         *versioning = pick(2) ? VERSIONING_ENABLED : VERSIONING_SUSPENDED;
     else if (choice == 1)

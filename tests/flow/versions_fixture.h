@@ -68,7 +68,7 @@ static inline void apply(const struct buf *ops)
         (void)snprintf(name, sizeof name, "%.*s", (int)op.key_len, op.key);
         size_t i = entry_at(name);
         if (strcmp(name, INDEX_EVENT) == 0) {
-            world.event = op.value[0];
+            world.event = (unsigned char)op.value[0];
         } else if (op.value) {
             ck_assert(i < ENTRIES_MAX && op.value_len < sizeof world.entries[i].value);
             world.entry_count += i == world.entry_count;
