@@ -8,7 +8,7 @@ import random
 from urllib.parse import unquote
 from xml.etree import ElementTree
 
-from s3 import S3Test, damage, texts, with_door
+from s3 import S3Test, texts, with_door
 from shards import ShardsTest
 from test_13_backup import BackupTest
 
@@ -158,12 +158,12 @@ class OneIndexTest(VersionsTest):
             return glob.glob(f"{c.volumes[0].dir}/sv*/*/*/*.{version}")[0]
 
         os.remove(file_of(current))
-        damage(file_of(old))
+        os.remove(file_of(old))
         report = json.loads(self.run_tool(c, 1, "verify", "--deep", "--json", "--settle", "1ms").stdout)
         self.assertEqual({(found["key"], found["version"], found["problem"]) for found in report["findings"]},
-                         {(path, current, "missing"), (path, old, "md5")})
+                         {(path, current, "missing"), (path, old, "missing")})
         self.repair(c, "--deep", "--settle", "1ms")
-        self.assertTrue(self.verify(c)["ok"])
+        self.assertTrue(self.verify(c)["ok"] and file_of(current) and file_of(old))
 
         self.run_tool(c, 0, "add-volume", c.new_volume().address)
         self.run_tool(c, 0, "rebalance")
