@@ -55,7 +55,7 @@ class AllowListTest(S3Test):
     def test_headers_that_would_be_ignored(self):
         s3, k = self.s3, self.k
         for name, value in (("x-amz-object-lock-event-hold", "ON"), ("x-amz-invented", "1"),
-                            ("x-amz-server-side-encryption", "aws:kms"), ("x-amz-grant-read", "id=1"),
+                            ("x-amz-server-side-encryption", "aws:kms"), ("x-amz-grant-all", "id=1"),
                             ("x-amz-copy-source-range", "bytes=0-1"), ("range", "bytes=0-1"),
                             ("x-amz-metadata-directive", "MERGE")):
             self.unsupported(s3.put(k, b"other", {name: value}), name)

@@ -82,7 +82,7 @@ class BucketTest(S3Test):
         for path in (b, key):
             self.ok(s3.put(path, self.ok(s3.get(path, acl="")).body, acl=""))
             self.ok(s3.put(path, None, {"x-amz-acl": "private"}, acl=""))
-            self.expect(s3.put(path, None, {"x-amz-acl": "public-read"}, acl=""), 501)
+            self.expect(s3.put(path, None, {"x-amz-acl": "log-delivery-write"}, acl=""), 501)
         self.has(key, b"v")
 
     def walk(self, kind, marker, **query):

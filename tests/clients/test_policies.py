@@ -1,0 +1,252 @@
+"""Bucket policies, ACLs, ownership controls and the public access block, through boto3 and aws."""
+import json
+import pathlib
+
+from harness import curl
+from store import KEY, REGION, SECRET, ClientTest
+
+ACCOUNTS = {"ann": "read,write /elsewhere/", "writer": "read,write", "dropper": "write"}
+EVERYONE = "http://acs.amazonaws.com/groups/global/AllUsers"
+
+
+class AccessTest(ClientTest):
+    """The bucket belongs to `self.s3`, and has the objects "a" and "pub/b"."""
+
+    VOLUMES = 1
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.cluster.master.stop()
+        with pathlib.Path(cls.cluster.path("credentials")).open("a") as file:
+            file.writelines("%s secret-of-%s %s\n" % (n, n, rights) for n, rights in ACCOUNTS.items())
+        cls.cluster.start_master()
+        cls.clients = {}
+
+    def client(self, name):
+        import boto3
+        import botocore.config
+        if name not in self.clients:
+            config = botocore.config.Config(retries={"total_max_attempts": 1},
+                                            signature_version=None if name else botocore.UNSIGNED)
+            self.clients[name] = self.cluster.boto3() if name == KEY else boto3.client(
+                "s3", REGION, endpoint_url=self.cluster.s3_url, config=config,
+                aws_access_key_id=name or None, aws_secret_access_key=name and "secret-of-" + name or None)
+        return self.clients[name]
+
+    def setUp(self):
+        super().setUp()
+        self.s3, self.ann, self.anyone = self.client(KEY), self.client("ann"), self.client("")
+        self.b = {"Bucket": self.bucket}
+        self.s3.create_bucket(**self.b)
+        for key in ("a", "pub/b"):
+            self.s3.put_object(**self.b, Key=key, Body=b"v")
+
+    def refused(self, code, call, **arguments):
+        import botocore.exceptions
+        with self.assertRaises(botocore.exceptions.ClientError) as caught:
+            call(**{**self.b, **arguments})
+        self.assertEqual(caught.exception.response["Error"]["Code"], code, caught.exception)
+
+    def denied(self, call, **arguments):
+        self.refused("AccessDenied", call, **arguments)
+
+    def statement(self, action, resource="/*", effect="Allow", principal="*", **more):
+        return {"Effect": effect, "Principal": principal, "Action": action,
+                "Resource": "arn:aws:s3:::" + self.bucket + resource, **more}
+
+    @staticmethod
+    def document(*statements):
+        return json.dumps({"Version": "2012-10-17", "Statement": statements})
+
+    def set_policy(self, *statements):
+        self.s3.put_bucket_policy(**self.b, Policy=self.document(*statements))
+
+    def native(self, path, *args):
+        """Returns the status of a request to the native API, which is unsigned by default."""
+        return curl("-L", *args, self.cluster.master.url + path).status
+
+    def expect_public(self, key, public=True):
+        if public:
+            self.assertEqual(self.anyone.get_object(**self.b, Key=key)["Body"].read(), b"v")
+        else:
+            self.denied(self.anyone.get_object, Key=key)
+        self.assertEqual(self.native("/%s/%s" % (self.bucket, key)), 200 if public else 401)
+
+    def is_public(self):
+        return self.s3.get_bucket_policy_status(**self.b)["PolicyStatus"]["IsPublic"]
+
+    @staticmethod
+    def grants(acl):
+        return [(g["Grantee"].get("ID") or g["Grantee"]["URI"], g["Permission"]) for g in acl["Grants"]]
+
+    def block(self, *switches):
+        self.s3.put_public_access_block(
+            **self.b, PublicAccessBlockConfiguration=dict.fromkeys(switches, True))
+
+    def set_ownership(self, ownership, **arguments):
+        self.s3.put_bucket_ownership_controls(
+            **{**self.b, **arguments}, OwnershipControls={"Rules": [{"ObjectOwnership": ownership}]})
+
+    def test_a_policy_makes_a_prefix_public_until_it_is_deleted(self):
+        self.refused("NoSuchBucketPolicy", self.client("writer").get_bucket_policy)
+        self.client("writer").delete_bucket_policy(**self.b)
+        self.expect_public("pub/b", False)
+        self.assertFalse(self.is_public())
+        text = self.document(
+            self.statement("s3:GetObject", "/pub/*"),
+            self.statement("s3:ListBucket", "", Condition={"StringLike": {"s3:prefix": "pub/*"}}))
+        self.program("aws", "s3api", "put-bucket-policy", "--bucket", self.bucket, "--policy", text)
+        self.assertEqual(self.s3.get_bucket_policy(**self.b)["Policy"], text)
+        self.assertTrue(self.is_public())
+        self.expect_public("pub/b")
+        self.expect_public("a", False)
+        self.assertEqual(self.anyone.list_objects_v2(**self.b, Prefix="pub/")["KeyCount"], 1)
+        self.denied(self.anyone.list_objects_v2)
+        self.denied(self.anyone.put_object, Key="pub/c")
+        self.denied(self.anyone.get_object, Key="pub/b", VersionId="null")
+        self.assertEqual([self.native(p + "?list") for p in ("/%s/pub/" % self.bucket, "/")], [200, 401])
+        self.denied(self.client("writer").get_bucket_policy)
+        self.denied(self.client("writer").delete_bucket_policy)
+        self.denied(self.client("writer").put_bucket_policy, Policy=text)
+        self.s3.delete_bucket_policy(**self.b)
+        self.expect_public("pub/b", False)
+
+    def test_a_deny_binds_administrators_and_the_native_api(self):
+        self.set_policy(self.statement("s3:*", "*", "Deny",
+                                       Condition={"Bool": {"aws:SecureTransport": False}}))
+        self.addCleanup(self.s3.delete_bucket_policy, **self.b)
+        self.denied(self.s3.get_object, Key="a")
+        self.denied(self.s3.list_objects)
+        errors = self.s3.delete_objects(**self.b, Delete={"Objects": [{"Key": "a"}]})["Errors"]
+        self.assertEqual([e["Code"] for e in errors], ["AccessDenied"])
+        for args in ((), ("-X", "DELETE"), ("-X", "UNLINK"), ("-X", "PUT", "-d", "w")):
+            self.expect(self.plain("a", *args), 403)
+        admin = ("-u", KEY + ":" + SECRET)
+        self.assertEqual(self.native("/other/k?from=/%s/a" % self.bucket, "-X", "PUT", *admin), 403)
+        for path in ("/?list", "/?watch", "/buck?list", "/%s?list&sizes" % self.bucket):
+            self.assertEqual(self.native(path, *admin), 403)
+        self.assertEqual(self.native("/other?list", *admin), 200)
+
+    def test_a_policy_for_one_account_with_conditions(self):
+        ann = {"AWS": "arn:aws:iam:::user/ann"}
+        self.set_policy(
+            self.statement("s3:GetObject", principal=ann,
+                           Condition={"StringEquals": {"s3:ExistingObjectTag/kind": "shared file"}}),
+            self.statement(["s3:PutObject", "s3:PutObjectTagging"], "/in/*", principal=ann,
+                           Condition={"StringLikeIfExists": {"s3:x-amz-copy-source": "*/pub/*"},
+                                      "IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}),
+            self.statement("s3:PutObject", effect="Deny",
+                           Condition={"StringEquals": {"s3:RequestObjectTag/kind": "secret"}}))
+        self.assertFalse(self.is_public())
+        self.denied(self.ann.get_object, Key="a")
+        self.denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/pub/b")
+        for key in ("a", "pub/b"):
+            self.s3.put_object_tagging(**self.b, Key=key,
+                                       Tagging={"TagSet": [{"Key": "kind", "Value": "shared file"}]})
+        self.ann.get_object(**self.b, Key="a")
+        self.expect_public("a", False)
+        self.ann.copy_object(**self.b, Key="in/c", CopySource=self.bucket + "/pub/b")
+        self.denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/a")
+        self.ann.put_object(**self.b, Key="in/d", Tagging="kind=plain")
+        self.denied(self.ann.put_object, Key="in/d", Tagging="kind=secret")
+        self.denied(self.ann.put_object, Key="out")
+
+    def test_what_is_not_implemented_is_refused(self):
+        good = self.statement("s3:GetObject")
+        for text in ("{", "[]", self.document(), self.document({**good, "Unknown": 1}),
+                     self.document({**good, "Action": "s3:RestoreObject"}),
+                     self.document({**good, "Resource": "arn:aws:s3:::other/*"}),
+                     self.document({**good, "Condition": {"DateLessThan": {"aws:CurrentTime": "2030"}}}),
+                     self.document(*[good] * 300)):
+            self.refused("MalformedPolicy", self.s3.put_bucket_policy, Policy=text)
+        self.refused("NoSuchBucket", self.s3.put_bucket_policy, Bucket="none", Policy=self.document(good))
+        self.refused("InvalidArgument", self.s3.put_bucket_acl, ACL="public-ready")
+        self.refused("InvalidArgument", self.s3.put_bucket_acl, GrantRead="id=unknown")
+        self.refused("UnresolvableGrantByEmailAddress", self.s3.put_bucket_acl, GrantRead="emailAddress=a@b")
+        self.refused("InvalidRequest", self.s3.put_bucket_acl, ACL="private", GrantRead="id=ann")
+        self.refused("NoSuchKey", self.s3.put_object_acl, Key="none", ACL="private")
+
+    def test_bucket_acls(self):
+        self.client("writer").put_bucket_acl(**self.b, ACL="private")
+        self.denied(self.client("writer").put_bucket_acl, ACL="public-read")
+        self.s3.create_bucket(**self.b, ACL="public-read")
+        self.denied(self.anyone.list_objects)
+        self.s3.put_bucket_acl(**self.b, ACL="authenticated-read")
+        self.ann.head_bucket(**self.b)
+        self.denied(self.anyone.list_objects)
+        self.s3.put_bucket_acl(**self.b, ACL="public-read-write")
+        acl = self.s3.get_bucket_acl(**self.b)
+        self.assertEqual(self.grants(acl), [(EVERYONE, "READ"), (EVERYONE, "WRITE"), (KEY, "FULL_CONTROL")])
+        self.anyone.put_object(**self.b, Key="c", Body=b"v")
+        self.assertEqual(len(self.anyone.list_objects(**self.b)["Contents"]), 3)
+        self.expect_public("a", False)
+        self.refused("NoSuchKey", self.anyone.get_object, Key="none")
+        grant = {"Grantee": {"Type": "CanonicalUser", "ID": "ann"}, "Permission": "READ_ACP"}
+        self.s3.put_bucket_acl(**self.b, AccessControlPolicy={"Owner": acl["Owner"], "Grants": [grant]})
+        self.assertEqual(self.grants(self.ann.get_bucket_acl(**self.b)), [("ann", "READ_ACP")])
+        self.denied(self.ann.list_objects)
+        self.s3.create_bucket(Bucket=self.bucket + "-new", ACL="public-read")
+        self.anyone.list_objects(Bucket=self.bucket + "-new")
+
+    def test_the_acl_of_an_upload_counts_only_if_acls_are_on(self):
+        public = {**self.b, "ACL": "public-read"}
+        self.s3.put_object(**public, Key="early", Body=b"v")
+        self.set_ownership("ObjectWriter")
+        self.expect_public("early", False)
+        self.s3.put_object(**public, Key="put", Body=b"v")
+        self.s3.copy_object(**public, Key="copy", CopySource=self.bucket + "/a")
+        self.s3.copy_object(**self.b, Key="private", CopySource=self.bucket + "/put")
+        upload = {**self.b, "Key": "parts"}
+        upload["UploadId"] = self.s3.create_multipart_upload(**public, Key="parts")["UploadId"]
+        part = {"PartNumber": 1, "ETag": self.s3.upload_part(**upload, PartNumber=1, Body=b"v")["ETag"]}
+        self.s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+        for key in ("put", "copy", "parts", "private"):
+            self.expect_public(key, key != "private")
+        self.s3.put_object(**self.b, Key="put", Body=b"v")
+        self.expect_public("put", False)
+
+        self.set_ownership("BucketOwnerEnforced")
+        self.assertEqual(self.s3.get_bucket_ownership_controls(**self.b)["OwnershipControls"],
+                         {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
+        self.expect_public("copy", False)
+        self.s3.put_object(**self.b, Key="c", ACL="bucket-owner-full-control")
+        for call in (self.s3.put_object, self.s3.put_object_acl):
+            self.refused("AccessControlListNotSupported", call, Key="a", ACL="public-read")
+        self.refused("InvalidBucketAclWithObjectOwnership", self.s3.create_bucket, Bucket="contradiction",
+                     ACL="public-read", ObjectOwnership="BucketOwnerEnforced")
+        self.s3.delete_bucket_ownership_controls(**self.b)
+        self.refused("OwnershipControlsNotFoundError", self.s3.get_bucket_ownership_controls)
+
+    def test_object_acls(self):
+        self.denied(self.client("dropper").put_object_acl, Key="a", ACL="public-read")
+        self.program("aws", "s3api", "put-object-acl", "--bucket", self.bucket, "--key", "a",
+                     "--acl", "public-read")
+        self.assertEqual(self.grants(self.s3.get_object_acl(**self.b, Key="a")),
+                         [(EVERYONE, "READ"), (KEY, "FULL_CONTROL")])
+        self.expect_public("a")
+        self.denied(self.anyone.get_object_acl, Key="a")
+        self.s3.put_object_acl(**self.b, Key="a", GrantRead='id="ann", id=writer')
+        self.expect_public("a", False)
+        self.ann.get_object(**self.b, Key="a")
+        self.s3.put_object_acl(**self.b, Key="a", ACL="private")
+        self.denied(self.ann.get_object, Key="a")
+
+    def test_public_access_block(self):
+        self.refused("NoSuchPublicAccessBlockConfiguration", self.s3.get_public_access_block)
+        self.set_policy(self.statement("s3:GetObject", "/pub/*"))
+        self.s3.put_object_acl(**self.b, Key="a", ACL="public-read")
+        self.block("BlockPublicAcls", "BlockPublicPolicy")
+        self.assertTrue(self.s3.get_public_access_block(
+            **self.b)["PublicAccessBlockConfiguration"]["BlockPublicAcls"])
+        self.denied(self.s3.put_bucket_acl, ACL="authenticated-read")
+        self.denied(self.s3.put_object_acl, Key="a", ACL="public-read")
+        self.denied(self.s3.put_object, Key="c", ACL="public-read")
+        self.denied(self.s3.put_bucket_policy, Policy=self.document(self.statement("s3:PutObject")))
+        for switch, hidden in (("BlockPublicAcls", None), ("IgnorePublicAcls", "a"),
+                               ("RestrictPublicBuckets", "pub/b")):
+            self.block(switch)
+            for key in ("a", "pub/b"):
+                self.expect_public(key, key != hidden)
+        self.s3.delete_public_access_block(**self.b)
+        self.expect_public("pub/b")

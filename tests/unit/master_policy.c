@@ -1,0 +1,225 @@
+/* Bucket policies and ACLs: what the parsers refuse, and what the accepted forms decide. */
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/http/http_head.h"
+#include "master/buckets/acl_input.h"
+#include "master/buckets/policy.h"
+#include "tests/unit/suite.h"
+
+#define ALLOW_ALL "'Effect':'Allow','Principal':'*','Action':'s3:*','Resource':'arn:aws:s3:::b*'"
+
+static struct http_head head;
+
+/* Parses statements for the bucket "b". They are written with single quotes. */
+static struct policy *parse(const char *statements)
+{
+    char text[2048], why[POLICY_WHY];
+    int len = snprintf(text, sizeof text, "{'Statement':[%s]}", statements);
+    for (char *quote = text; (quote = strchr(quote, '\''));)
+        *quote = '"';
+    return policy_parse("b", text, (size_t)len, why);
+}
+
+static struct policy *with_condition(const char *condition)
+{
+    char text[512];
+    (void)snprintf(text, sizeof text, "{" ALLOW_ALL ",'Condition':{%s}}", condition);
+    return parse(text);
+}
+
+static struct policy_request request_for(enum action action, const char *key, const char *query)
+{
+    head.query = query;
+    head.query_len = strlen(query);
+    return (struct policy_request){
+        .action = action, .key = key, .len = strlen(key), .head = &head, .peer = "10.1.2.3:80"};
+}
+
+START_TEST(wildcards_match_like_fnmatch)
+{
+    unsigned seed = 25;
+    for (int round = 0; round < 20000; round++) {
+        char pattern[8] = "", text[8] = "";
+        for (int i = rand_r(&seed) % 8; i-- > 0;)
+            pattern[i] = "ab/*?"[rand_r(&seed) % 5];
+        for (int i = rand_r(&seed) % 8; i-- > 0;)
+            text[i] = "ab/*"[rand_r(&seed) % 4];
+        if (wildcard_matches(pattern, text, strlen(text), false) != !fnmatch(pattern, text, 0))
+            ck_abort_msg("%s against %s", pattern, text);
+    }
+    ck_assert(wildcard_matches("a?b",
+                               "a\xc3\xa4"
+                               "b",
+                               4, false));
+}
+END_TEST
+
+/* Each element of a statement names the request or not, and is negated or not, at random. */
+START_TEST(a_deny_wins_and_every_element_must_match)
+{
+    unsigned seed = 25;
+    struct policy_request request = request_for(ACTION_GetObject, "/b/dir/k", "");
+    request.account = "ann";
+    for (int round = 0; round < 1000; round++) {
+        struct buf text = BUF_INIT;
+        enum policy_effect expected = POLICY_SILENT;
+        for (int i = 1 + rand_r(&seed) % 4; i-- > 0;) {
+            bool deny = rand_r(&seed) % 3 == 0, all = true, negated[3], named[3];
+            for (int j = 0; j < 3; j++) {
+                negated[j] = (j || deny) && rand_r(&seed) % 4 == 0;
+                named[j] = rand_r(&seed) % 4 != 0;
+                all &= named[j] != negated[j];
+            }
+            buf_addf(&text,
+                     "{'Effect':'%s','%sPrincipal':{'AWS':'%s'},'%sAction':['%s'],"
+                     "'%sResource':'arn:aws:s3:::b/%s'}%s",
+                     deny ? "Deny" : "Allow", negated[0] ? "Not" : "", named[0] ? "ann" : "anna",
+                     negated[1] ? "Not" : "", named[1] ? "S3:get*" : "s3:GetObjectAcl",
+                     negated[2] ? "Not" : "", named[2] ? "d*k" : "dir", i ? "," : "");
+            if (all && expected != POLICY_DENIES)
+                expected = deny ? POLICY_DENIES : POLICY_ALLOWS;
+        }
+        struct policy *policy = parse(text.data);
+        ck_assert_msg(policy && policy_evaluate(policy, &request) == expected, "%s", text.data);
+        policy_free(policy);
+        buf_free(&text);
+    }
+}
+END_TEST
+
+START_TEST(conditions)
+{
+    static const struct {
+        const char *condition;
+        bool holds, is_public;
+    } cases[] = {
+        {"", true, true},
+        {"'IpAddress':{'aws:SourceIp':['::/32','10.1.2.0/30']}", true, false},
+        {"'IpAddress':{'aws:SourceIp':'10.1.2.4/30'}", false, false},
+        {"'IpAddress':{'aws:SourceIp':'0.0.0.0/1'}", true, true},
+        {"'IpAddress':{'aws:SourceIp':'::/0'}", false, true},
+        {"'NotIpAddress':{'AWS:sourceip':'10.1.2.3'}", false, true},
+        {"'Bool':{'aws:SecureTransport':'true'}", false, true},
+        {"'StringEquals':{'s3:prefix':['','dir/'],'s3:delimiter':'/'}", true, true},
+        {"'StringEquals':{'s3:prefix':'dir/','s3:delimiter':'-'}", false, true},
+        {"'StringEqualsIgnoreCase':{'s3:prefix':'DIR/'}", true, true},
+        {"'StringNotLike':{'s3:prefix':['x','d*']}", false, true},
+        {"'StringLike':{'aws:Referer':'*'}", false, true},
+        {"'StringLikeIfExists':{'aws:Referer':'x'}", true, true},
+        {"'StringNotEquals':{'aws:Referer':'x'}", true, true},
+        {"'Null':{'aws:Referer':true,'s3:prefix':'false'}", true, true},
+        {"'NumericLessThanEquals':{'s3:max-keys':10}", true, true},
+        {"'NumericLessThan':{'s3:max-keys':'10'}", false, true},
+    };
+    struct policy_request request =
+        request_for(ACTION_ListBucket, "/b/dir/", "prefix=dir%2F&delimiter=%2F&max-keys=10");
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct policy *policy = with_condition(cases[i].condition);
+        ck_assert_msg(policy &&
+                          (policy_evaluate(policy, &request) == POLICY_ALLOWS) == cases[i].holds &&
+                          policy_is_public(policy) == cases[i].is_public,
+                      "%s", cases[i].condition);
+        policy_free(policy);
+    }
+}
+END_TEST
+
+START_TEST(an_unknown_address_denies_and_never_allows)
+{
+    struct policy_request request = request_for(ACTION_GetObject, "/b/k", "");
+    struct policy *allow = with_condition("'NotIpAddress':{'aws:SourceIp':'192.0.2.1'}");
+    struct policy *deny = parse("{'Effect':'Deny','Principal':'*','Action':'*','Resource':'*',"
+                                "'Condition':{'IpAddress':{'aws:SourceIp':'192.0.2.1'}}}");
+    request.peer = NULL;
+    ck_assert(allow && policy_evaluate(allow, &request) == POLICY_SILENT);
+    ck_assert(policy_evaluate(deny, &request) == POLICY_DENIES);
+    policy_free(allow);
+    policy_free(deny);
+}
+END_TEST
+
+START_TEST(what_would_be_ignored_is_refused)
+{
+    static const char *const statements[] = {
+        "",
+        "{}",
+        "1",
+        "{" ALLOW_ALL ",'NotAction':'s3:*'}",
+        "{" ALLOW_ALL ",'Effect':'Deny'}",
+        "{" ALLOW_ALL ",'Condition':[]}",
+        "{" ALLOW_ALL ",'condition':{}}",
+        "{'Effect':'allow','Principal':'*','Action':'*','Resource':'*'}",
+        "{'Effect':'Allow','NotPrincipal':{'AWS':'ann'},'Action':'*','Resource':'*'}",
+        "{'Effect':'Deny','Principal':{'Service':'x'},'Action':'*','Resource':'*'}",
+        "{'Effect':'Deny','Principal':{'AWS':'an*'},'Action':'*','Resource':'*'}",
+        "{'Effect':'Deny','Principal':{'AWS':'arn:aws:iam::1:role/r'},'Action':'*','Resource':'*'}",
+        "{'Effect':'Deny','Principal':'*','Action':[],'Resource':'*'}",
+        "{'Effect':'Deny','Principal':'*','Action':'s3:GetObject','Resource':'arn:aws:s3:::b'}",
+        "{'Effect':'Deny','Principal':'*','Action':'*','Resource':'arn:aws:s3:::b/${aws:userid}'}",
+        "{'Effect':'Deny','Principal':'*','Action':'s3:DeleteObject','Resource':'*',"
+        "'Condition':{'Null':{'s3:ExistingObjectTag/a':true}}}"};
+    static const char *const refused[] = {"'Bool':{}",
+                                          "'Bool':{'aws:SecureTransport':'yes'}",
+                                          "'Bool':{'s3:prefix':true}",
+                                          "'NullIfExists':{'s3:prefix':true}",
+                                          "'ForAnyValue:StringLike':{'s3:prefix':'a'}",
+                                          "'StringLike':{'s3:prefix':[]}",
+                                          "'StringLike':{'s3:prefixes':'a'}",
+                                          "'StringLike':{'s3:RequestObjectTag/':'a'}",
+                                          "'StringLike':{'aws:SourceIp':'10.*'}",
+                                          "'IpAddress':{'aws:SourceIp':'10.0.0.0/33'}",
+                                          "'IpAddress':{'aws:SourceIp':'10'}"};
+    for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++)
+        ck_assert_msg(!parse(statements[i]), "%s", statements[i]);
+    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++)
+        ck_assert_msg(!with_condition(refused[i]), "%s", refused[i]);
+}
+END_TEST
+
+START_TEST(grants_in_headers_reach_their_grantees)
+{
+    static const char *const grantees[] = {"id=owner", " ID = \"*all\" ", "id=\"a b,c:%\"",
+                                           "uri=" ACL_URI_AUTHENTICATED,
+                                           "uri=\"" ACL_URI_EVERYONE "\""};
+    unsigned seed = 25;
+    struct setting_error error;
+    for (int round = 0; round < 500; round++) {
+        struct buf text = BUF_INIT;
+        unsigned given[5] = {0};
+        acl_begin(&text, "owner");
+        for (int i = rand_r(&seed) % 4; i-- > 0;) {
+            char header[256];
+            int a = rand_r(&seed) % 5, b = rand_r(&seed) % 5;
+            unsigned permission = 1U << rand_r(&seed) % 4;
+            (void)snprintf(header, sizeof header, "%s,%s", grantees[a], grantees[b]);
+            ck_assert(acl_add_header(&text, permission, header, &error));
+            given[a] |= permission;
+            given[b] |= permission;
+        }
+        const struct acl acl = {text.data, text.len};
+        ck_assert(acl_is_valid(acl) && acl_is_public(acl) == (given[3] || given[4]));
+        ck_assert_uint_eq(acl_granted(acl, NULL, true), given[4]);
+        ck_assert_uint_eq(acl_granted(acl, "a b,c:%", true), given[2] | given[3] | given[4]);
+        ck_assert_uint_eq(acl_granted(acl, "*all", false), given[1]);
+        ck_assert_uint_eq(acl_granted(acl, "owner", false), 0);
+        buf_free(&text);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {wildcards_match_like_fnmatch,
+                                  a_deny_wins_and_every_element_must_match,
+                                  conditions,
+                                  an_unknown_address_denies_and_never_allows,
+                                  what_would_be_ignored_is_refused,
+                                  grants_in_headers_reach_their_grantees,
+                                  NULL};
+    Suite *suite = suite_create("policy");
+    suite_case(suite, "policy", tests);
+    return suite_run(suite);
+}
