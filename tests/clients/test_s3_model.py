@@ -9,6 +9,7 @@ IMPLEMENTED = set("""
     PutBucketTagging
     DeleteObject DeleteObjects GetObject GetObjectAttributes HeadBucket HeadObject ListBuckets
     PutBucketCors
+    GetBucketPolicyStatus PutBucketOwnershipControls PutBucketPolicy PutPublicAccessBlock
     DeleteObjectTagging GetObjectTagging PutObjectTagging GetObjectLegalHold PutObjectLegalHold
     GetObjectRetention PutObjectRetention PutObjectLockConfiguration
     PutBucketVersioning
