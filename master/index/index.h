@@ -295,12 +295,6 @@ enum status index_scan(struct index *index, const struct buf *prefix, const stru
 enum status index_scan_states(
     struct index *index, const struct buf *prefix, const struct buf *start, uint64_t expected,
     bool (*fn)(void *arg, const char *key, size_t len, enum key_state state), void *arg) MUST_CHECK;
-/* Scans all keys as index_scan() does, but skips records that do not contain `text`. They are not
- * decoded, which cuts the cost to a third. */
-enum status index_scan_containing(struct index *index, const char *text,
-                                  bool (*fn)(void *arg, const char *key, size_t len,
-                                             const struct record *rec),
-                                  void *arg) MUST_CHECK;
 /* Scans the keys that have work. Each record holds only the work. Work that cannot be parsed is
  * skipped and counted in index_corrupt_count(). The scan then continues, but finally returns
  * ST_CORRUPT. */

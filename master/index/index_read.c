@@ -165,19 +165,15 @@ static void begin_keys(struct index_cursor *cursor, struct index *index, const s
     index_cursor_begin(cursor, index, all ? "/" : prefix->data, all ? 1 : prefix->len, start);
 }
 
-/* Calls fn for each record that contains `text`, or for every record if `text` is NULL. */
-static enum status
-scan(struct index *index, const struct buf *prefix, const struct buf *start, const char *text,
-     bool (*fn)(void *arg, const char *key, size_t len, const struct record *rec), void *arg)
+enum status index_scan(struct index *index, const struct buf *prefix, const struct buf *start,
+                       bool (*fn)(void *arg, const char *key, size_t len, const struct record *rec),
+                       void *arg)
 {
     enum status st = ST_OK;
-    size_t text_len = text ? strlen(text) : 0;
     struct index_cursor cursor;
     begin_keys(&cursor, index, prefix, start);
     for (bool more = true; more && index_cursor_next(&cursor);) {
         struct record rec;
-        if (text && !memmem(cursor.value, cursor.value_len, text, text_len))
-            continue;
         record_init(&rec);
         st = report_if_corrupt(index, record_decode(&rec, cursor.value, cursor.value_len, NULL, 0),
                                cursor.key, cursor.key_len);
@@ -186,21 +182,6 @@ scan(struct index *index, const struct buf *prefix, const struct buf *start, con
     }
     enum status end = index_cursor_end(&cursor);
     return end ? end : st;
-}
-
-enum status index_scan(struct index *index, const struct buf *prefix, const struct buf *start,
-                       bool (*fn)(void *arg, const char *key, size_t len, const struct record *rec),
-                       void *arg)
-{
-    return scan(index, prefix, start, NULL, fn, arg);
-}
-
-enum status index_scan_containing(struct index *index, const char *text,
-                                  bool (*fn)(void *arg, const char *key, size_t len,
-                                             const struct record *rec),
-                                  void *arg)
-{
-    return scan(index, NULL, NULL, text, fn, arg);
 }
 
 enum status index_scan_states(
