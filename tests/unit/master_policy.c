@@ -159,8 +159,8 @@ START_TEST(what_would_be_ignored_is_refused)
         "{'Effect':'Deny','Principal':'*','Action':[],'Resource':'*'}",
         "{'Effect':'Deny','Principal':'*','Action':'s3:GetObject','Resource':'arn:aws:s3:::b'}",
         "{'Effect':'Deny','Principal':'*','Action':'*','Resource':'arn:aws:s3:::b/${aws:userid}'}",
-        "{'Effect':'Deny','Principal':'*','Action':'s3:DeleteObject','Resource':'*',"
-        "'Condition':{'Null':{'s3:ExistingObjectTag/a':true}}}"};
+        ("{'Effect':'Deny','Principal':'*','Action':'s3:DeleteObject','Resource':'*',"
+         "'Condition':{'Null':{'s3:ExistingObjectTag/a':true}}}")};
     static const char *const refused[] = {"'Bool':{}",
                                           "'Bool':{'aws:SecureTransport':'yes'}",
                                           "'Bool':{'s3:prefix':true}",
