@@ -18,7 +18,7 @@
 #include "common/format/origin.h"
 #include "common/format/placement.h"
 
-enum { ABANDON_AFTER_MS = 7 * 86400000 };
+enum { DAY_MS = 86400000, ABANDON_AFTER_MS = 7 * DAY_MS };
 
 /* The option table needs constant addresses, so options are parsed into this static struct and then
  * copied to the caller's. */
@@ -107,6 +107,8 @@ static const struct option_spec specs[] = {
      "accept S3 host names of the form BUCKET.DOMAIN"},
     {"abandon-after", 0, OPTION_DURATION, &parsed.abandon_after_ms, 1, 0xffffffff, NULL, "TIME",
      "delete multipart uploads left open this long (default: 7d)"},
+    {"lifecycle-day", 0, OPTION_DURATION, &parsed.lifecycle_day_ms, 1, DAY_MS, NULL, "TIME",
+     "length of a day in lifecycle rules, for tests (default: 1d)"},
     {"relay", 0, OPTION_FLAG, &parsed.relay, 0, 0, NULL, NULL,
      "respond to a GET with the object instead of a redirect"},
     {"cors", 0, OPTION_LIST, &parsed.cors, 0, 0, NULL, "ORIGIN,...",
@@ -135,6 +137,7 @@ static const struct config defaults = {
     .down_after_ms = 600000,
     .orphan_after_ms = 3600000,
     .abandon_after_ms = ABANDON_AFTER_MS,
+    .lifecycle_day_ms = DAY_MS,
     .grace_ms = 3000,
     .max_connections = 4096,
     .upload_pause_ms = 600000,
@@ -345,26 +348,29 @@ enum options_result config_read(struct config *config, int argc, char **argv, in
  */
 void config_settings(const struct config *config, char *text, size_t size)
 {
-    char minimum[32] = "", max_value[40] = "", abandon[40] = "";
+    char minimum[32] = "", max_value[40] = "", abandon[40] = "", day[40] = "";
     if (config->min_replicas != config->replicas / 2 + 1)
         (void)snprintf(minimum, sizeof minimum, " --min-replicas=%u", config->min_replicas);
     if (config->max_value)
         (void)snprintf(max_value, sizeof max_value, " --max-value=%llu", config->max_value);
     if (config->abandon_after_ms != ABANDON_AFTER_MS)
         (void)snprintf(abandon, sizeof abandon, " --abandon-after=%ums", config->abandon_after_ms);
+    if (config->lifecycle_day_ms != DAY_MS)
+        (void)snprintf(day, sizeof day, " --lifecycle-day=%ums", config->lifecycle_day_ms);
     (void)snprintf(
-        text, size, "--replicas=%u --subvolumes=%u%s%s%s%s%s%s%s%s%s%s", config->replicas,
-        config->subvolumes, minimum, max_value, abandon, config->overwrite ? " --overwrite" : "",
-        config->s3_overwrite ? "" : " --overwrite=false", config->protect ? " --protect" : "",
-        config->md5sum ? "" : " --md5sum=false", config->credentials ? " --credentials" : "",
-        config->fallback ? " --fallback=" : "", config->fallback ? config->fallback : "");
+        text, size, "--replicas=%u --subvolumes=%u%s%s%s%s%s%s%s%s%s%s%s", config->replicas,
+        config->subvolumes, minimum, max_value, abandon, day,
+        config->overwrite ? " --overwrite" : "", config->s3_overwrite ? "" : " --overwrite=false",
+        config->protect ? " --protect" : "", config->md5sum ? "" : " --md5sum=false",
+        config->credentials ? " --credentials" : "", config->fallback ? " --fallback=" : "",
+        config->fallback ? config->fallback : "");
 }
 
 bool config_adopt(struct config *config, const char *settings)
 {
-    static const char *const names[] = {"replicas",  "subvolumes", "min-replicas",
-                                        "max-value", "overwrite",  "protect",
-                                        "md5sum",    "fallback",   "abandon-after"};
+    static const char *const names[] = {
+        "replicas", "subvolumes", "min-replicas", "max-value",     "overwrite",
+        "protect",  "md5sum",     "fallback",     "abandon-after", "lifecycle-day"};
     bool ok = true;
     if (!options_was_set(&program, "min-replicas"))
         parsed.min_replicas = 0;

@@ -52,6 +52,7 @@ struct config {
     unsigned s3_port;
     char *s3_domain; /* The domain whose subdomains name buckets, or NULL. */
     unsigned abandon_after_ms;
+    unsigned lifecycle_day_ms;
     bool relay;
     struct option_list cors;
     char *credentials;  /* The path of the credentials file, or NULL. */

@@ -1,0 +1,247 @@
+/* Parses and validates lifecycle rules. */
+#include "master/buckets/lifecycle.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/text.h"
+#include "common/format/iso_time.h"
+#include "common/format/tags.h"
+#include "common/format/xml.h"
+
+enum {
+    RULES_MAX = 1000,
+    ID_MAX = 255,
+    PREFIX_MAX = 1024,
+    NONCURRENT_KEPT_MAX = 100,
+    DAY_MS = 24 * 60 * 60 * 1000
+};
+
+#define SIZES "ObjectSizeGreaterThan? ObjectSizeLessThan?"
+
+/* Checks an element's children with xml_has_shape(), unless the element is NULL. */
+static bool check_shape(const struct xml *element, const char *shape, const char *expected,
+                        struct setting_error *error)
+{
+    return !element || xml_has_shape(element, shape) ||
+           setting_refuse(error, "MalformedXML", "<%s> must contain %s", element->name, expected);
+}
+
+/* Reads the child `name` into `*number`, if that child exists. */
+static bool read_number(const struct xml *parent, const char *name, uint64_t min, uint64_t max,
+                        uint64_t *number, struct setting_error *error)
+{
+    const char *text = xml_text(parent, name);
+    if (!text)
+        return true;
+    if (!decimal_parse(text + (*text == '-'), number))
+        return setting_refuse(error, "MalformedXML", "<%s> must be an integer", name);
+    return (*text != '-' && *number >= min && *number <= max) ||
+           setting_refuse(error, "InvalidArgument", "<%s> must be between %llu and %llu", name,
+                          (unsigned long long)min, (unsigned long long)max);
+}
+
+static bool read_days(const struct xml *parent, const char *name, uint64_t *days,
+                      struct setting_error *error)
+{
+    return read_number(parent, name, 1, INT32_MAX, days, error);
+}
+
+/* --- Filters --- */
+
+static bool read_tags(struct lifecycle_rule *rule, const struct xml *terms,
+                      struct setting_error *error)
+{
+    if (xml_count(terms, "Tag") > TAGS_PER_OBJECT)
+        return setting_refuse(error, "InvalidRequest", "A filter can have at most %d tags",
+                              TAGS_PER_OBJECT);
+    rule->tags = xml_child(terms, "Tag");
+    for (const struct xml *tag = rule->tags; tag; tag = xml_next(tag)) {
+        if (!check_shape(tag, "Key Value", "one <Key> and one <Value>", error))
+            return false;
+        const char *key = xml_text(tag, "Key");
+        const char *refusal = tag_refusal(key, xml_text(tag, "Value"));
+        if (refusal)
+            return setting_refuse(error, "InvalidTag", "%s", refusal);
+        for (const struct xml *other = rule->tags; other != tag; other = xml_next(other))
+            if (!strcmp(key, xml_text(other, "Key")))
+                return setting_refuse(error, "InvalidRequest",
+                                      "The tags of a filter must have different keys");
+    }
+    return true;
+}
+
+static bool read_sizes(struct lifecycle_rule *rule, const struct xml *terms,
+                       struct setting_error *error)
+{
+    uint64_t above = 0, below = UINT64_MAX;
+    if (!read_number(terms, "ObjectSizeGreaterThan", 0, INT64_MAX, &above, error) ||
+        !read_number(terms, "ObjectSizeLessThan", 1, INT64_MAX, &below, error))
+        return false;
+    rule->size_min = xml_child(terms, "ObjectSizeGreaterThan") ? above + 1 : 0;
+    rule->size_max = xml_child(terms, "ObjectSizeLessThan") ? below - 1 : UINT64_MAX;
+    return above < below ||
+           setting_refuse(error, "InvalidRequest",
+                          "<ObjectSizeLessThan> must be larger than <ObjectSizeGreaterThan>");
+}
+
+static bool read_filter(struct lifecycle_rule *rule, const struct xml *element,
+                        struct setting_error *error)
+{
+    const struct xml *filter = xml_child(element, "Filter"), *all = xml_child(filter, "And");
+    const struct xml *terms = all ? all : filter;
+    if (!filter == !xml_child(element, "Prefix"))
+        return setting_refuse(error, "MalformedXML",
+                              "A rule must have either <Filter> or <Prefix>. An empty <Filter> "
+                              "selects all objects");
+    if (filter && (!xml_has_shape(filter, "And/? Prefix? Tag/? " SIZES) ||
+                   (filter->first && filter->first->next)))
+        return setting_refuse(error, "MalformedXML",
+                              "<Filter> can contain one prefix, tag or size limit. Use <And> to "
+                              "combine several");
+    if (!check_shape(all, "Prefix? Tag/* " SIZES, "only a prefix, tags and size limits", error))
+        return false;
+    const char *prefix = xml_text(filter ? terms : element, "Prefix");
+    rule->prefix = prefix ? prefix : "";
+    rule->prefix_len = strlen(rule->prefix);
+    if (rule->prefix_len > PREFIX_MAX)
+        return setting_refuse(error, "InvalidRequest", "A prefix can have at most %d bytes",
+                              PREFIX_MAX);
+    return read_tags(rule, terms, error) && read_sizes(rule, terms, error);
+}
+
+/* --- Actions --- */
+
+/* Delete markers and uploads can be selected only by prefix. */
+static bool check_only_prefix(const struct lifecycle_rule *rule, const char *action,
+                              struct setting_error *error)
+{
+    return (!rule->tags && !rule->size_min && rule->size_max == UINT64_MAX) ||
+           setting_refuse(error, "InvalidRequest",
+                          "<%s> cannot be used with a filter by tag or size. Give it its own rule",
+                          action);
+}
+
+static bool read_expiration(struct lifecycle_rule *rule, const struct xml *action,
+                            struct setting_error *error)
+{
+    const char *date = xml_text(action, "Date");
+    const char *markers = xml_text(action, "ExpiredObjectDeleteMarker");
+    rule->date_ms = LIFECYCLE_NEVER;
+    if (action && (!xml_has_shape(action, "Days? Date? ExpiredObjectDeleteMarker?") ||
+                   !action->first || action->first->next))
+        return setting_refuse(error, "MalformedXML",
+                              "<Expiration> must contain exactly one of <Days>, <Date> and "
+                              "<ExpiredObjectDeleteMarker>");
+    if (date && !iso_time_parse(date, &rule->date_ms))
+        return setting_refuse(error, "MalformedXML",
+                              "<Date> must have the form 2030-01-31T00:00:00Z");
+    if (date && rule->date_ms % DAY_MS)
+        return setting_refuse(error, "InvalidArgument", "<Date> must be at midnight UTC");
+    rule->removes_markers = markers && !strcmp(markers, "true");
+    if (markers && !rule->removes_markers && strcmp(markers, "false") != 0)
+        return setting_refuse(error, "MalformedXML",
+                              "<ExpiredObjectDeleteMarker> must be true or false");
+    return read_days(action, "Days", &rule->days, error) &&
+           (!rule->removes_markers || check_only_prefix(rule, "ExpiredObjectDeleteMarker", error));
+}
+
+static bool read_noncurrent(struct lifecycle_rule *rule, const struct xml *action, bool has_filter,
+                            struct setting_error *error)
+{
+    if (action &&
+        (!xml_has_shape(action, "NoncurrentDays? NewerNoncurrentVersions?") || !action->first))
+        return setting_refuse(error, "MalformedXML",
+                              "<NoncurrentVersionExpiration> must contain <NoncurrentDays>, "
+                              "<NewerNoncurrentVersions> or both");
+    if (!has_filter && xml_child(action, "NewerNoncurrentVersions"))
+        return setting_refuse(error, "InvalidRequest",
+                              "A rule with <NewerNoncurrentVersions> must have a <Filter>");
+    return read_days(action, "NoncurrentDays", &rule->noncurrent_days, error) &&
+           read_number(action, "NewerNoncurrentVersions", 1, NONCURRENT_KEPT_MAX,
+                       &rule->noncurrent_kept, error);
+}
+
+static bool read_actions(struct lifecycle_rule *rule, const struct xml *element,
+                         struct setting_error *error)
+{
+    const struct xml *current = xml_child(element, "Expiration");
+    const struct xml *noncurrent = xml_child(element, "NoncurrentVersionExpiration");
+    const struct xml *uploads = xml_child(element, "AbortIncompleteMultipartUpload");
+    if (xml_child(element, "Transition") || xml_child(element, "NoncurrentVersionTransition"))
+        return setting_refuse(error, "NotImplemented",
+                              "larder has no storage classes. Remove the transitions from the "
+                              "rules");
+    if (!current && !noncurrent && !uploads)
+        return setting_refuse(error, "InvalidRequest", "A rule must have at least one action");
+    return read_expiration(rule, current, error) &&
+           read_noncurrent(rule, noncurrent, xml_child(element, "Filter") != NULL, error) &&
+           check_shape(uploads, "DaysAfterInitiation", "one <DaysAfterInitiation>", error) &&
+           read_days(uploads, "DaysAfterInitiation", &rule->upload_days, error) &&
+           (!uploads || check_only_prefix(rule, uploads->name, error));
+}
+
+/* --- Rules --- */
+
+static size_t count_characters(const char *text)
+{
+    size_t count = 0;
+    for (; *text; text++)
+        count += ((unsigned char)*text & 0xc0) != 0x80;
+    return count;
+}
+
+static bool add_rule(struct lifecycle *lifecycle, const struct xml *element,
+                     struct setting_error *error)
+{
+    struct lifecycle_rule *rule = &lifecycle->rules[lifecycle->count++];
+    if (!check_shape(element,
+                     "ID? Status Prefix? Filter/? Expiration/? NoncurrentVersionExpiration/? "
+                     "AbortIncompleteMultipartUpload/? Transition/* NoncurrentVersionTransition/*",
+                     "one <Status>, and no unknown or repeated elements", error))
+        return false;
+    const char *id = xml_text(element, "ID"), *status = xml_text(element, "Status");
+    rule->id = id ? id : "";
+    rule->enabled = !strcmp(status, "Enabled");
+    if (!rule->enabled && strcmp(status, "Disabled") != 0)
+        return setting_refuse(error, "MalformedXML", "<Status> must be Enabled or Disabled");
+    if (count_characters(rule->id) > ID_MAX)
+        return setting_refuse(error, "InvalidArgument",
+                              "A rule's ID can have at most %d characters", ID_MAX);
+    for (const struct lifecycle_rule *other = lifecycle->rules; *rule->id && other < rule; other++)
+        if (!strcmp(other->id, rule->id))
+            return setting_refuse(error, "InvalidArgument", "Each rule must have a different ID");
+    return read_filter(rule, element, error) && read_actions(rule, element, error);
+}
+
+static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+                  struct setting_error *error)
+{
+    struct xml *root = setting_parse_xml(LIFECYCLE_ROOT, text, len, error);
+    if (!root)
+        return false;
+    size_t count = xml_count(root, "Rule");
+    struct lifecycle *lifecycle = calloc(1, sizeof *lifecycle + count * sizeof *lifecycle->rules);
+    if (!lifecycle) {
+        xml_free(root);
+        return setting_refuse(error, "InternalError", "The master is out of memory");
+    }
+    lifecycle->document = root;
+    *parsed = lifecycle;
+    if (count > RULES_MAX)
+        return setting_refuse(error, "InvalidRequest", "A bucket can have at most %d rules",
+                              RULES_MAX);
+    bool valid = check_shape(root, "Rule/+", "at least one <Rule>, and nothing else", error);
+    for (const struct xml *rule = root->first; rule && valid; rule = rule->next)
+        valid = add_rule(lifecycle, rule, error);
+    return valid;
+}
+
+static void free_lifecycle(void *parsed)
+{
+    struct lifecycle *lifecycle = parsed;
+    xml_free(lifecycle->document);
+    free(lifecycle);
+}
+
+const struct setting_kind lifecycle_kind = {.parse = parse, .free = free_lifecycle};

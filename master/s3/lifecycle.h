@@ -1,0 +1,21 @@
+/* The S3 request that sets lifecycle rules, and the headers that report their effect. */
+#ifndef LARDER_MASTER_S3_LIFECYCLE_H
+#define LARDER_MASTER_S3_LIFECYCLE_H
+
+struct key;
+struct s3;
+struct stored;
+
+/* Implements PutBucketLifecycleConfiguration. */
+void s3_put_lifecycle(struct s3 *s3);
+
+/* Adds x-amz-expiration to the response, if `object` is a current version that will expire. `lines`
+ * are its stored headers. */
+void s3_expiration_header(const struct s3 *s3, const struct stored *object, const char *lines);
+/* Does the same for the object that the request has just stored. */
+void s3_new_expiration_header(const struct s3 *s3);
+/* Adds x-amz-abort-date and x-amz-abort-rule-id, if a rule will abort the upload with this upload
+ * marker. */
+void s3_abort_headers(const struct s3 *s3, const struct key *upload);
+
+#endif

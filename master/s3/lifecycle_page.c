@@ -1,0 +1,303 @@
+/*
+ * Applies lifecycle rules to a page of the catalog. A few keys are processed at a time. The
+ * versions of one key are processed in order, newest first, because the fate of each depends on the
+ * newer ones:
+ *
+ * 1. examine() decides whether a version has expired. It always uses the bucket's present rules.
+ * 2. If the decision needs tags, or metadata that the listing lacks, the version is looked up, and
+ *    looked_up() decides again.
+ * 3. expire() submits an ordinary edit, which fails if the version is no longer what was seen. The
+ *    edit also enforces object lock and --protect.
+ *
+ * Whatever fails is tried again in the next pass.
+ */
+#include "master/s3/lifecycle_page.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/log.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/objects/edit.h"
+#include "master/s3/expiry.h"
+#include "master/s3/names.h"
+#include "master/shards/map/shards.h"
+
+enum { KEYS_AT_ONCE = 8, FAILURES_LOGGED = 5 };
+
+/* The work on the page's entries for one key. */
+struct walk {
+    struct lifecycle_page *page;
+    size_t at, end; /* The entries that remain. */
+    struct lifecycle_history history;
+    enum lifecycle_role role;
+    struct stored object;
+    struct version_seen seen;
+    struct loop_message message;
+};
+
+/* With shards, an index that no volume server has accepted yet may be outdated. */
+bool lifecycle_page_may_work(const struct lifecycle_page *page)
+{
+    const struct master *master = page->worker->master;
+    return !page->stopped && master_may_write(master) && bucket_settings_trusted(master) &&
+           (!shards_active(master->shards) || master->index_accepted);
+}
+
+const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page)
+{
+    char path[KEY_BUCKET_MAX + 3];
+    int len = snprintf(path, sizeof path, "/%s/", page->bucket);
+    const struct bucket_settings *settings =
+        bucket_settings_of(page->worker->master, path, (size_t)len);
+    return settings->unknown || !lifecycle_page_may_work(page)
+               ? NULL
+               : settings->parsed[SETTING_LIFECYCLE];
+}
+
+/* Counts the reason why something was not removed. It is no failure if a client has changed the
+ * key, or if the key has moved to another shard. */
+static void count_refusal(struct lifecycle_page *page, const char *key, size_t len, enum status st,
+                          const char *why)
+{
+    struct buf name = BUF_INIT;
+    if (st == ST_OBJECT_LOCKED) {
+        page->counts.locked++;
+    } else if (st == ST_PROTECTED) {
+        page->counts.protected ++;
+    } else if (st != ST_CONDITION && st != ST_NOT_FOUND && st != ST_CONFLICT &&
+               st != ST_WRONG_SHARD && page->counts.failed++ < FAILURES_LOGGED) {
+        key_encode(&name, key, len);
+        log_event(LOG_WARN, "lifecycle", "event=failed key=%s error=\"%s\"", buf_text(&name),
+                  why ? why : status_text(st));
+    }
+    buf_free(&name);
+}
+
+/* --- One version or upload --- */
+
+static void walk_on(void *arg);
+
+static struct catalog_entry *entry_of(const struct walk *walk)
+{
+    return &walk->page->catalog.entries[walk->at];
+}
+
+/* If an entry's time is unknown, the older versions age from a later time, which is safe. */
+static void pass_entry(struct walk *walk)
+{
+    const struct catalog_entry *entry = entry_of(walk);
+    if (entry->kind == CATALOG_OBJECT) {
+        walk->history.successor_ms = entry->time_ms;
+        walk->history.newer += !entry->latest && !entry->marker;
+    }
+    walk->page->counts.checked++;
+    walk->at++;
+}
+
+/* Continues with the next entry after a lookup or an edit. */
+static void resume(struct walk *walk, enum status st, const char *why)
+{
+    if (st)
+        count_refusal(walk->page, walk->history.key.bytes, walk->history.key.len, st, why);
+    pass_entry(walk);
+    walk->message = (struct loop_message){.fn = walk_on, .arg = walk};
+    loop_post(walk->page->worker->loop, &walk->message);
+}
+
+static void expired(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+{
+    struct walk *walk = arg;
+    if (!st)
+        walk->page->counts.removed[walk->role]++;
+    if (!st && walk->role == LIFECYCLE_UPLOAD)
+        expiry_upload_ended(walk->page->worker->master->expiry, &walk->history.key);
+    resume(walk, st, why);
+}
+
+/* The edit is exclusive and starts at once. It thus gives way to a client that is changing the key,
+ * for example to remove the tag that has made it expire. */
+static void expire(struct walk *walk)
+{
+    const struct catalog_entry *entry = entry_of(walk);
+    struct edit_operation op = {
+        .request_id = "lifecycle", .exclusive = true, .done = expired, .arg = walk};
+    walk->seen = (struct version_seen){.generation = entry->generation,
+                                       .time_ms = entry->generation ? 0 : entry->time_ms,
+                                       .noncurrent = walk->role == LIFECYCLE_NONCURRENT,
+                                       .alone = walk->role == LIFECYCLE_LONE_MARKER};
+    if (walk->role != LIFECYCLE_UPLOAD)
+        op.seen = &walk->seen;
+    if (walk->seen.noncurrent || walk->seen.alone)
+        op.version = entry->version;
+    enum status st = edit_submit_eager(walk->page->worker, &walk->history.key, &delete_flow, &op);
+    if (st)
+        resume(walk, st, NULL);
+}
+
+/* Sets the walk's role, and returns the rule by which the entry has expired, or NULL. If `headers`
+ * is NULL, the tags of an object are assumed to match. */
+static const struct lifecycle_rule *expired_by(struct walk *walk, const struct lifecycle *rules,
+                                               const char *headers)
+{
+    const struct lifecycle_page *page = walk->page;
+    const struct catalog_entry *entry = entry_of(walk);
+    const struct lifecycle_rule *rule;
+    struct lifecycle_subject subject = {.role = LIFECYCLE_CURRENT,
+                                        .name = entry->key + page->name_offset,
+                                        .len = entry->len - page->name_offset,
+                                        .size = entry->size,
+                                        .since_ms = entry->time_ms,
+                                        .newer = walk->history.newer,
+                                        .headers = entry->marker ? "" : headers};
+    if (!page->catalog.versions) {
+        if (subject.len < UPLOAD_TAIL)
+            return NULL;
+        subject.role = LIFECYCLE_UPLOAD;
+        subject.len -= UPLOAD_TAIL;
+        subject.since_ms = names_time(entry->key + entry->len - UPLOAD_ID);
+    } else if (!entry->latest) {
+        subject.role = LIFECYCLE_NONCURRENT;
+        subject.since_ms = walk->history.successor_ms;
+    } else if (entry->marker) {
+        /* If older versions are on the next page, the edit notices them. */
+        if (walk->at + 1 < walk->end)
+            return NULL;
+        subject.role = LIFECYCLE_LONE_MARKER;
+    }
+    walk->role = subject.role;
+    uint64_t day_ms = page->worker->master->config->lifecycle_day_ms;
+    return lifecycle_due(rules, &subject, day_ms, &rule) <= loop_wall_ms() ? rule : NULL;
+}
+
+static void looked_up(void *arg, enum status st)
+{
+    struct walk *walk = arg;
+    struct catalog_entry *entry = entry_of(walk);
+    const struct lifecycle *rules = lifecycle_page_rules(walk->page);
+    const struct meta *meta = &walk->object.meta;
+    if (!st && walk->object.rec.generation != entry->generation)
+        st = ST_CONDITION;
+    if (!st) {
+        entry->kind = CATALOG_OBJECT;
+        entry->size = meta->size;
+        entry->time_ms = meta->time_ms;
+    }
+    if (!st && rules && expired_by(walk, rules, meta->headers))
+        expire(walk);
+    else
+        resume(walk, st, NULL);
+}
+
+/* Returns true if it has started a lookup or an edit, which ends with resume(). */
+static bool examine(struct walk *walk, const struct lifecycle *rules)
+{
+    const struct lifecycle_page *page = walk->page;
+    const struct catalog_entry *entry = entry_of(walk);
+    if (!page->catalog.versions || entry->kind == CATALOG_OBJECT) {
+        const struct lifecycle_rule *rule = expired_by(walk, rules, NULL);
+        if (!rule)
+            return false;
+        if (!rule->tags) {
+            expire(walk);
+            return true;
+        }
+    }
+    stored_free(&walk->object);
+    walk->object = (struct stored){.key = walk->history.key, .version = entry->version};
+    stored_find_eager(page->worker, &walk->object, looked_up, walk);
+    return true;
+}
+
+/* --- The keys of the page --- */
+
+static void walk_on(void *arg)
+{
+    struct walk *walk = arg;
+    struct lifecycle_page *page = walk->page;
+    const struct lifecycle *rules = lifecycle_page_rules(page);
+    for (; rules && walk->at < walk->end; pass_entry(walk))
+        if (examine(walk, rules))
+            return;
+    if (walk->at == page->catalog.count)
+        page->after = walk->history;
+    stored_free(&walk->object);
+    free(walk);
+    window_finish(&page->keys);
+}
+
+static bool has_key(const struct catalog_entry *entry, const char *key, size_t len)
+{
+    return entry->len == len && !memcmp(entry->key, key, len);
+}
+
+/* Starts a walk if entry `i` is the page's first for its key. A key whose versions are split
+ * between two shards is left for a later pass. */
+static bool begin_walk(void *arg, size_t i)
+{
+    struct lifecycle_page *page = arg;
+    const struct catalog_entry *entries = page->catalog.entries, *entry = &entries[i];
+    struct key key;
+    if ((i && has_key(entry - 1, entry->key, entry->len)) ||
+        key_from_bytes(&key, entry->key, entry->len) ||
+        !shards_has_history(page->worker->master->shards, &key))
+        return false;
+    struct walk *walk = calloc(1, sizeof *walk);
+    if (!walk) {
+        count_refusal(page, key.bytes, key.len, ST_NO_MEMORY, NULL);
+        return false;
+    }
+    walk->page = page;
+    walk->at = walk->end = i;
+    while (walk->end < page->catalog.count && has_key(&entries[walk->end], key.bytes, key.len))
+        walk->end++;
+    if (!entry->latest && has_key(entry, page->before.key.bytes, page->before.key.len))
+        walk->history = page->before;
+    else
+        walk->history = (struct lifecycle_history){.key = key, .successor_ms = loop_wall_ms()};
+    walk_on(walk);
+    return true;
+}
+
+static void walks_done(void *arg, enum status st UNUSED)
+{
+    const struct lifecycle_page *page = arg;
+    page->done(page->arg);
+}
+
+/* A listing fails if it cannot get the metadata of even one object. It is then repeated without
+ * metadata, and each object is looked up separately, so that the others can still expire. */
+static void listed(void *arg, enum status st)
+{
+    struct lifecycle_page *page = arg;
+    struct catalog *catalog = &page->catalog;
+    if (st && !catalog->names_only && !page->stopped) {
+        catalog->names_only = true;
+        catalog_start(catalog, page->worker, listed, page);
+        return;
+    }
+    if (st) {
+        count_refusal(page, buf_text(&catalog->prefix), catalog->prefix.len, st,
+                      catalog_why(catalog));
+        buf_clear(&catalog->next);
+    }
+    page->keys = (struct window){.worker = page->worker,
+                                 .count = st ? 0 : catalog->count,
+                                 .width = KEYS_AT_ONCE,
+                                 .start = begin_walk,
+                                 .done = walks_done,
+                                 .arg = page};
+    window_start(&page->keys);
+}
+
+void lifecycle_page_start(struct lifecycle_page *page)
+{
+    page->before = page->after;
+    if (!page->catalog.start.len)
+        page->before.key.len = 0;
+    page->after.key.len = 0;
+    page->catalog.names_only = !page->catalog.versions;
+    catalog_start(&page->catalog, page->worker, listed, page);
+}

@@ -1,0 +1,47 @@
+/* Lists one page of a bucket's versions or uploads, and removes those that have expired. */
+#ifndef LARDER_MASTER_S3_LIFECYCLE_PAGE_H
+#define LARDER_MASTER_S3_LIFECYCLE_PAGE_H
+
+#include "master/buckets/lifecycle.h"
+#include "master/objects/catalog.h"
+
+struct lifecycle_counts {
+    uint64_t buckets, checked;
+    uint64_t removed[LIFECYCLE_ROLES];
+    uint64_t locked, protected; /* Expired versions that object lock or --protect has kept. */
+    uint64_t failed;
+};
+
+/* What is known from the newer versions of a key. */
+struct lifecycle_history {
+    struct key key;
+    uint64_t successor_ms; /* The time of the next newer version. */
+    uint64_t newer;        /* The number of newer noncurrent objects. */
+};
+
+/* The caller owns this struct, which must start as zero. It sets the members up to `arg`. */
+struct lifecycle_page {
+    struct worker *worker;
+    char bucket[KEY_BUCKET_MAX + 1];
+    struct catalog catalog; /* Lists upload markers, unless its `versions` is set. */
+    size_t name_offset;     /* Where the object's name begins in the listed keys. */
+    bool stopped;           /* No further edit is started. */
+    void (*done)(void *arg);
+    void *arg;
+    struct lifecycle_counts counts;
+    /* The remaining members are private. */
+    struct window keys;
+    /* The states at the end of the previous page and of this one. */
+    struct lifecycle_history before, after;
+};
+
+/* Returns whether this master may act on lifecycle rules now. */
+bool lifecycle_page_may_work(const struct lifecycle_page *page) MUST_CHECK;
+/* Returns the bucket's rules, or NULL if it has none or they must not be used now. They are valid
+ * until the event loop's current callback returns. */
+const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page) MUST_CHECK;
+/* Processes the page, and calls `done` once. `catalog.next` is then empty if the listing has ended
+ * or has failed. */
+void lifecycle_page_start(struct lifecycle_page *page);
+
+#endif
