@@ -7,6 +7,7 @@
 #include "master/buckets/access_settings.h"
 #include "master/buckets/bucket_tags.h"
 #include "master/buckets/cors_rules.h"
+#include "master/buckets/lifecycle.h"
 #include "master/buckets/object_lock.h"
 #include "master/buckets/settings.h"
 #include "master/buckets/versioning.h"
@@ -27,7 +28,7 @@ static const struct {
 
     [SETTING_OBJECT_LOCK] = {"object-lock", &object_lock_kind},
 
-    [SETTING_LIFECYCLE] = {"lifecycle", NULL},
+    [SETTING_LIFECYCLE] = {"lifecycle", &lifecycle_kind},
 };
 
 const char *setting_name(enum setting setting)

@@ -44,6 +44,7 @@
 #include "master/s3/checksums.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
+#include "master/s3/lifecycle.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/part_sizes.h"
@@ -141,6 +142,7 @@ static void marker_deleted(void *arg, enum status st UNUSED, const char *why UNU
     expiry_upload_ended(s3->worker->master->expiry, &complete->upload.key);
     buf_addf(&url, "%s%s%.*s", url_scheme(), host ? host : "", (int)s3->head->path_len,
              s3->head->path);
+    s3_new_expiration_header(s3);
     s3_xml_begin(s3, "CompleteMultipartUploadResult");
     s3_xml(s3, "Location", buf_text(&url));
     s3_xml_bucket(s3, "Bucket");

@@ -19,6 +19,7 @@
 #include "master/s3/acls.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/host.h"
+#include "master/s3/lifecycle.h"
 #include "master/s3/operations.h"
 #include "master/s3/properties.h"
 #include "master/s3/s3.h"
@@ -92,6 +93,8 @@ static const struct s3_operation operations[] = {
     {ON_BUCKET, HTTP_PUT, "versioning", WRITES, s3_put_versioning, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "object-lock", WRITES, s3_put_setting, "",
      CHECKSUMS "x-amz-bucket-object-lock-token "},
+    {ON_BUCKET, HTTP_PUT, "lifecycle", WRITES, s3_put_lifecycle, "",
+     CHECKSUMS "x-amz-transition-default-minimum-object-size=all_storage_classes_128K "},
     {ON_BUCKET, HTTP_PUT, "cors", WRITES, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "tagging", WRITES, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "acl", WRITES, s3_put_bucket_acl, "", CHECKSUMS S3_GRANTS},

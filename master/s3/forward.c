@@ -112,6 +112,8 @@ static void copy_header(void *req, const char *name, const char *value)
     if (!strcasecmp(name, "ETag") || !strcasecmp(name, "Location") ||
         !strcasecmp(name, "x-amz-version-id") || !strcasecmp(name, "x-amz-delete-marker") ||
         !strcasecmp(name, "x-amz-copy-source-version-id") ||
+        !strcasecmp(name, "x-amz-expiration") ||
+        !strncasecmp(name, "x-amz-abort-", strlen("x-amz-abort-")) ||
         !strncasecmp(name, "x-amz-checksum-", strlen("x-amz-checksum-")))
         http_reply_header(req, name, value);
 }

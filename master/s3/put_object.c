@@ -31,6 +31,7 @@
 #include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
 #include "master/s3/form.h"
+#include "master/s3/lifecycle.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/properties.h"
@@ -82,7 +83,10 @@ static void respond(const struct writing *writing, const char *md5)
     struct s3 *s3 = writing->s3;
     const struct checksum_value *checksum = checksum_of(writing);
     enum checksum_algorithm algorithm = writing->requested.value.algorithm;
+    if (writing->kind == OBJECT)
+        s3_new_expiration_header(s3);
     if (writing->kind == UPLOAD) {
+        s3_abort_headers(s3, &writing->key);
         s3_xml_begin(s3, "InitiateMultipartUploadResult");
         s3_xml_bucket(s3, "Bucket");
         s3_xml(s3, "Key", s3->key.bytes + s3->bucket_len);

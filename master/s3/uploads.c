@@ -12,6 +12,7 @@
 #include "master/objects/window.h"
 #include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
+#include "master/s3/lifecycle.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -154,6 +155,7 @@ static void send_parts(void *arg, enum status st)
         s3_fail(s3, st, catalog_why(page));
         return;
     }
+    s3_abort_headers(s3, &parts->upload.key);
     s3_xml_begin(s3, "ListPartsResult");
     s3_xml_bucket(s3, "Bucket");
     s3_xml(s3, "Key", s3->key.bytes + s3->bucket_len);

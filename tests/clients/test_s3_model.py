@@ -9,6 +9,7 @@ IMPLEMENTED = set("""
     PutBucketTagging
     DeleteObject DeleteObjects GetObject GetObjectAttributes HeadBucket HeadObject ListBuckets
     PutBucketCors
+    PutBucketLifecycle PutBucketLifecycleConfiguration
     GetBucketPolicyStatus PutBucketOwnershipControls PutBucketPolicy PutPublicAccessBlock
     DeleteObjectTagging GetObjectTagging PutObjectTagging GetObjectLegalHold PutObjectLegalHold
     GetObjectRetention PutObjectRetention PutObjectLockConfiguration
