@@ -13,18 +13,15 @@ struct s3;
 
 enum s3_target { ON_STORE, ON_BUCKET, ON_OBJECT };
 
-/* What must hold before an operation starts. Without READS or WRITES, any permission in the bucket
- * is enough, and the operation checks the rest. */
+/* What must hold before an operation starts. allows.c finds the permission that it needs. */
 enum s3_needs {
-    READS = 1,         /* The account may download the key. */
-    WRITES = 2,        /* The account may write the key. */
-    NO_BUCKET = 4,     /* The operation itself checks whether the bucket exists. */
-    OBJECT_EXISTS = 8, /* The object exists. */
-    AT_KEY = 16,       /* The operation runs on the shard that has its key. */
-    AT_PART = 32,      /* The operation runs on the shard that has its part. */
+    NO_BUCKET = 1,     /* The operation itself checks whether the bucket exists. */
+    OBJECT_EXISTS = 2, /* The object exists. */
+    AT_KEY = 4,        /* The operation runs on the shard that has its key. */
+    AT_PART = 8,       /* The operation runs on the shard that has its part. */
     /* The request has an x-amz-copy-source header. Without that header, s3_dispatch() does not
      * choose this operation. */
-    COPIES = 64
+    COPIES = 16
 };
 
 struct s3_operation {
