@@ -15,13 +15,12 @@ enum s3_target { ON_STORE, ON_BUCKET, ON_OBJECT };
 
 /* What must hold before an operation starts. allows.c finds the permission that it needs. */
 enum s3_needs {
-    NO_BUCKET = 1,     /* The operation itself checks whether the bucket exists. */
-    OBJECT_EXISTS = 2, /* The object exists. */
-    AT_KEY = 4,        /* The operation runs on the shard that has its key. */
-    AT_PART = 8,       /* The operation runs on the shard that has its part. */
+    NO_BUCKET = 1, /* The operation itself checks whether the bucket exists. */
+    AT_KEY = 2,    /* The operation runs on the shard that has its key. */
+    AT_PART = 4,   /* The operation runs on the shard that has its part. */
     /* The request has an x-amz-copy-source header. Without that header, s3_dispatch() does not
      * choose this operation. */
-    COPIES = 16
+    COPIES = 8
 };
 
 struct s3_operation {

@@ -11,8 +11,7 @@
  *    fails the request if the index cannot be trusted (enum index_doubt in shards.h).
  * 4. index_trusted() checks that the request is allowed (allows.h), which it can do only now that
  *    the bucket's settings are up to date. authorized() checks that the bucket exists.
- * 5. bucket_checked() checks that the object exists, if the operation requires that.
- * 6. start_operation() starts the operation.
+ * 5. bucket_checked() starts the operation.
  */
 #include "master/s3/endpoint.h"
 
@@ -26,7 +25,6 @@
 #include "common/http/http_latency.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/objects/stored.h"
 #include "master/s3/allows.h"
 #include "master/s3/bucket_cors.h"
 #include "master/s3/bucket_settings.h"
@@ -51,21 +49,12 @@ static enum s3_error read_target(struct s3 *s3)
     return path->len == 1 ? S3_OK : s3_read_path(&s3->key, &s3->bucket_len, path->data, path->len);
 }
 
-static void start_operation(void *arg, enum status st)
-{
-    struct s3 *s3 = arg;
-    if (s3_check(s3, st, NULL))
-        s3->operation->start(s3);
-}
-
 static void bucket_checked(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
-    else if (!st && s3->operation->needs & OBJECT_EXISTS)
-        stored_check_eager(s3->worker, &s3->key, start_operation, s3);
-    else
-        start_operation(s3, st);
+    else if (s3_check(s3, st, NULL))
+        s3->operation->start(s3);
 }
 
 static void authorized(struct s3 *s3)
