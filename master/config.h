@@ -50,9 +50,9 @@ struct config {
     char *s3; /* The [ADDRESS:]PORT in --s3, or NULL. It is split into `s3_listen` and `s3_port`. */
     char s3_listen[256];
     unsigned s3_port;
+    unsigned lifecycle_day_ms;
     char *s3_domain; /* The domain whose subdomains name buckets, or NULL. */
     unsigned abandon_after_ms;
-    unsigned lifecycle_day_ms;
     bool relay;
     struct option_list cors;
     char *credentials;  /* The path of the credentials file, or NULL. */

@@ -136,7 +136,7 @@ static void end_pass(struct lifecycle_job *job, const char *event)
                   " protected=%" PRIu64 " failed=%" PRIu64 " ms=%" PRIu64,
                   event, counts->buckets, counts->checked, counts->removed[LIFECYCLE_CURRENT],
                   counts->removed[LIFECYCLE_NONCURRENT], counts->removed[LIFECYCLE_LONE_MARKER],
-                  counts->removed[LIFECYCLE_UPLOAD], counts->locked, counts->protected,
+                  counts->removed[LIFECYCLE_UPLOAD], counts->locked, counts->protected_objects,
                   counts->failed, loop_now_ms() - job->pass_began_ms);
     job->in_pass = false;
     buf_free(&job->visited);

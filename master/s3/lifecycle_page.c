@@ -66,7 +66,7 @@ static void count_refusal(struct lifecycle_page *page, const char *key, size_t l
     if (st == ST_OBJECT_LOCKED) {
         page->counts.locked++;
     } else if (st == ST_PROTECTED) {
-        page->counts.protected ++;
+        page->counts.protected_objects++;
     } else if (st != ST_CONDITION && st != ST_NOT_FOUND && st != ST_CONFLICT &&
                st != ST_WRONG_SHARD && page->counts.failed++ < FAILURES_LOGGED) {
         key_encode(&name, key, len);

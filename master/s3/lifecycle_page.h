@@ -8,7 +8,8 @@
 struct lifecycle_counts {
     uint64_t buckets, checked;
     uint64_t removed[LIFECYCLE_ROLES];
-    uint64_t locked, protected; /* Expired versions that object lock or --protect has kept. */
+    uint64_t locked;            /* Expired versions that object lock has kept. */
+    uint64_t protected_objects; /* Expired objects that --protect has kept. */
     uint64_t failed;
 };
 
