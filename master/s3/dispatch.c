@@ -111,9 +111,10 @@ static const struct s3_operation operations[] = {
      "prefix continuation-token max-buckets bucket-region ", ""},
 };
 
-/* These two operations are selected by the name of any bucket setting (settings.c). */
-static const struct s3_operation get_setting = {ON_BUCKET,      HTTP_GET, NULL, 0,
-                                                s3_get_setting, "",       ""};
+/* These two operations are selected by the name of any bucket setting (settings.c). mc sends
+ * withUpdatedAt to ask for a header that only MinIO has, and works without that header. */
+static const struct s3_operation get_setting = {ON_BUCKET,      HTTP_GET,         NULL, 0,
+                                                s3_get_setting, "withUpdatedAt ", ""};
 static const struct s3_operation delete_setting = {ON_BUCKET,         HTTP_DELETE, NULL, 0,
                                                    s3_delete_setting, "",          ""};
 
