@@ -13,6 +13,7 @@
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/api/versions.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/workers.h"
@@ -21,6 +22,7 @@
 enum { ERRORS_IN_A_ROW_MAX = 10 };
 
 struct batch {
+    atomic_bool kept_versions; /* Whether a deleted object remains as a version. */
     const struct batch_plan *plan;
     struct client *client;     /* The client of the listing thread. */
     struct workers *workers;   /* NULL during the pass that only counts the items. */
@@ -227,6 +229,12 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
     return fail("store", key, known ? "it exists with different content" : "it exists");
 }
 
+void batch_note_delete(const struct batch_job *job)
+{
+    if (versions_added_marker(job->client))
+        job->batch->kept_versions = true;
+}
+
 void batch_print(const struct batch_job *job)
 {
     const struct key *key = &job->object->key;
@@ -291,6 +299,8 @@ static void print_summary(const struct batch *batch, uint64_t failed, uint64_t m
     buf_adds(&line, ", in ");
     progress_duration(&line, ms);
     output_note(buf_text(&line));
+    if (batch->kept_versions)
+        output_note(VERSIONS_KEPT);
     buf_free(&line);
 }
 

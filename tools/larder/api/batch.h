@@ -103,6 +103,8 @@ enum batch_result batch_check_readable(const struct batch_job *job, const struct
  * and returns a failure. */
 enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
                                    const struct key *key, const char *md5);
+/* Call this after a successful DELETE. If the object remains as a version, the summary says so. */
+void batch_note_delete(const struct batch_job *job);
 /* Prints the job's key as one line on standard output. */
 void batch_print(const struct batch_job *job);
 

@@ -37,6 +37,7 @@
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/api/versions.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/control_filter.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -272,6 +273,31 @@ static bool is_lost(struct get *get)
     return lost;
 }
 
+/* The master sends a version itself, and chooses the replica. A null version can be replaced, in
+ * which case the data received so far is discarded. */
+static enum get_outcome locate_version(struct get *get)
+{
+    struct version_id version = get->download->version;
+    struct listed_object object;
+    struct buf why = BUF_INIT;
+    char query[VERSIONS_QUERY];
+    key_encode(&why, get->key.bytes, get->key.len);
+    bool found = versions_find(get->client, &get->key, version, &object, &why);
+    if (!found && !interrupt_seen())
+        output_error("could not get %s", buf_text(&why));
+    buf_free(&why);
+    if (!found)
+        return GET_FAILED;
+    if (get->received && strcmp(object.md5, get->expected_md5) != 0 && !discard(get))
+        return GET_AGAIN;
+    memcpy(get->expected_md5, object.md5, sizeof object.md5);
+    buf_clear(&get->location);
+    buf_adds(&get->location, client_responder(get->client));
+    key_encode(&get->location, get->key.bytes, get->key.len);
+    buf_adds(&get->location, versions_query(version, query));
+    return GET_DONE;
+}
+
 /* Asks the master for a replica's URL and the object's MD5. If the MD5 has changed, the object was
  * replaced, so the data received so far is discarded. */
 static enum get_outcome get_locate(struct get *get)
@@ -411,6 +437,7 @@ static enum get_outcome get_relayed(struct get *get, struct http_call_spec spec)
 /* Fetches the current replica, starting after the bytes already received. */
 static enum get_outcome get_fetch(struct get *get)
 {
+    bool from_master = get->download->version.kind != VERSION_NONE;
     char range[64];
     char etag[ETAG_SIZE + 16];
     const char *headers[] = {"Larder-Internal: 1", get->received ? range : NULL,
@@ -419,12 +446,12 @@ static enum get_outcome get_fetch(struct get *get)
     (void)snprintf(etag, sizeof etag, "If-Range: %s", get->etag);
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&get->location),
-                                        .headers = headers,
-                                        /* Do not sign the request. If a volume server needs a
-                                         * signature, the master has put one in the URL (a ticket).
-                                         * The URL may also point to the master's --fallback server,
-                                         * which is not part of this store. */
-                                        .no_signing = true,
+                                        .headers = headers + from_master,
+                                        /* Sign only a request to the master. If a volume server
+                                         * needs a signature, the master has put one in the URL (a
+                                         * ticket). The URL may also point to the master's
+                                         * --fallback server, which is not part of this store. */
+                                        .no_signing = !from_master,
                                         .write = on_data,
                                         .arg = get,
                                         .connect_timeout_ms = CONNECT_MS,
@@ -458,7 +485,8 @@ static enum get_outcome get_fetch(struct get *get)
         (void)snprintf(get->why, sizeof get->why, "%.200s%s responded with %d (%s)",
                        buf_text(&get->location), from_proxy ? " or the proxy" : "", http,
                        status_reason(http));
-    return st == ST_UNAVAILABLE || from_proxy ? get_relayed(get, spec) : GET_AGAIN;
+    return !from_master && (st == ST_UNAVAILABLE || from_proxy) ? get_relayed(get, spec)
+                                                                : GET_AGAIN;
 }
 
 /* Compares the MD5 of the download with the expected one. A corrupt replica is reported to the user
@@ -489,7 +517,7 @@ static enum get_outcome get_check(struct get *get)
  * earlier replica may have sent the bad bytes. */
 static enum get_outcome get_once(struct get *get)
 {
-    enum get_outcome outcome = get_locate(get);
+    enum get_outcome outcome = get->download->version.kind ? locate_version(get) : get_locate(get);
     if (outcome != GET_DONE)
         return outcome;
     outcome = get_fetch(get);

@@ -8,11 +8,13 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
+#include "common/format/version.h"
 
 struct download {
     struct client *client;
     struct http_fetcher *fetcher; /* Used for requests to volume servers. */
     const struct key *key;
+    struct version_id version; /* VERSION_NONE for the current object. */
     /* The path as the user typed it, or "-" for standard output. Symbolic links are followed. */
     const char *file;
     /*

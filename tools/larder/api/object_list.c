@@ -8,11 +8,16 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/output.h"
 
+static const struct json *items_of(const struct object_list *list)
+{
+    return json_member(list->page, list->versions ? "versions" : "values");
+}
+
 static enum status fetch_page(struct object_list *list, const char *start)
 {
     struct buf path = BUF_INIT;
     key_encode(&path, list->prefix->data, list->prefix->len);
-    buf_addf(&path, "?list&sizes&limit=1000&start=%s", start);
+    buf_addf(&path, "?list&%s&limit=1000&start=%s", list->versions ? "versions" : "sizes", start);
     enum status st;
     unsigned tries = 0;
     do
@@ -22,22 +27,29 @@ static enum status fetch_page(struct object_list *list, const char *start)
     object_list_free(list);
     bool ok = !st && client_status(list->client) == 200;
     list->page = ok ? client_json(list->client) : NULL;
-    if (json_is_list(json_member(list->page, "values")))
+    if (json_is_list(items_of(list)))
         return ST_OK;
     if (!list->quiet && ok)
-        output_error("could not list the keys: this master is too old to report sizes; upgrade it");
+        output_error("could not list the keys: this master is too old to report %s; upgrade it",
+                     list->versions ? "versions" : "sizes");
     else if (!list->quiet)
         client_explain(list->client, st, "list the keys", NULL);
     return st ? st : ST_PEER;
 }
 
-static bool read_item(const struct json *item, struct listed_object *object)
+bool object_list_parse(const struct json *item, struct listed_object *object)
 {
     const char *key = json_text(json_member(item, "key"));
     const char *md5 = json_text(json_member(item, "md5"));
     object->size = (uint64_t)json_int(json_member(item, "size"), 0);
     object->time_ms = (uint64_t)json_int(json_member(item, "time"), 0);
     (void)snprintf(object->md5, sizeof object->md5, "%s", md5 ? md5 : "");
+    object->latest = json_bool(json_member(item, "latest"), false);
+    object->marker = json_bool(json_member(item, "marker"), false);
+    object->version = (struct version_id){VERSION_NONE, 0};
+    const char *version = json_text(json_member(item, "version"));
+    if (version && !version_id_parse(&object->version, version))
+        return false;
     return key && !key_from_path(&object->key, key, strlen(key));
 }
 
@@ -45,7 +57,7 @@ static bool read_item(const struct json *item, struct listed_object *object)
 enum status object_list_next(struct object_list *list, struct listed_object *object)
 {
     const struct json *item;
-    while (!(item = json_item(json_member(list->page, "values"), list->index))) {
+    while (!(item = json_item(items_of(list), list->index))) {
         const char *next = json_text(json_member(list->page, "next"));
         if (list->page && !(next && *next))
             return ST_NOT_FOUND;
@@ -54,7 +66,7 @@ enum status object_list_next(struct object_list *list, struct listed_object *obj
             return st;
     }
     list->index++;
-    if (read_item(item, object) &&
+    if (object_list_parse(item, object) &&
         strncmp(object->key.bytes, buf_text(list->prefix), list->prefix->len) == 0)
         return ST_OK;
     output_error("cannot parse a key in the master's list; check that the versions match");
@@ -77,7 +89,8 @@ enum object_lookup object_list_find(struct client *client, const struct key *key
     struct json *page = !*st && client_status(client) == 200 ? client_json(client) : NULL;
     const struct json *objects = json_member(page, "values");
     enum object_lookup found = json_is_list(objects) ? OBJECT_ABSENT : OBJECT_UNKNOWN;
-    if (read_item(json_item(objects, 0), object) && strcmp(object->key.bytes, key->bytes) == 0)
+    if (object_list_parse(json_item(objects, 0), object) &&
+        strcmp(object->key.bytes, key->bytes) == 0)
         found = OBJECT_FOUND;
     json_free(page);
     return found;

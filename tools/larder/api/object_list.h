@@ -1,6 +1,6 @@
 /*
  * Lists the objects that have a given prefix, with their sizes, times and MD5s, using GET
- * /PREFIX?list&sizes.
+ * /PREFIX?list&sizes. It can also list their versions.
  */
 #ifndef LARDER_TOOLS_OBJECT_LIST_H
 #define LARDER_TOOLS_OBJECT_LIST_H
@@ -11,13 +11,15 @@
 #include "common/base/buf.h"
 #include "common/base/md5.h"
 #include "common/format/key.h"
+#include "common/format/version.h"
 
-/* A listing in progress. The caller sets the first four members, and zeroes the rest. */
+/* A listing in progress. The caller sets the first five members, and zeroes the rest. */
 struct object_list {
     struct client *client;    /* The client may be used for other requests during the listing. */
     const struct buf *prefix; /* The prefix, which begins with '/'. */
     bool quiet;               /* Do not print an error if a page cannot be fetched. */
     bool retry;               /* Retry after temporary failures, such as a busy master. */
+    bool versions;            /* List all versions and delete markers, each key's newest first. */
     struct json *page;
     size_t index;
 };
@@ -26,7 +28,15 @@ struct listed_object {
     struct key key;
     uint64_t size, time_ms;
     char md5[MD5_HEX + 1]; /* The MD5 in hex, or "" if it is not known. */
+    /* These members are set only in a listing of versions. */
+    struct version_id version;
+    bool latest, marker;
 };
+
+struct json;
+
+/* Parses an entry of a page that the caller has fetched. Returns false if it is invalid. */
+bool object_list_parse(const struct json *item, struct listed_object *object) MUST_CHECK;
 
 /* Reads the next object in key order. Returns ST_NOT_FOUND after the last one, and prints an error
  * for any other failure (but see `quiet`). */

@@ -13,6 +13,7 @@
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
+#include "tools/larder/api/versions.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -37,6 +38,8 @@ struct copy {
     char *const *typed; /* The arguments before their URLs were resolved. */
     char *const *keys;
     size_t count;
+    char *version_text;
+    struct version_id version; /* The version of the source, or VERSION_NONE. */
     struct buf from, to;
 };
 
@@ -65,7 +68,9 @@ static const char *new_key(const struct copy *copy, const struct key *from, stru
                                          : "";
     const char *why = arguments_join(&copy->to, rest, to);
     if (!why && strcmp(from->bytes, to->bytes) == 0)
-        return "the source and the destination are the same key";
+        return copy->version.kind ? "the source and the destination are the same key; use 'larder "
+                                    "undo --version-id' to bring a version back"
+                                  : "the source and the destination are the same key";
     if (!why && copy->recursive && is_below(to->bytes, &copy->from))
         return "the new key would be inside the source folder; use a temporary destination first";
     return why;
@@ -84,24 +89,42 @@ static enum batch_result read_etag(struct batch_job *job, char condition[CONDITI
     return BATCH_DONE;
 }
 
-/* Asks the master to copy the job's object to `to`, and sets `md5` to the MD5 of the copy. It first
- * looks up the source's current size and MD5, because the values in the job may be out of date. An
- * outdated MD5 could make delete_source() conclude that the source was replaced. */
-static enum batch_result copy_object(struct batch_job *job, const struct key *to,
-                                     char md5[MD5_HEX + 1])
+/* Looks up the size and MD5 of the job's object, or of one of its versions. */
+static enum batch_result find_source(struct batch_job *job, struct version_id version,
+                                     struct listed_object *source)
 {
     const struct key *from = &job->object->key;
-    struct listed_object source;
+    if (version.kind) {
+        struct buf why = BUF_INIT;
+        enum batch_result result = BATCH_DONE;
+        if (!versions_find(job->client, from, version, source, &why))
+            result = batch_fail(job, "copy", buf_text(&why) + strspn(buf_text(&why), ": "));
+        buf_free(&why);
+        return result;
+    }
     enum object_lookup found;
     enum status st;
     unsigned tries = 0;
     do
-        found = object_list_find(job->client, from, &source, &st);
+        found = object_list_find(job->client, from, source, &st);
     while (client_should_retry(job->client, st, &tries));
     if (found == OBJECT_UNKNOWN)
         return batch_explain(job, st, "look up", from);
-    if (found == OBJECT_ABSENT)
-        return batch_fail(job, "copy", no_key);
+    return found == OBJECT_ABSENT ? batch_fail(job, "copy", no_key) : BATCH_DONE;
+}
+
+/* Asks the master to copy the job's object to `to`, and sets `md5` to the MD5 of the copy. It first
+ * looks up the source's current size and MD5, because the values in the job may be out of date. An
+ * outdated MD5 could make delete_source() conclude that the source was replaced. */
+static enum batch_result copy_object(struct batch_job *job, struct version_id version,
+                                     const struct key *to, char md5[MD5_HEX + 1])
+{
+    const struct key *from = &job->object->key;
+    struct listed_object source = {0};
+    char id[VERSION_ID_TEXT];
+    enum batch_result found = find_source(job, version, &source);
+    if (found != BATCH_DONE)
+        return found;
     uint64_t ms = TIMEOUT_MS + source.size / BYTES_PER_MS;
     const struct http_call_spec spec = {.method = "PUT",
                                         .has_body = true,
@@ -110,7 +133,10 @@ static enum batch_result copy_object(struct batch_job *job, const struct key *to
     struct buf query = BUF_INIT;
     buf_adds(&query, "?from=");
     key_encode(&query, from->bytes, from->len);
-    st = buf_ok(&query) ? client_send_retrying(job->client, &spec, to, query.data) : ST_NO_MEMORY;
+    if (version.kind)
+        buf_addf(&query, "&versionId=%s", version_id_text(version, id));
+    enum status st =
+        buf_ok(&query) ? client_send_retrying(job->client, &spec, to, query.data) : ST_NO_MEMORY;
     buf_free(&query);
     bool created = !st && client_status(job->client) == 201;
     const char *reported = created ? client_header(job->client, "Content-Md5") : NULL;
@@ -121,9 +147,9 @@ static enum batch_result copy_object(struct batch_job *job, const struct key *to
 /* Appends the stored headers of an object to `lines`, with a newline before and after each header.
  * Returns BATCH_SAME on success. */
 static enum batch_result read_headers(struct batch_job *job, const struct key *key,
-                                      struct buf *lines)
+                                      const char *query, struct buf *lines)
 {
-    enum status st = client_send_retrying(job->client, &head_spec, key, "?relay");
+    enum status st = client_send_retrying(job->client, &head_spec, key, query);
     if (st || client_status(job->client) != 200)
         return batch_explain(job, st, "read the headers of", key);
     const char *type = client_header(job->client, "Content-Type");
@@ -146,13 +172,15 @@ static bool has_lines(const struct buf *text, const struct buf *lines)
 
 /* Returns BATCH_SAME if the source and the destination have the same stored headers. An existing
  * destination counts as a copy only if both its content and its headers match. */
-static enum batch_result compare_headers(struct batch_job *job, const char *doing,
-                                         const struct key *to)
+static enum batch_result compare_headers(struct batch_job *job, struct version_id version,
+                                         const char *doing, const struct key *to)
 {
     struct buf source = BUF_INIT, destination = BUF_INIT;
-    enum batch_result result = read_headers(job, &job->object->key, &source);
+    char query[VERSIONS_QUERY];
+    enum batch_result result = read_headers(
+        job, &job->object->key, version.kind ? versions_query(version, query) : "?relay", &source);
     if (result == BATCH_SAME)
-        result = read_headers(job, to, &destination);
+        result = read_headers(job, to, "?relay", &destination);
     if (result == BATCH_SAME &&
         !(has_lines(&source, &destination) && has_lines(&destination, &source)))
         result = batch_fail(job, doing, other_headers);
@@ -197,6 +225,8 @@ static enum batch_result delete_source(struct batch_job *job, const char *condit
     int http = st ? 0 : client_status(job->client);
     if (http == 412 && object_list_find(job->client, key, &current, &st) != OBJECT_ABSENT)
         return batch_fail(job, "move", replaced);
+    if (http == 204)
+        batch_note_delete(job);
     if (http == 204 || http == 404 || http == 412)
         return BATCH_DONE;
     return batch_explain(job, st, "delete the already copied source", key);
@@ -214,9 +244,9 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
         return batch_fail(job, doing, why);
     enum batch_result result = copy->moves ? read_etag(job, condition) : BATCH_DONE;
     if (result == BATCH_DONE)
-        result = copy_object(job, &to, md5);
+        result = copy_object(job, copy->version, &to, md5);
     if (result == BATCH_SAME)
-        result = compare_headers(job, doing, &to);
+        result = compare_headers(job, copy->version, doing, &to);
     if (copy->moves && result == BATCH_SAME)
         result = check_present(job, &to);
     if (copy->moves && result == BATCH_DONE)
@@ -342,6 +372,8 @@ static int resolve_urls(void *arg, char *const *args, int count)
                                      .others = copy->recursive ? S3_URL_FOLDER : S3_URL_KEY,
                                      .last = to_folder ? S3_URL_FOLDER : S3_URL_KEY};
     copy->typed = args;
+    if (!arguments_version(copy->version_text, count == 2 && !copy->recursive, &copy->version))
+        return EXIT_TROUBLE;
     return s3_url_run(&plan, copy_objects, copy, args, count);
 }
 
@@ -352,9 +384,11 @@ static int run(bool moves, const char *synopsis, const char *summary, int argc, 
         BATCH_OPTIONS(copy.options),
         {"recursive", 'r', OPTION_FLAG, &copy.recursive, 0, 0, NULL, NULL,
          "work on all keys under PREFIX/"},
+        VERSION_OPTION(copy.version_text, "copy this version of KEY"),
     };
+    /* Only cp has the last option. */
     const struct option_program program = {moves ? "larder mv" : "larder cp", synopsis, summary,
-                                           options, sizeof options / sizeof options[0]};
+                                           options, sizeof options / sizeof options[0] - moves};
     return arguments_run(&program, argc, argv, 2, argc, resolve_urls, &copy);
 }
 
@@ -372,7 +406,8 @@ int mv_run(int argc, char **argv)
 {
     return run(true, "KEY NEW\n   or: larder mv KEY... NEW/\n   or: larder mv -r PREFIX/ NEW/",
                "Renames objects by copying them and then deleting the sources. A source that is\n"
-               "replaced during the copy is not deleted.\n"
+               "replaced during the copy is not deleted. In a bucket with versioning, the sources\n"
+               "remain as versions and still take up space.\n"
                "Exit status: 0 everything was moved, 1 something failed, 2 usage error.",
                argc, argv);
 }

@@ -15,6 +15,7 @@
 #include "tools/larder/api/download.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/upload.h"
+#include "tools/larder/api/versions.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -23,6 +24,8 @@
 struct get {
     struct batch_options options;
     bool recursive;
+    char *version_text;
+    struct version_id version;
     struct buf prefix;
     const char *directory;
     int dir_fd; /* An open descriptor of `directory`. */
@@ -42,7 +45,12 @@ static struct progress *progress_for(const struct download *download)
     if (!output_is_terminal() ||
         (strcmp(download->file, "-") == 0 && lseek(STDOUT_FILENO, 0, SEEK_CUR) < 0))
         return NULL;
-    bool sized = object_list_find(download->client, download->key, &object, &st) == OBJECT_FOUND;
+    struct buf why = BUF_INIT;
+    bool sized =
+        download->version.kind
+            ? versions_find(download->client, download->key, download->version, &object, &why)
+            : object_list_find(download->client, download->key, &object, &st) == OBJECT_FOUND;
+    buf_free(&why);
     return progress_new_bytes("reading", sized ? object.size : 0);
 }
 
@@ -72,6 +80,7 @@ static int get_one(const struct get *get, const char *text, const char *file)
     const struct download download = {.client = client_new(get->options.master),
                                       .fetcher = http_fetcher_new(),
                                       .key = &key,
+                                      .version = get->version,
                                       .file = buf_text(&path),
                                       .text_only = !file && isatty(STDOUT_FILENO),
                                       .share = &share};
@@ -161,6 +170,8 @@ static enum batch_result get_item(void *arg, struct batch_job *job)
 static int get_objects(void *arg, char *const *args, int count)
 {
     struct get *get = arg;
+    if (!arguments_version(get->version_text, !get->recursive, &get->version))
+        return EXIT_TROUBLE;
     if (!get->recursive)
         return get_one(get, args[0], count == 2 ? args[1] : NULL);
     if (!arguments_check_count("larder get", count, 2, 2) ||
@@ -209,6 +220,7 @@ int get_run(int argc, char **argv)
         BATCH_OPTIONS(get.options),
         {"recursive", 'r', OPTION_FLAG, &get.recursive, 0, 0, NULL, NULL,
          "download all objects under PREFIX/ into DIR"},
+        VERSION_OPTION(get.version_text, "download this version of KEY"),
     };
     const struct option_program program = {
         "larder get", "KEY [FILE|-]\n   or: larder get -r PREFIX/ DIR",

@@ -30,6 +30,7 @@ struct ls {
     bool unlinked;
     bool long_format;
     bool sizes;
+    bool versions;
     bool json;
     bool raw;       /* Keys in the output and in PREFIX are not percent-encoded. */
     bool null;      /* Like `raw`, but each key is followed by a NUL. */
@@ -71,16 +72,41 @@ static void add_size(const struct ls *ls, struct buf *out)
         buf_addf(out, "%13s %10s %8s ", "-", "-", "-");
 }
 
+static void add_version_json(const struct listed_object *object, struct buf *out)
+{
+    char id[VERSION_ID_TEXT];
+    buf_adds(out, "{\"key\":\"");
+    key_encode(out, object->key.bytes, object->key.len);
+    buf_addf(out,
+             "\",\"version\":\"%s\",\"latest\":%s,\"marker\":%s,\"md5\":\"%s\",\"size\":%" PRIu64
+             ",\"time\":%" PRIu64 "}",
+             version_id_text(object->version, id), object->latest ? "true" : "false",
+             object->marker ? "true" : "false", object->md5, object->size, object->time_ms);
+}
+
+static void add_version_columns(const struct ls *ls, struct buf *out)
+{
+    static const char *const states[2][2] = {{"old", "current"}, {"marker", "deleted"}};
+    const struct listed_object *object = &ls->object;
+    char id[VERSION_ID_TEXT];
+    buf_addf(out, "%-14s %-7s ", version_id_text(object->version, id),
+             states[object->marker][object->latest]);
+    if (ls->long_format)
+        buf_addf(out, "%-32s ", object->md5[0] ? object->md5 : "-");
+}
+
 /* Appends a key as a line of text. The key is the last column, because its length varies. */
 static void add_line(const struct ls *ls, const struct info *info, struct buf *out)
 {
     const struct record *record = &info->record;
-    if (ls->long_format)
+    if (ls->versions)
+        add_version_columns(ls, out);
+    else if (ls->long_format)
         buf_addf(out, "%-8s %13" PRIu64 " %-32s %2zu%s ", key_state_text(record->state),
                  record->generation, record->md5[0] ? record->md5 : "-",
                  info->under_replicated ? info->available : record->place_count,
                  record->under_replicated || info->under_replicated ? "!" : " ");
-    if (ls->sizes)
+    if (ls->sizes || ls->versions)
         add_size(ls, out);
     if (ls->raw || ls->null)
         buf_add(out, info->key.bytes, info->key.len);
@@ -95,7 +121,10 @@ static enum status print_key(struct ls *ls, const struct info *info)
     struct buf line = BUF_INIT;
     if (ls->json) {
         buf_adds(&line, ls->count ? ",\n" : "\n");
-        add_json(ls, info, &line);
+        if (ls->versions)
+            add_version_json(&ls->object, &line);
+        else
+            add_json(ls, info, &line);
     } else {
         add_line(ls, info, &line);
     }
@@ -174,6 +203,8 @@ static bool is_refused(struct client *client)
  * listing, the master may have to ask volume servers for sizes. */
 static bool use_records(const struct ls *ls, struct client *client)
 {
+    if (ls->versions)
+        return false;
     if (ls->long_format || ls->unlinked)
         return true;
     if (ls->sizes && !ls->json)
@@ -192,10 +223,10 @@ static int list_keys(void *arg, char *const *args, int count)
     int result = EXIT_TROUBLE;
     if (arguments_prefix(count ? args[0] : "", ls->raw || ls->null, &prefix) &&
         (client = client_new(ls->master))) {
-        ls->objects =
-            (struct object_list){.client = client, .prefix = &prefix, .quiet = !ls->sizes};
+        ls->objects = (struct object_list){
+            .client = client, .prefix = &prefix, .quiet = !ls->sizes, .versions = ls->versions};
         if (ls->json)
-            say("{\"keys\": [");
+            say("{\"%s\": [", ls->versions ? "versions" : "keys");
         enum status st = ST_UNAVAILABLE;
         if (!use_records(ls, client))
             st = print_objects(ls);
@@ -218,6 +249,10 @@ static int resolve_url(void *arg, char *const *args, int count)
     const struct ls *ls = arg;
     const struct s3_url_plan plan = {
         .master = ls->master, .raw = ls->raw, .unencoded = ls->null, .last = S3_URL_PREFIX};
+    if (ls->versions && ls->unlinked) {
+        output_error("--versions and --unlinked cannot be combined");
+        return EXIT_TROUBLE;
+    }
     return s3_url_run(&plan, list_keys, arg, args, count);
 }
 
@@ -231,6 +266,10 @@ static const char summary[] =
     "\"generation\":N,\n"
     "\"md5\":hex or \"\", \"volumes\":[...], \"few\":true|false, \"size\":N, \"time\":ms}, "
     "...]}\n\n"
+    "--versions prints ID STATE BYTES DATE TIME KEY for each version, newest first. STATE is\n"
+    "'current' or 'old' for an object, 'deleted' for a delete marker that hides the key, and\n"
+    "'marker' for an older one. --long adds the MD5 after STATE. --json prints {\"versions\":\n"
+    "[...]}, with the members key, version, latest, marker, md5, size and time.\n\n"
     "Exit status: 0 success (even with no keys), 1 the listing is incomplete, 2 usage error.";
 
 int ls_run(int argc, char **argv)
@@ -241,6 +280,8 @@ int ls_run(int argc, char **argv)
         {"unlinked", 'u', OPTION_FLAG, &ls.unlinked, 0, 0, NULL, NULL, "list only unlinked keys"},
         {"long", 'l', OPTION_FLAG, &ls.long_format, 0, 0, NULL, NULL, "print details of each key"},
         {"sizes", 's', OPTION_FLAG, &ls.sizes, 0, 0, NULL, NULL, "print sizes, dates and times"},
+        {"versions", 0, OPTION_FLAG, &ls.versions, 0, 0, NULL, NULL,
+         "list all versions and delete markers"},
         {"json", 'j', OPTION_FLAG, &ls.json, 0, 0, NULL, NULL, "print one JSON document"},
         {"raw", 0, OPTION_FLAG, &ls.raw, 0, 0, NULL, NULL, "do not percent-encode keys"},
         {"null", '0', OPTION_FLAG, &ls.null, 0, 0, NULL, NULL,

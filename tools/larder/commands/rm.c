@@ -5,6 +5,7 @@
  */
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/options.h"
@@ -13,6 +14,7 @@
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
+#include "tools/larder/api/versions.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -21,12 +23,15 @@ enum { TIMEOUT_MS = 300 * 1000 };
 
 struct verb {
     const char *command, *method, *action, *doing, *done, *would_do;
+    bool takes_version; /* Whether the command has --version-id, which is the last option. */
 };
 
 struct deletion {
     const struct verb *verb;
     struct batch_options options;
     bool recursive, dry_run, all;
+    char *version_text;
+    struct version_id version;
 };
 
 /* Deletes one key and returns the exit status. If the key does not exist and `fallback` is not
@@ -37,17 +42,23 @@ static int delete_key(const struct deletion *deletion, struct client *client, co
     struct key key;
     if (!arguments_key(text, deletion->options.raw, &key))
         return EXIT_TROUBLE;
-    enum status st = client_key_request(client, deletion->verb->method, &key, "");
+    char query[VERSIONS_QUERY] = "", id[VERSION_ID_TEXT];
+    if (deletion->version.kind)
+        (void)snprintf(query, sizeof query, "?versionId=%s",
+                       version_id_text(deletion->version, id));
+    enum status st = client_key_request(client, deletion->verb->method, &key, query);
     if (!st && client_status(client) == 404 && fallback) {
         if (!arguments_key(fallback, false, &key))
             return EXIT_TROUBLE;
-        st = client_key_request(client, deletion->verb->method, &key, "");
+        st = client_key_request(client, deletion->verb->method, &key, query);
     }
     /* A larder master reports success only with 204, so even 200 and 202 count as failures. */
     if (!st && client_status(client) == 204)
         return EXIT_OK;
-    client_explain(client, st, deletion->verb->action, &key);
-    if (client_status(client) == 404 && arguments_is_folder(key.bytes))
+    client_explain(client, st, *query ? "delete this version of" : deletion->verb->action, &key);
+    if (client_status(client) == 404 && *query)
+        output_error("there is no such version; see 'larder ls --versions'");
+    else if (client_status(client) == 404 && arguments_is_folder(key.bytes))
         output_error("removing a folder needs -r");
     return EXIT_FAILED;
 }
@@ -75,12 +86,16 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
 {
     struct client *client = client_new(deletion->options.master);
     int result = client ? EXIT_OK : EXIT_TROUBLE;
+    bool kept = false;
     for (int i = 0; client && i < count; i++) {
         int key_result = !deletion->options.raw && s3_url_is(args[i])
                              ? delete_url(deletion, client, args[i])
                              : delete_key(deletion, client, args[i], NULL);
         result = key_result > result ? key_result : result;
+        kept |= key_result == EXIT_OK && !deletion->version.kind && versions_added_marker(client);
     }
+    if (kept && output_is_terminal())
+        output_note(VERSIONS_KEPT);
     client_free(client);
     return result;
 }
@@ -96,8 +111,10 @@ static enum batch_result delete_item(void *arg, struct batch_job *job)
     }
     const struct http_call_spec spec = {.method = deletion->verb->method, .timeout_ms = TIMEOUT_MS};
     enum status st = client_send_retrying(job->client, &spec, &job->object->key, "");
-    if (!st && (client_status(job->client) == 204 || client_status(job->client) == 404))
+    if (!st && (client_status(job->client) == 204 || client_status(job->client) == 404)) {
+        batch_note_delete(job);
         return BATCH_DONE;
+    }
     return batch_explain(job, st, deletion->verb->action, &job->object->key);
 }
 
@@ -150,6 +167,9 @@ static int delete_all(void *arg, char *const *args, int count)
                                      .raw = deletion->options.raw,
                                      .others = S3_URL_FOLDER,
                                      .last = S3_URL_FOLDER};
+    if (!arguments_version(deletion->version_text, count == 1 && !deletion->recursive,
+                           &deletion->version))
+        return EXIT_TROUBLE;
     if (deletion->recursive)
         return s3_url_run(&plan, delete_folders, deletion, args, count);
     if (!deletion->dry_run && !deletion->all)
@@ -169,27 +189,31 @@ static int run(const struct verb *verb, const char *summary, int argc, char **ar
          "with -r, only print the keys"},
         {"all", 0, OPTION_FLAG, &deletion.all, 0, 0, NULL, NULL,
          "with -r, allow the prefix /, which is the whole store"},
+        VERSION_OPTION(deletion.version_text, "destroy this version of KEY for good"),
     };
-    const struct option_program program = {verb->command, "KEY... | -r PREFIX/...", summary,
-                                           options, sizeof options / sizeof options[0]};
+    const struct option_program program = {
+        verb->command, "KEY... | -r PREFIX/...", summary, options,
+        sizeof options / sizeof options[0] - !verb->takes_version};
     return arguments_run(&program, argc, argv, 1, argc, delete_all, &deletion);
 }
 
 int rm_run(int argc, char **argv)
 {
-    static const struct verb verb = {"larder rm", "DELETE",  "delete",
-                                     "deleting",  "deleted", "would be deleted"};
+    static const struct verb verb = {"larder rm", "DELETE",           "delete", "deleting",
+                                     "deleted",   "would be deleted", true};
     return run(
         &verb,
         "Deletes objects. If the master runs with --protect, you must 'larder unlink' them first.\n"
+        "In a bucket with versioning, the objects remain as versions and take up space until\n"
+        "you delete them with --version-id. 'larder undo' brings them back.\n"
         "Exit status: 0 all were deleted, 1 some failed or did not exist, 2 usage error.",
         argc, argv);
 }
 
 int unlink_run(int argc, char **argv)
 {
-    static const struct verb verb = {"larder unlink", "UNLINK", "unlink",
-                                     "hiding",        "hidden", "would be hidden"};
+    static const struct verb verb = {"larder unlink", "UNLINK",          "unlink", "hiding",
+                                     "hidden",        "would be hidden", false};
     return run(
         &verb,
         "Hides objects from readers (a soft delete). Their data stays on the volumes until you\n"

@@ -19,6 +19,7 @@
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
+#include "tools/larder/api/versions.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/arguments.h"
@@ -51,10 +52,15 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
 static int64_t find_size(struct client *client, const struct info *info)
 {
     struct listed_object object;
+    struct key key;
+    struct buf why = BUF_INIT;
     enum status st;
+    struct version_id version = version_key_object(&key, &info->key);
     bool known = info->record.state == KEY_LIVE &&
-                 object_list_find(client, &info->key, &object, &st) == OBJECT_FOUND &&
+                 (version.kind ? versions_find(client, &key, version, &object, &why)
+                               : object_list_find(client, &key, &object, &st) == OBJECT_FOUND) &&
                  strcmp(object.md5, info->record.md5) == 0;
+    buf_free(&why);
     return known ? (int64_t)object.size : -1;
 }
 
@@ -150,12 +156,21 @@ static void print_record(const struct info *info)
 {
     const struct record *record = &info->record;
     struct buf key = BUF_INIT;
-    key_encode(&key, info->key.bytes, info->key.len);
+    struct version_parts parts;
+    char id[VERSION_ID_TEXT];
+    bool in_history = version_key_split(info->key.bytes, info->key.len, &parts);
+    key_encode(&key, parts.key, parts.len);
     say("key:        %s\nstate:      %s\n", buf_text(&key), key_state_text(record->state));
     buf_free(&key);
     if (info_is_visible(record)) {
         say("generation: %" PRIu64 "\nmd5:        %s\n", record->generation,
             record->md5[0] ? record->md5 : "not known");
+        if (in_history || record->naming == NAMING_VERSION)
+            say("version:    %s (%s)\n",
+                version_id_text(version_id_of(record->generation, record->naming), id),
+                naming_is_marker(record->naming) ? "delete marker"
+                : in_history                     ? "old"
+                                                 : "current");
         if (record->naming == NAMING_MKV && !name_is_same_in_both(&info->key))
             say("naming:     minikeyvalue's\n");
     }
@@ -191,8 +206,29 @@ static void explain_missing(struct client *client, const char *master, const str
     client_free(reader);
 }
 
+/* Fetches the record of a version, which is under the object's own key while it is current, and
+ * otherwise under its version key. Prints an error on failure. */
+static enum status fetch_version(struct client *client, const struct key *key,
+                                 struct version_id version, struct info *info)
+{
+    const struct record *record = &info->record;
+    struct key history;
+    enum status st = info_fetch(client, key, info);
+    if (!st && info_is_visible(record) &&
+        version_id_equal(version_id_of(record->generation, record->naming), version))
+        return ST_OK;
+    if (st && st != ST_NOT_FOUND)
+        return st;
+    info_free(info);
+    st = version_key(&history, key, version) ? ST_NOT_FOUND : info_fetch(client, &history, info);
+    if (st != ST_NOT_FOUND && (st || info_is_visible(record)))
+        return st;
+    output_error("there is no such version; see 'larder ls --versions'");
+    return ST_NOT_FOUND;
+}
+
 struct stat_options {
-    char *master;
+    char *master, *version;
     bool raw;
 };
 
@@ -200,7 +236,9 @@ static int stat_key(void *arg, char *const *args, int count UNUSED)
 {
     const struct stat_options *options = arg;
     struct key key;
-    if (!arguments_key(args[0], options->raw, &key))
+    struct version_id version;
+    if (!arguments_key(args[0], options->raw, &key) ||
+        !arguments_version(options->version, true, &version))
         return EXIT_TROUBLE;
 
     struct info info;
@@ -210,9 +248,10 @@ static int stat_key(void *arg, char *const *args, int count UNUSED)
     struct inventory *volumes = NULL;
     int result = EXIT_TROUBLE;
     if (client && fetcher) {
-        enum status st = info_fetch(client, &key, &info);
+        enum status st = version.kind ? fetch_version(client, &key, version, &info)
+                                      : info_fetch(client, &key, &info);
         result = EXIT_FAILED;
-        if (st == ST_NOT_FOUND) {
+        if (st == ST_NOT_FOUND && !version.kind) {
             explain_missing(client, options->master, &key);
         } else if (!st && !inventory_fetch(&volumes, client, NULL)) {
             print_record(&info);
@@ -252,6 +291,7 @@ int stat_run(int argc, char **argv)
         {"master", 'm', OPTION_TEXT, &stat_options.master, 0, 0, NULL, "URL",
          "address of the master"},
         {"raw", 0, OPTION_FLAG, &stat_options.raw, 0, 0, NULL, NULL, "do not percent-decode KEY"},
+        VERSION_OPTION(stat_options.version, "show this version of KEY"),
     };
     const struct option_program program = {"larder stat", "KEY", summary, options,
                                            sizeof options / sizeof options[0]};

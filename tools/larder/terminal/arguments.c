@@ -15,6 +15,7 @@
 #include "common/format/address.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
+#include "common/format/version.h"
 #include "common/http/http_tls.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/access_key.h"
@@ -141,6 +142,18 @@ bool arguments_names_differ(char *const *args, size_t count, bool raw)
         buf_free(&paths[i]);
     free(paths);
     return ok;
+}
+
+bool arguments_version(const char *text, bool single, struct version_id *id)
+{
+    *id = (struct version_id){VERSION_NONE, 0};
+    if (text && !single)
+        output_error("--version-id applies to a single key, not to a folder or several keys");
+    else if (text && !version_id_parse(id, text))
+        output_error("'%s' is not a version ID; 'larder ls --versions KEY' shows the IDs", text);
+    else
+        return true;
+    return false;
 }
 
 bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1])

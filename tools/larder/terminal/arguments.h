@@ -17,6 +17,7 @@
 
 struct buf;
 struct key;
+struct version_id;
 
 /* Calls options_parse() with the command's options and those that all commands share, and then sets
  * up the proxy, the local configuration, TLS and signing. The URL scheme is taken from the
@@ -65,6 +66,14 @@ const char *arguments_join(const struct buf *prefix, const char *rest, struct ke
 /* Checks that no two of the keys have the same last component, which would make them collide in the
  * destination folder. Set `raw` for file paths. */
 bool arguments_names_differ(char *const *args, size_t count, bool raw) MUST_CHECK;
+
+/* clang-format off */
+#define VERSION_OPTION(text, help) {"version-id", 0, OPTION_TEXT, &(text), 0, 0, NULL, "ID", help}
+/* clang-format on */
+
+/* Parses the value of --version-id. If `text` is NULL, the result is VERSION_NONE. Otherwise the
+ * command must work on one key, which `single` confirms. */
+bool arguments_version(const char *text, bool single, struct version_id *id) MUST_CHECK;
 
 /* Converts a VOLUME argument to the volume's name. */
 bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;

@@ -23,6 +23,8 @@ int mv_run(int argc, char **argv);
 int du_run(int argc, char **argv);
 int rm_run(int argc, char **argv);
 int unlink_run(int argc, char **argv);
+int undo_run(int argc, char **argv);
+int bucket_run(int argc, char **argv);
 int ls_run(int argc, char **argv);
 int stat_run(int argc, char **argv);
 int status_run(int argc, char **argv);

@@ -1,0 +1,168 @@
+/* Reads a bucket's settings, and describes them as text; see settings.h. */
+#include "tools/larder/api/settings.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/format/xml.h"
+#include "common/http/http_client.h"
+#include "tools/larder/api/client.h"
+
+enum { TIMEOUT_MS = 10 * 1000, XML_DEPTH_MAX = 8 };
+
+static const char *const names[BUCKET_SETTINGS][2] = {
+    {"versioning", "Versioning"},
+    {"object-lock", "Object lock"},
+    {"lifecycle", "Lifecycle rules"},
+    {"policy", "Policy"},
+    {"acl", "ACL"},
+    {"ownershipControls", "Ownership controls"},
+    {"publicAccessBlock", "Public access block"},
+    {"cors", "CORS rules"},
+    {"tagging", "Tags"},
+};
+
+bool settings_bucket_of(const char *path, char bucket[KEY_BUCKET_MAX + 1])
+{
+    size_t len = strcspn(path + 1, "/");
+    (void)snprintf(bucket, KEY_BUCKET_MAX + 1, "%.*s", (int)len, path + 1);
+    return len && len <= KEY_BUCKET_MAX && path[len + 1] == '/' && *bucket != '.';
+}
+
+/* Requests one setting. Sets *root to the body of the response if that is XML, or else to NULL. */
+static enum status request(struct client *client, const char *bucket, const char *name,
+                           struct xml **root)
+{
+    const struct http_call_spec spec = {.method = "GET", .timeout_ms = TIMEOUT_MS};
+    struct buf path = BUF_INIT;
+    size_t len = 0;
+    buf_adds(&path, "/admin/buckets/");
+    key_encode(&path, bucket, strlen(bucket));
+    buf_addf(&path, "?%s", name);
+    enum status st = buf_ok(&path) ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
+    buf_free(&path);
+    const char *body = st ? "" : client_body(client, &len);
+    return xml_parse(root, body, len) == ST_NO_MEMORY ? ST_NO_MEMORY : st;
+}
+
+static bool has_text(const struct xml *parent, const char *name, const char *text)
+{
+    const char *found = xml_text(parent, name);
+    return found && strcmp(found, text) == 0;
+}
+
+/* An older master either lacks the route, or refuses to read settings on it. */
+static bool is_too_old(int http, const struct xml *root)
+{
+    return http == 501 || (http == 404 && !root);
+}
+
+enum bucket_versioning settings_versioning(struct client *client, const char *path)
+{
+    char bucket[KEY_BUCKET_MAX + 1];
+    struct xml *root;
+    if (!settings_bucket_of(path, bucket))
+        return BUCKET_ABSENT;
+    int http = request(client, bucket, "versioning", &root) ? 0 : client_status(client);
+    enum bucket_versioning state = BUCKET_UNKNOWN;
+    if (http == 400 || http == 404 || is_too_old(http, root))
+        state = BUCKET_ABSENT;
+    else if (http == 200 && root)
+        state = has_text(root, "Status", "Enabled")     ? BUCKET_VERSIONED
+                : has_text(root, "Status", "Suspended") ? BUCKET_SUSPENDED
+                                                        : BUCKET_UNVERSIONED;
+    xml_free(root);
+    return state;
+}
+
+/* Appends a line for each element below the root, indented by its depth. */
+static void add_outline(struct buf *out, const struct xml *root)
+{
+    const struct xml *parents[XML_DEPTH_MAX];
+    int depth = 0;
+    for (const struct xml *at = root->first; at;) {
+        buf_addf(out, "%*s%s%s%s\n", 2 * depth, "", at->name, *at->text ? ": " : "", at->text);
+        if (at->first && depth < XML_DEPTH_MAX) {
+            parents[depth++] = at;
+            at = at->first;
+            continue;
+        }
+        while (!at->next && depth)
+            at = parents[--depth];
+        at = at->next;
+    }
+}
+
+/* Appends the lines of a policy, whatever their line endings are. */
+static void add_lines(struct buf *out, const char *text)
+{
+    for (text += strspn(text, "\r\n"); *text; text += strspn(text, "\r\n")) {
+        int len = (int)strcspn(text, "\r\n");
+        buf_addf(out, "%.*s\n", len, text);
+        text += len;
+    }
+}
+
+static void explain(const struct client *client, enum status st, const struct xml *error,
+                    struct buf *why)
+{
+    buf_clear(why);
+    if (!st && is_too_old(client_status(client), error))
+        buf_adds(why, ": the master is too old for bucket settings. Upgrade it");
+    else if (xml_text(error, "Message"))
+        buf_addf(why, ": %s", xml_text(error, "Message"));
+    else
+        client_why(client, st, why);
+}
+
+static bool fetch_one(struct client *client, const char *bucket, struct shown_setting *setting,
+                      struct buf *why)
+{
+    struct xml *root;
+    size_t len;
+    enum status st = request(client, bucket, setting->name, &root);
+    int http = st ? 0 : client_status(client);
+    bool unset = http == 404 ? root && !has_text(root, "Code", "NoSuchBucket")
+                             : http == 200 && root && !root->first;
+    setting->denied = http == 403 && has_text(root, "Code", "AccessDenied");
+    if (unset) {
+        buf_adds(&setting->text, "not configured\n");
+    } else if (http == 200) {
+        const char *body = client_body(client, &len);
+        buf_add(&setting->document, body, len);
+        if (root)
+            add_outline(&setting->text, root);
+        else
+            add_lines(&setting->text, buf_text(&setting->document));
+    } else {
+        buf_adds(&setting->text, "this access key may not read it\n");
+        explain(client, st, root, why);
+    }
+    xml_free(root);
+    return (http == 200 || unset || setting->denied) && buf_ok(&setting->text) &&
+           buf_ok(&setting->document);
+}
+
+bool settings_fetch(struct client *client, const char *bucket, struct shown_settings *settings)
+{
+    bool any = false;
+    *settings = (struct shown_settings){0};
+    for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
+        struct shown_setting *setting = &settings->list[i];
+        setting->name = names[i][0];
+        setting->title = names[i][1];
+        if (!fetch_one(client, bucket, setting, &settings->why))
+            return false;
+        any |= !setting->denied;
+    }
+    return any;
+}
+
+void settings_free(struct shown_settings *settings)
+{
+    for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
+        buf_free(&settings->list[i].document);
+        buf_free(&settings->list[i].text);
+    }
+    buf_free(&settings->why);
+}
