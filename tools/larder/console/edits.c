@@ -248,6 +248,7 @@ void edit_confirm_delete(struct visit *visit)
     struct deletion deletion;
     if (!parse_deletion(visit, &deletion))
         return;
+    deletion.versioning = settings_versioning(visit->session.client, visit->key);
     if (deletion.folder)
         confirm_folder(visit, &deletion);
     else

@@ -13,9 +13,7 @@
 
 enum { EXAMPLES = 10 }; /* A confirmation names this many of a folder's objects. */
 
-/* Decodes a percent-encoded key from a listing into key->bytes. Returns false unless the key starts
- * with `prefix`. */
-static bool read_key(const struct json *json, const char *prefix, struct key *key)
+bool page_read_key(const struct json *json, const char *prefix, struct key *key)
 {
     const char *text = json_text(json);
     long len = text ? key_decode(key->bytes, KEY_CAPACITY, text, strlen(text)) : 0;
@@ -23,9 +21,7 @@ static bool read_key(const struct json *json, const char *prefix, struct key *ke
     return strncmp(key->bytes, prefix, strlen(prefix)) == 0;
 }
 
-/* Appends a link for each folder in `prefix`. Returns the length of `prefix` through its last
- * slash. */
-static size_t add_folders(struct buf *out, const char *prefix)
+size_t page_add_folders(struct buf *out, const char *prefix)
 {
     char folder[KEY_CAPACITY + 1];
     size_t len = 0;
@@ -75,6 +71,22 @@ static void add_actions(struct page *page, const struct folder *folder, size_t a
     html(out, "</section>\n");
 }
 
+/* Returns whether the bucket has versions, or the access key may not find that out. */
+static bool may_have_versions(enum bucket_versioning versioning)
+{
+    return versioning != BUCKET_ABSENT && versioning != BUCKET_UNVERSIONED;
+}
+
+static void add_bucket_links(struct buf *out, const struct folder *folder)
+{
+    if (folder->versioning == BUCKET_ABSENT)
+        return;
+    html(out, "<section id=bucket-links>");
+    if (folder->list && may_have_versions(folder->versioning))
+        html(out, "<a href='/deleted?prefix=$u'>Deleted objects</a> ", folder->prefix);
+    html(out, "<a href='/bucket?prefix=$u'>Bucket settings</a></section>\n", folder->prefix);
+}
+
 /* Ends a row with a link that deletes it. `parameter` is "key" or "prefix". */
 static void end_row(struct buf *out, const struct folder *folder, const char *parameter,
                     const char *key)
@@ -90,6 +102,8 @@ static void add_folder_row(struct buf *out, const struct folder *folder, const c
 {
     html(out, "<tr id='folder:$u'><td><a class=folder href='/keys?prefix=$u'>$t</a><td><td>",
          prefix, prefix, prefix + above);
+    if (may_have_versions(folder->versioning))
+        html(out, "<td>");
     end_row(out, folder, "prefix", prefix);
 }
 
@@ -105,9 +119,9 @@ static bool add_folder_rows(struct buf *out, const struct folder *folder, size_t
     const struct json *listed = json_member(folder->list, "folders");
     struct buf text = BUF_INIT, pointers = BUF_INIT;
     struct key key, next;
-    bool last_page = !read_key(json_member(folder->list, "next"), "/", &next);
+    bool last_page = !page_read_key(json_member(folder->list, "next"), "/", &next);
     for (size_t i = 0; i < json_count(listed); i++)
-        if (read_key(json_item(listed, i), folder->prefix, &key))
+        if (page_read_key(json_item(listed, i), folder->prefix, &key))
             buf_add(&text, key.bytes, strlen(key.bytes) + 1);
     for (size_t at = 0; at < folder->buckets.len; at += strlen(folder->buckets.data + at) + 1) {
         const char *bucket = folder->buckets.data + at;
@@ -135,19 +149,24 @@ static void add_listing(struct buf *out, const struct folder *folder, size_t abo
     struct key key;
     html(out,
          "<section id=keys class=card data-watch><table><thead><tr><th>Name<th>Size<th>Stored");
+    if (may_have_versions(folder->versioning))
+        html(out, "<th aria-label=Versions>");
     html(out, folder->may.write ? "<th aria-label=Actions><tbody>" : "<tbody>");
     bool has_folders = add_folder_rows(out, folder, above);
     for (size_t i = 0; i < json_count(objects); i++) {
         const struct json *object = json_item(objects, i);
-        if (!read_key(json_member(object, "key"), folder->prefix, &key))
+        if (!page_read_key(json_member(object, "key"), folder->prefix, &key))
             continue;
         html(out, "<tr id='key:$u'><td><a href='/download?key=$u'>$t</a><td>$b<td>$d", key.bytes,
              key.bytes, key.bytes[above] ? key.bytes + above : key.bytes,
              json_unsigned(object, "size"), json_unsigned(object, "time"));
+        if (may_have_versions(folder->versioning))
+            html(out, "<td><a href='/versions?key=$u' aria-label='Versions of $t'>Versions</a>",
+                 key.bytes, key.bytes);
         end_row(out, folder, "key", key.bytes);
     }
     html(out, "</table>");
-    if (read_key(json_member(folder->list, "next"), "/", &key))
+    if (page_read_key(json_member(folder->list, "next"), "/", &key))
         html(out,
              "<p class=empty><a rel=next href='/keys?prefix=$u&amp;start=$u'>Next page</a></p>",
              folder->prefix, key.bytes);
@@ -168,7 +187,7 @@ static bool add_own_prefixes(struct buf *out, const struct folder *folder, size_
     for (size_t i = 0; i < json_count(prefixes); i++) {
         const struct json *entry = json_item(prefixes, i);
         const char *separator = "";
-        if (!read_key(json_member(entry, "prefix"), folder->prefix, &key) ||
+        if (!page_read_key(json_member(entry, "prefix"), folder->prefix, &key) ||
             strcmp(key.bytes, folder->prefix) == 0)
             continue;
         if (!any)
@@ -222,7 +241,7 @@ void page_keys(struct page *page, const struct folder *folder)
     struct buf *out = &page->out;
     page_begin(page, folder->prefix);
     html(out, "<section id=place><h1>");
-    size_t above = add_folders(out, folder->prefix);
+    size_t above = page_add_folders(out, folder->prefix);
     html(out,
          "</h1><form action=/keys role=search><input name=prefix value='$t' "
          "aria-label='Keys that begin with'> <button>Find</button></form></section>\n",
@@ -232,6 +251,7 @@ void page_keys(struct page *page, const struct folder *folder)
         add_listing(out, folder, above);
     else
         add_unlisted(out, folder, above);
+    add_bucket_links(out, folder);
     html(out, "<footer>$t</footer></main>\n", page->master);
 }
 
@@ -266,9 +286,26 @@ static void add_examples(struct buf *out, const struct deletion *deletion)
     struct key key;
     html(out, "<ul>");
     for (size_t i = 0; i < json_count(deletion->examples) && i < EXAMPLES; i++)
-        if (read_key(json_member(json_item(deletion->examples, i), "key"), deletion->key, &key))
+        if (page_read_key(json_member(json_item(deletion->examples, i), "key"), deletion->key,
+                          &key))
             html(out, "<li>$t", key.bytes);
     html(out, deletion->objects > EXAMPLES ? "<li>…</ul>" : "</ul>");
+}
+
+static const char *consequence(const struct deletion *deletion)
+{
+    if (!may_have_versions(deletion->versioning))
+        return "This cannot be undone.";
+    if (deletion->versioning == BUCKET_UNKNOWN)
+        return "This cannot be undone, unless the bucket keeps versions.";
+    if (*deletion->bucket)
+        return "This bucket keeps versions. It cannot be deleted while any version is left, and "
+               "deleting its objects here does not remove their versions.";
+    if (deletion->versioning == BUCKET_SUSPENDED)
+        return "Versioning is suspended, so this cannot be undone for a version with the ID null. "
+               "All other versions stay, and still take up space.";
+    return "This bucket keeps versions, so no space is freed. You can undo this on the page of "
+           "deleted objects.";
 }
 
 void page_confirm_delete(struct page *page, const struct deletion *deletion)
@@ -286,7 +323,7 @@ void page_confirm_delete(struct page *page, const struct deletion *deletion)
     } else if (deletion->folder) {
         html(out, "<p>It holds no objects.</p>");
     }
-    html(out, "<p>This cannot be undone.</p>");
+    html(out, "<p>$t</p>", consequence(deletion));
     end_with_buttons(page, deletion, 0, "Delete", "Cancel");
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/format/key.h"
+#include "tools/larder/api/settings.h"
 #include "tools/larder/console/store.h"
 
 struct page {
@@ -32,12 +33,20 @@ void page_sign_in(struct page *page, const char *problem);
 
 /* --- The pages about keys (key_pages.c) --- */
 
+/* Decodes a percent-encoded key from a listing into key->bytes. Returns false unless the key starts
+ * with `prefix`. */
+bool page_read_key(const struct json *json, const char *prefix, struct key *key);
+/* Appends a link for each folder in `prefix`. Returns the length of `prefix` through its last
+ * slash. */
+size_t page_add_folders(struct buf *out, const char *prefix);
+
 /* One page of a folder. */
 struct folder {
     const char *prefix, *start;
     struct permissions may;
     struct json *list;  /* The response to ?list&sizes&delimiter=/, or NULL if it is not allowed. */
     struct buf buckets; /* The result of buckets_list(). */
+    enum bucket_versioning versioning;
 };
 
 void page_keys(struct page *page, const struct folder *folder);
@@ -46,7 +55,8 @@ void page_keys(struct page *page, const struct folder *folder);
 struct deletion {
     const char *key; /* The key, or the prefix of the folder. */
     bool folder;
-    char bucket[KEY_BUCKET_MAX + 1]; /* If the folder is a bucket, its name. */
+    enum bucket_versioning versioning; /* It is set only for the confirmation. */
+    char bucket[KEY_BUCKET_MAX + 1];   /* If the folder is a bucket, its name. */
     /* The objects that are in the folder or, during the deletion, that have been deleted. */
     uint64_t objects, bytes;
     bool more;                   /* The folder has more objects than that. */
@@ -58,5 +68,17 @@ size_t deletion_parent_length(const struct deletion *deletion);
 void page_confirm_delete(struct page *page, const struct deletion *deletion);
 /* Renders the progress of a folder's deletion, with a form that continues it. */
 void page_deleting(struct page *page, const struct deletion *deletion);
+
+/* --- The pages about versions and settings (version_pages.c) --- */
+
+struct version_page {
+    const char *key; /* The object's key, or the prefix of the folder. */
+    struct permissions may;
+    struct json *list; /* The response to ?list&versions. */
+};
+
+void page_versions(struct page *page, const struct version_page *versions);
+void page_deleted(struct page *page, const struct version_page *versions);
+void page_bucket(struct page *page, const char *bucket, const struct shown_settings *settings);
 
 #endif

@@ -3,7 +3,8 @@
  *
  *   GET  /                      shows the overview
  *   GET  /keys?prefix=&start=   shows one page of a folder
- *   GET  /download?key=         sends an object as an attachment
+ *   GET  /download?key=         sends an object, or its &version=, as an attachment
+ *   /versions, /restore, ...    show and restore versions, and show settings (version_routes.h)
  *   GET  /events?prefix=        forwards the master's ?watch stream
  *   POST /repair, /scrub, ...   performs an action and redirects to the overview
  *   /upload, /delete, ...       change objects and buckets (edits.h)
@@ -24,10 +25,12 @@
 #include "common/format/placement.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/versions.h"
 #include "tools/larder/console/assets.h"
 #include "tools/larder/console/buckets.h"
 #include "tools/larder/console/edits.h"
 #include "tools/larder/console/sign_in.h"
+#include "tools/larder/console/version_routes.h"
 #include "tools/larder/console/visit.h"
 
 enum {
@@ -86,6 +89,7 @@ static void show_keys(struct visit *visit)
         visit_fail(visit, "list the keys");
     } else if (!folder.may.list || read_folder(visit, &folder)) {
         visit->page.master = *client_masters(visit->session.client);
+        folder.versioning = settings_versioning(visit->session.client, visit->key);
         page_keys(&visit->page, &folder);
     }
     permissions_free(&folder.may);
@@ -159,7 +163,10 @@ static void download(struct visit *visit)
     struct web_request *request = visit->request;
     struct client *client = visit->session.client;
     struct buf condition = BUF_INIT;
-    if (!visit_parse_key(visit, "key", "?relay"))
+    struct version_id version;
+    char query[VERSIONS_QUERY];
+    if (!visit_parse_version(visit, "version", &version) ||
+        !visit_parse_key(visit, "key", version.kind ? versions_query(version, query) : "?relay"))
         return;
     if (!store_request(&visit->session, "HEAD", visit->path.data, NULL) ||
         !client_header(client, "Content-Length")) {
@@ -215,6 +222,10 @@ static void route(struct visit *visit)
     } routes[] = {{HTTP_GET, "/", show_overview},
                   {HTTP_GET, "/keys", show_keys},
                   {HTTP_GET, "/download", download},
+                  {HTTP_GET, "/versions", route_versions},
+                  {HTTP_GET, "/deleted", route_deleted},
+                  {HTTP_POST, "/restore", route_restore},
+                  {HTTP_GET, "/bucket", route_bucket},
                   {HTTP_GET, "/events", watch},
                   {HTTP_POST, "/upload", edit_begin_upload},
                   {HTTP_PUT, "/upload", edit_continue_upload},

@@ -64,3 +64,13 @@ bool visit_parse_key(struct visit *visit, const char *name, const char *query)
                  "A key must not exceed 1,024 bytes, contain a NUL, or begin with /admin/.");
     return false;
 }
+
+bool visit_parse_version(struct visit *visit, const char *name, struct version_id *id)
+{
+    char text[VERSION_ID_TEXT];
+    *id = (struct version_id){VERSION_NONE, 0};
+    if (visit_parameter(visit, name, text, sizeof text) && (!*text || version_id_parse(id, text)))
+        return true;
+    visit_refuse(visit, 400, "Invalid version", "Choose a version from the object's list.");
+    return false;
+}

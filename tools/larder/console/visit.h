@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "common/format/key.h"
+#include "common/format/version.h"
 #include "tools/larder/console/logins.h"
 #include "tools/larder/console/pages.h"
 #include "tools/larder/console/store.h"
@@ -53,5 +54,8 @@ bool visit_parameter(const struct visit *visit, const char *name, char *to, size
  * `query`. If the key is invalid, renders an error page and returns false. Keys under /admin/ are
  * invalid, because they would reach the master's admin routes. */
 bool visit_parse_key(struct visit *visit, const char *name, const char *query);
+/* Parses a parameter that is a version ID, or is absent or empty for VERSION_NONE. If it is
+ * invalid, renders an error page and returns false. */
+bool visit_parse_version(struct visit *visit, const char *name, struct version_id *id);
 
 #endif

@@ -1,0 +1,39 @@
+"""The console's versions, deleted objects and bucket settings in Chromium."""
+import tempfile
+
+import test_browser
+from console import Console
+from harness import SLOW, poll
+from s3 import S3Test
+
+NAME = "<b>naïve 100%41.txt"
+
+
+class BrowserVersionTest(S3Test):
+    SHARED = True
+
+    def test_a_deleted_and_overwritten_object_comes_back(self):
+        key = f"{self.b}/{NAME}"
+        self.ok(self.s3.put(self.b, b"<VersioningConfiguration><Status>Enabled</Status>"
+                                    b"</VersioningConfiguration>", versioning=""))
+        first = self.ok(self.s3.put(key, b"first")).headers["x-amz-version-id"]
+        self.ok(self.s3.put(key, b"second"))
+        self.expect(self.s3.delete(key), 204)
+        console = self.enterContext(Console(self.cluster))
+        home = self.enterContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
+        browser = self.enterContext(test_browser.Browser(home))
+
+        browser.do("url", url=f"{console.url}/keys?prefix={self.b}/")
+        browser.choose("Deleted objects")
+        browser.shows(NAME)
+        browser.choose("Restore " + key)
+        browser.shows("current")
+        self.assertEqual(self.ok(self.s3.get(key)).body, b"second")
+        browser.choose("Restore " + first)
+        poll("the page lists the new version", 30 * SLOW,
+             lambda: browser.value("document.querySelectorAll('tbody tr').length") == 3)
+        self.assertEqual(self.ok(self.s3.get(key)).body, b"first")
+
+        browser.do("url", url=f"{console.url}/keys?prefix={self.b}/")
+        browser.choose("Bucket settings")
+        browser.shows("Status: Enabled")
