@@ -25,6 +25,7 @@
 #include "common/http/http_latency.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/s3/acls.h"
 #include "master/s3/allows.h"
 #include "master/s3/bucket_cors.h"
 #include "master/s3/bucket_settings.h"
@@ -274,9 +275,11 @@ void s3_handle_buckets(struct worker *worker, struct http_request *req)
     if (!choose_operation(s3))
         return;
     void (*start)(struct s3 *) = s3->operation->start;
-    if (start != s3_list_buckets && start != s3_create_bucket && start != s3_delete_bucket)
+    if (start != s3_list_buckets && start != s3_create_bucket && start != s3_delete_bucket &&
+        start != s3_get_setting && start != s3_get_bucket_acl)
         s3_refuse(s3, S3_NotImplemented,
-                  "This route only lists, creates and deletes buckets. Use the S3 port (--s3)");
+                  "This route only lists, creates and deletes buckets, and reads their settings. "
+                  "Use the S3 port (--s3)");
     else if (!s3_may_be_allowed(s3))
         s3_fail(s3, ST_DENIED, NULL);
     else
