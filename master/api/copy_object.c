@@ -12,6 +12,7 @@
 #include "common/http/http_request.h"
 #include "master/api/api.h"
 #include "master/api/edit_request.h"
+#include "master/buckets/settings.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
@@ -89,6 +90,18 @@ static enum status apply_headers(struct copy_request *copy)
     return st || buf_ok(&copy->merged) ? st : ST_NO_MEMORY;
 }
 
+/* A copy of one of the key's own versions loses nothing while versioning is enabled. It is
+ * therefore allowed unless the master runs with --no-overwrite. */
+static bool may_overwrite(const struct copy_request *copy)
+{
+    const struct master *master = copy->worker->master;
+    const struct key *key = &copy->key;
+    return master->config->overwrite ||
+           (master->config->s3_overwrite && copy->original.version.kind &&
+            !strcmp(key->bytes, copy->original.key.bytes) &&
+            bucket_settings_of(master, key->bytes, key->len)->versioning == VERSIONING_ENABLED);
+}
+
 static void copy_object_found(void *arg, enum status st)
 {
     struct copy_request *copy = arg;
@@ -107,7 +120,7 @@ static void copy_object_found(void *arg, enum status st)
     if (!copy->put.md5[0] || !strcmp(copy->put.md5, MD5_OF_EMPTY))
         memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
     copy->put.original = &copy->original;
-    copy->put.overwrite = copy->worker->master->config->overwrite;
+    copy->put.overwrite = may_overwrite(copy);
     /* A composite checksum is computed from the parts of a multipart upload. The copy has no parts,
      * so it does not inherit one. */
     if (!st) {
