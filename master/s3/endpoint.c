@@ -3,8 +3,7 @@
  * share, and then starts the operation.
  *
  * 1. endpoint_open() recognizes health probes (probe.h), checks the signature, parses the bucket
- *    and key, and chooses the operation. An upload form is
- *    first translated into a PUT (form.h).
+ *    and key, and chooses the operation. An upload form is first translated into a PUT (form.h).
  * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
  *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
  * 3. index_current() waits if the index still has to be checked against the volume servers, and
