@@ -398,24 +398,32 @@ void s3_create_bucket(struct s3 *s3)
 
 /* The state of DeleteBucket. Open uploads are aborted first, then the settings are cleared, and the
  * bucket marker is deleted last. If the request fails halfway, the bucket therefore still exists,
- * and the client can repeat the request. */
+ * and the client can repeat the request.
+ *
+ * Writes are not stopped meanwhile. The bucket is therefore searched again once its settings are
+ * gone, and gets them back unless it is still empty. A PUT that began with versioning and ends
+ * after that point fails (objects/put.c). */
 struct deletion {
     struct s3 *s3;
+    const struct bucket_settings *settings; /* The settings before they were cleared, or NULL. */
     struct catalog uploads;
     struct removal removal;
-    enum status st; /* The last error from aborting an upload. */
+    bool had_uploads;
+    enum status st; /* The last error from aborting an upload, or the second search's result. */
 };
 
 static void deletion_clear(void *state)
 {
     struct deletion *deletion = state;
     catalog_free(&deletion->uploads);
+    bucket_settings_release(deletion->settings);
 }
 
 static void upload_aborted(void *arg, const char *key, enum status st, const char *why UNUSED)
 {
     struct deletion *deletion = arg;
     struct key upload;
+    deletion->had_uploads = true;
     if (st)
         deletion->st = st;
     if (!key_from_bytes(&upload, key, strlen(key)))
@@ -432,9 +440,62 @@ static void uploads_listed(void *arg, enum status st)
     removal_start(&deletion->removal);
 }
 
-static void delete_marker(struct s3 *s3)
+/* Searches for any object, version or delete marker in the request's bucket. */
+static void search_contents(struct s3 *s3, void (*found)(struct s3 *s3, enum status st))
 {
-    change_marker(s3, false, s3_deleted);
+    struct search *search = search_new(s3, &s3->key, false, found);
+    if (search)
+        catalog_start(&search->page, s3->worker, searched, search);
+}
+
+/* Refuses the request after a search that has found something, or has failed. */
+static void refuse_deletion(struct s3 *s3, enum status st)
+{
+    if (s3_check(s3, st, NULL))
+        s3_refuse(
+            s3, S3_BucketNotEmpty,
+            s3_is_versioned(s3, &s3->key)
+                ? "The bucket is not empty. Delete all of its versions and delete markers first"
+                : NULL);
+}
+
+static void settings_restored(struct s3 *s3)
+{
+    refuse_deletion(s3, ((const struct deletion *)s3->state)->st);
+}
+
+static void searched_again(struct s3 *s3, enum status st)
+{
+    struct deletion *deletion = s3->state;
+    struct settings_change restore = {.clear = true};
+    if (st == ST_NOT_FOUND) {
+        change_marker(s3, false, s3_deleted);
+        return;
+    }
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        restore.text[i] = deletion->settings->text[i];
+    deletion->st = st;
+    s3_change_settings_then(s3, &restore, settings_restored);
+}
+
+static void settings_cleared(struct s3 *s3)
+{
+    const struct deletion *deletion = s3->state;
+    if (deletion->settings->number)
+        search_contents(s3, searched_again);
+    else
+        change_marker(s3, false, s3_deleted);
+}
+
+static void clear_settings(struct s3 *s3, enum status st)
+{
+    struct deletion *deletion = s3->state;
+    if (st != ST_NOT_FOUND) {
+        refuse_deletion(s3, st);
+        return;
+    }
+    deletion->settings = bucket_settings_hold(s3_settings(s3));
+    s3_change_settings_then(s3, &(struct settings_change){.clear = true}, settings_cleared);
 }
 
 static void page_aborted(void *arg, enum status st)
@@ -447,9 +508,10 @@ static void page_aborted(void *arg, enum status st)
         buf_clear(&page->start);
         buf_add(&page->start, page->next.data, page->next.len);
         catalog_start(page, deletion->s3->worker, uploads_listed, deletion);
+    } else if (deletion->had_uploads) { /* Time has passed since the bucket was found empty. */
+        search_contents(deletion->s3, clear_settings);
     } else {
-        s3_change_settings_then(deletion->s3, &(struct settings_change){.clear = true},
-                                delete_marker);
+        clear_settings(deletion->s3, ST_NOT_FOUND);
     }
 }
 
@@ -473,17 +535,11 @@ static void delete_empty(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND)
         abort_uploads(s3);
-    else if (s3_check(s3, st, NULL))
-        s3_refuse(
-            s3, S3_BucketNotEmpty,
-            s3_is_versioned(s3, &s3->key)
-                ? "The bucket is not empty. Delete all of its versions and delete markers first"
-                : NULL);
+    else
+        refuse_deletion(s3, st);
 }
 
 void s3_delete_bucket(struct s3 *s3)
 {
-    struct search *search = search_new(s3, &s3->key, false, delete_empty);
-    if (search)
-        catalog_start(&search->page, s3->worker, searched, search);
+    search_contents(s3, delete_empty);
 }

@@ -3,6 +3,7 @@ import datetime
 import shutil
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from access import Secret, basic, file_with
 from harness import SLOW, Cluster, poll
@@ -92,6 +93,23 @@ class Requests(LockTest):
         self.is_locked("null")
         self.put()
         self.is_locked("null")
+
+    def test_a_write_during_delete_bucket_keeps_the_bucket_locked(self):
+        for _ in range(60):  # DeleteBucket aborts these after it has found the bucket empty.
+            self.upload(self.k)
+        self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"), object_lock=""))
+        writing = self.held(self.k, b"value")
+        with ThreadPoolExecutor() as pool:
+            deletion = pool.submit(door_of(self.cluster.master).delete, self.b)
+            while not deletion.done() and len(texts(self.s3.get(self.b, uploads=""), "Upload")) == 60:
+                pass
+            written = writing.send(b"e").answer()
+        if written.status == 200:
+            self.refused(deletion.result(), 409, "BucketNotEmpty")
+            self.assertEqual(text(self.s3.get(self.b, object_lock=""), "ObjectLockEnabled"), "Enabled")
+            self.is_locked(written.headers["x-amz-version-id"])
+        else:  # The settings were removed first.
+            self.assertEqual((written.status, deletion.result().status), (503, 204))
 
     def test_invalid_locks(self):
         for fields in ({MODE: "GOVERNANCE"}, {UNTIL: EARLY}, {MODE: "NEVER", UNTIL: EARLY}, {HOLD: "YES"},
