@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/format/properties.h"
 #include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
 #include "master/api/api.h"
@@ -120,7 +121,9 @@ static void submit_edit(struct rpc *rpc)
     op.bypass_governance = http_head_header(head, SHARD_RPC_BYPASS) != NULL;
     op.result = &rpc->result;
     for (size_t i = 0; i < head->header_count; i++)
-        stored_headers_collect(&rpc->text, head->headers[i].name, head->headers[i].value);
+        if (strcmp(head->headers[i].name, PROPERTY_TAGS) != 0)
+            stored_headers_collect(&rpc->text, head->headers[i].name, head->headers[i].value);
+    rpc->put.tags = http_head_header(head, PROPERTY_TAGS);
     rpc->put.type = http_head_header(head, "Content-Type");
     rpc->put.headers = rpc->text.data;
     op.put = head->method == HTTP_PUT ? &rpc->put : NULL;

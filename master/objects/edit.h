@@ -78,7 +78,9 @@ struct edit_operation {
     struct version_id version;
     bool bypass_governance;          /* The caller has checked that the client may do this. */
     const struct version_seen *seen; /* describes `version` or the current object; may be NULL */
-    struct version_result *result;   /* is filled in before `done` reports success; may be NULL */
+    /* Is filled in before `done` reports success; may be NULL. A PUT already sets the ID when it
+     * starts to write, but chooses another if a later write overtakes it. */
+    struct version_result *result;
     /* The key is a history key, and the caller holds the lock of the object's own key. */
     bool nested;
     /*

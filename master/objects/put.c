@@ -33,6 +33,7 @@
 
 #include "common/access/stored_checksum.h"
 #include "common/base/log.h"
+#include "common/format/properties.h"
 #include "common/format/stored_headers.h"
 #include "common/http/http_source.h"
 #include "master/buckets/object_lock.h"
@@ -80,8 +81,9 @@ struct put {
     struct volume_copy *copy; /* not NULL while the volumes are copying `op.original` */
     bool asked[SPREAD_MAX];   /* The candidate may have a file from a copy that was abandoned. */
     struct buf why;           /* a specific error message for the client, or empty */
-    /* In a bucket with object lock, this holds `op.headers`, with the default retention. */
+    /* Holds `op.headers` if the bucket's default retention or `op.tags` had to be added. */
     struct buf headers;
+    bool large_tags; /* `op.tags` did not fit into `op.headers`. */
     uint64_t received;
     /* The following members are used for yielding the key while the source pauses. */
     enum { LOCKED, YIELDING, YIELDED, RELOCKING } lock;
@@ -117,6 +119,7 @@ static void put_copied(void *arg, enum status st);
 static void put_replicated(void *arg, enum status st);
 static void put_publish(struct put *put);
 static void put_committed(void *arg, enum status st);
+static void put_succeeded(struct put *put);
 static void put_end(struct put *put, enum status st);
 
 static const struct http_body_sink put_body = {put_body_data, put_body_ended};
@@ -159,7 +162,8 @@ static enum status set_headers(struct put *put, const char *headers)
 {
     const struct edit *edit = &put->edit;
     struct buf lines = BUF_INIT;
-    if (!put->mode.lock_stamp) {
+    bool has_tags = put->op.tags && *put->op.tags;
+    if (!put->mode.lock_stamp && !has_tags) {
         put->op.headers = headers;
         return ST_OK;
     }
@@ -167,10 +171,12 @@ static enum status set_headers(struct put *put, const char *headers)
     enum status st = object_lock_add_default(
         bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len), &lines,
         loop_wall_ms());
+    bool large_tags = stored_headers_add(&lines, PROPERTY_TAGS, put->op.tags) != ST_OK;
     if (st || !buf_ok(&lines)) {
         buf_free(&lines);
         return st ? st : ST_NO_MEMORY;
     }
+    put->large_tags = large_tags;
     buf_free(&put->headers);
     put->headers = lines;
     put->op.headers = lines.data;
@@ -401,6 +407,8 @@ static void put_intent_saved(void *arg, enum status st)
 {
     struct put *put = arg;
     const struct put_operation *op = &put->op;
+    if (!st && is_versioned(put) && put->edit.op.result)
+        put->edit.op.result->id = version_id_of(put->generation, put->naming);
     /* If the client expects a different MD5 from the original's, the master finds out which of the
      * two is wrong. */
     if (!st && op->original && !op->parts &&
@@ -791,7 +799,7 @@ static void put_staged(struct put *put)
 /* The object is stored even if this commit fails. The janitor then removes the staged files. */
 static void put_staged_forgotten(void *arg, enum status st UNUSED)
 {
-    put_end(arg, ST_OK);
+    put_succeeded(arg);
 }
 
 static void put_staged_purged(void *arg)
@@ -884,6 +892,8 @@ static void put_publish(struct put *put)
     meta_add_type(&lines, put->op.type);
     if (put->op.headers)
         buf_adds(&lines, put->op.headers);
+    if (put->large_tags)
+        buf_addf(&lines, PROPERTY_TAGS ": %s\n", put->op.tags);
     if (!st && put->op.add_index_headers)
         put->op.add_index_headers(put->edit.op.arg, &lines);
     const struct meta meta = {.size = put->op.parts ? (uint64_t)put->length : put->received,
@@ -953,10 +963,20 @@ static void put_committed(void *arg, enum status st)
         log_event(LOG_WARN, "put", "request=%s event=few-copies stored=%zu wanted=%u",
                   put->edit.op.request_id, rec->place_count,
                   put->edit.worker->master->config->replicas);
-    if (st || !put->reader ||
-        purge_start(put->edit.worker, put->edit.op.request_id, &put->edit.key, &put->edit.rec,
-                    false, put_staged_purged, put))
+    if (st)
         put_end(put, st);
+    else if (!put->reader || purge_start(put->edit.worker, put->edit.op.request_id, &put->edit.key,
+                                         &put->edit.rec, false, put_staged_purged, put))
+        put_succeeded(put);
+}
+
+/* Tags that only the index has would not survive a rebuild, so they are also put in a sidecar. */
+static void put_succeeded(struct put *put)
+{
+    if (put->large_tags && !key_is_internal(put->edit.key.bytes, put->edit.key.len))
+        sidecar_add_and_end(&put->edit, buf_text(&put->headers), put->op.tags);
+    else
+        put_end(put, ST_OK);
 }
 
 static void put_end(struct put *put, enum status st)

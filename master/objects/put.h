@@ -21,6 +21,9 @@ struct put_operation {
     struct http_source *source; /* the object's bytes, or NULL for an empty object */
     const char *type;           /* the Content-Type, or NULL */
     const char *headers;        /* the stored headers as lines (stored_headers.h), or NULL */
+    /* The object's tags (tags.h), or NULL. They join the stored headers if they fit. Otherwise they
+     * are stored in the index and, unless the key is internal, in a sidecar. */
+    const char *tags;
     /* Supplies headers that are known only after the body, such as a computed checksum. If not
      * NULL, this is called with the edit_operation's `arg` when the source has ended, and returns
      * the lines that replace `headers`. The volumes receive those lines only if the object is

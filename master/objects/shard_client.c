@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/format/properties.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/objects/put.h"
@@ -195,6 +196,8 @@ static enum status send_edit(struct shard_edit *edit)
     if (op->put) {
         meta_add_type(&lines, op->put->type);
         buf_adds(&lines, op->put->headers ? op->put->headers : "");
+        if (op->put->tags && *op->put->tags)
+            buf_addf(&lines, PROPERTY_TAGS ": %s\n", op->put->tags);
     }
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&lines))

@@ -45,6 +45,11 @@ struct sidecar_operation {
  * does not exist or is a delete marker. */
 extern const struct edit_flow sidecar_flow;
 
+/* Gives the object that an edit has just committed a sidecar, and then ends the edit. The sidecar
+ * gets `tags`, and the other properties among `headers`. It is left out if a server of the store is
+ * too old for it. */
+void sidecar_add_and_end(struct edit *edit, const char *headers, const char *tags);
+
 /* Checks whether the object lock lets an edit destroy `edit->named`, and calls `done` once with the
  * edit. The status is ST_OBJECT_LOCKED if it does not, and ST_UNAVAILABLE if the lock cannot be
  * read. `why` is a static message or NULL. */

@@ -5,8 +5,8 @@
  * The edit has these steps:
  *
  * 1. sidecar_begin() looks up the version with its present properties.
- * 2. version_found() checks the change, and stores the new sidecar with a nested PUT.
- * 3. sidecar_stored() reports the result.
+ * 2. version_found() checks the change.
+ * 3. store_and_end() stores the new sidecar, and reports the result.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -19,16 +19,87 @@
 #include "master/objects/sidecar.h"
 #include "master/objects/stored.h"
 #include "master/objects/text_source.h"
+#include "master/shards/old_servers.h"
 
 #define LOCK_UNREADABLE                                                                            \
     "the version's object lock cannot be read, so nothing was changed. Try again later; 'larder "  \
     "status' shows which volumes are down"
 
+/* --- Storing a sidecar --- */
+
+struct storing {
+    struct edit *edit;
+    struct buf lines;
+    struct put_operation put;
+};
+
+static void storing_free(struct storing *storing)
+{
+    text_source_free(storing->put.source);
+    buf_free(&storing->lines);
+    free(storing);
+}
+
+static void sidecar_stored(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+{
+    struct storing *storing = arg;
+    edit_end(storing->edit, st, why);
+    storing_free(storing);
+}
+
+static void add_index_headers(void *arg, struct buf *lines)
+{
+    const struct storing *storing = arg;
+    if (!storing->put.headers)
+        buf_adds(lines, buf_text(&storing->lines));
+}
+
+/* Stores the sidecar of a version with a nested PUT, and then ends the edit. Takes over `lines`. */
+static void store_and_end(struct edit *edit, uint64_t generation, struct buf *lines)
+{
+    struct storing *storing = buf_ok(lines) ? malloc(sizeof *storing) : NULL;
+    if (!storing) {
+        buf_free(lines);
+        edit_end(edit, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *storing = (struct storing){edit,
+                                *lines,
+                                {.headers = lines->len <= STORED_HEADERS_MAX ? lines->data : NULL,
+                                 .add_index_headers = add_index_headers,
+                                 .overwrite = true}};
+    const struct edit_operation op = {.request_id = edit->op.request_id,
+                                      .put = &storing->put,
+                                      .nested = true,
+                                      .done = sidecar_stored,
+                                      .arg = storing};
+    struct key key;
+    enum status st = version_sidecar_key(&key, &edit->key, generation);
+    if (!st && lines->len &&
+        !(storing->put.source = text_source_new(edit->worker->loop, lines->data, lines->len)))
+        st = ST_NO_MEMORY;
+    if (st || (st = edit_submit(edit->worker, &key, &put_flow, &op)))
+        sidecar_stored(storing, st, NULL, NULL);
+}
+
+void sidecar_add_and_end(struct edit *edit, const char *headers, const char *tags)
+{
+    struct master *master = edit->worker->master;
+    struct buf lines = BUF_INIT;
+    char why[OLD_SERVERS_WHY];
+    if (!index_has_versions(master->index) && old_servers_check(master, why) == ST_CONFLICT) {
+        edit_end(edit, ST_OK, NULL);
+        return;
+    }
+    properties_replace(&lines, headers, PROPERTY_TAGS, tags);
+    store_and_end(edit, edit->rec.generation, &lines);
+}
+
+/* --- Changing a property --- */
+
 struct sidecar_edit {
     struct edit edit;
     struct stored object;
-    struct buf lines; /* the new properties */
-    struct put_operation put;
 };
 
 static enum status sidecar_check(void *arg)
@@ -37,47 +108,11 @@ static enum status sidecar_check(void *arg)
     return edit->named || edit->rec.state == KEY_LIVE ? ST_OK : ST_NOT_FOUND;
 }
 
-static void sidecar_stored(void *arg, enum status st, const char *why, const char *md5 UNUSED)
-{
-    struct sidecar_edit *sidecar = arg;
-    sidecar->edit.result.id = stored_version(&sidecar->object);
-    edit_end(&sidecar->edit, st, why);
-}
-
-static void add_index_headers(void *arg, struct buf *lines)
-{
-    const struct sidecar_edit *sidecar = arg;
-    if (!sidecar->put.headers)
-        buf_adds(lines, buf_text(&sidecar->lines));
-}
-
-static enum status store_sidecar(struct sidecar_edit *sidecar)
-{
-    const struct edit *edit = &sidecar->edit;
-    const struct buf *lines = &sidecar->lines;
-    struct key key;
-    struct http_source *source = NULL;
-    if (lines->len && !(source = text_source_new(edit->worker->loop, lines->data, lines->len)))
-        return ST_NO_MEMORY;
-    sidecar->put =
-        (struct put_operation){.source = source,
-                               .headers = lines->len <= STORED_HEADERS_MAX ? lines->data : NULL,
-                               .add_index_headers = add_index_headers,
-                               .overwrite = true};
-    const struct edit_operation op = {.request_id = edit->op.request_id,
-                                      .put = &sidecar->put,
-                                      .nested = true,
-                                      .done = sidecar_stored,
-                                      .arg = sidecar};
-    enum status st = version_sidecar_key(&key, &edit->key, sidecar->object.rec.generation);
-    return st ? st : edit_submit(edit->worker, &key, &put_flow, &op);
-}
-
-static enum status check_retention(const struct sidecar_edit *sidecar, const char **why)
+static enum status check_retention(const struct sidecar_edit *sidecar, const char *lines,
+                                   const char **why)
 {
     struct object_lock old, next;
-    if (!object_lock_read(&old, sidecar->object.meta.headers) ||
-        !object_lock_read(&next, buf_text(&sidecar->lines))) {
+    if (!object_lock_read(&old, sidecar->object.meta.headers) || !object_lock_read(&next, lines)) {
         *why = LOCK_UNREADABLE;
         return ST_UNAVAILABLE;
     }
@@ -97,20 +132,23 @@ static void version_found(void *arg, enum status st)
     struct sidecar_edit *sidecar = arg;
     const struct sidecar_operation *op = sidecar->edit.op.sidecar;
     const char *why = NULL;
-    struct buf old = BUF_INIT;
+    struct buf old = BUF_INIT, lines = BUF_INIT;
     if (!st) {
         properties_select(&old, sidecar->object.meta.headers);
-        properties_replace(&sidecar->lines, buf_text(&old), op->name, op->value);
-        st = buf_ok(&old) && buf_ok(&sidecar->lines) ? ST_OK : ST_NO_MEMORY;
+        properties_replace(&lines, buf_text(&old), op->name, op->value);
+        st = buf_ok(&old) && buf_ok(&lines) ? ST_OK : ST_NO_MEMORY;
     }
-    bool changes = !buf_equal(&old, &sidecar->lines);
+    bool changes = !buf_equal(&old, &lines);
     buf_free(&old);
     if (!st && !strcmp(op->name, PROPERTY_RETENTION))
-        st = check_retention(sidecar, &why);
-    if (!st && changes)
-        st = store_sidecar(sidecar);
-    if (st || !changes)
-        sidecar_stored(sidecar, st, why, NULL);
+        st = check_retention(sidecar, buf_text(&lines), &why);
+    sidecar->edit.result.id = stored_version(&sidecar->object);
+    if (!st && changes) {
+        store_and_end(&sidecar->edit, sidecar->object.rec.generation, &lines);
+        return;
+    }
+    buf_free(&lines);
+    edit_end(&sidecar->edit, st, why);
 }
 
 static void sidecar_begin(void *arg)
@@ -125,8 +163,6 @@ static void sidecar_free(void *arg)
 {
     struct sidecar_edit *sidecar = arg;
     stored_free(&sidecar->object);
-    text_source_free(sidecar->put.source);
-    buf_free(&sidecar->lines);
 }
 
 const struct edit_flow sidecar_flow = {.size = sizeof(struct sidecar_edit),

@@ -99,7 +99,7 @@ struct complete {
     struct stored part;          /* The part that read_part() loaded last. */
     size_t next;                 /* The index of the next part to stream through the master. */
     enum reader_failure failure; /* Why reading a part failed, if it did. */
-    struct buf upload_headers, headers;
+    struct buf upload_headers, headers, tags;
     struct put_operation put;
 };
 
@@ -116,6 +116,7 @@ static void complete_clear(void *state)
     buf_free(&complete->list);
     buf_free(&complete->upload_headers);
     buf_free(&complete->headers);
+    buf_free(&complete->tags);
 }
 
 static size_t part_count(const struct complete *complete)
@@ -388,7 +389,12 @@ static void located(void *arg)
         spec.length += part_at(complete, i)->size;
     enum status st = copy_object_headers(put, &complete->upload, NULL, &complete->upload_headers);
     buf_adds(&complete->headers, put->headers);
-    properties_select(&complete->headers, complete->upload.meta.headers);
+    properties_replace(&complete->headers, complete->upload.meta.headers, PROPERTY_TAGS, NULL);
+    size_t len;
+    const char *tags = stored_headers_find(complete->upload.meta.headers, PROPERTY_TAGS, &len);
+    if (tags)
+        buf_add(&complete->tags, tags, len);
+    put->tags = complete->tags.data;
     /* The default retention is added here, because the next two lines use all remaining space. If
      * it does not fit, the PUT reports that. */
     (void)!object_lock_add_default(s3_settings(s3), &complete->headers, loop_wall_ms());
@@ -401,7 +407,8 @@ static void located(void *arg)
     put->late_md5 = true;
     put->source = reader_new(&spec);
     s3_may_take_long(s3);
-    if (complete->st || st || !put->source || !buf_ok(&complete->headers))
+    if (complete->st || st || !put->source || !buf_ok(&complete->headers) ||
+        !buf_ok(&complete->tags))
         stored(complete, complete->st ? complete->st : ST_NO_MEMORY, NULL, "");
     else
         s3_edit(s3, &s3->key, put, joined, complete);

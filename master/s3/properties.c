@@ -163,9 +163,10 @@ void s3_read_property(struct s3 *s3, const char *root,
 
 /* --- Headers --- */
 
-bool s3_collect_properties(struct s3 *s3, const struct stored *original, struct buf *lines)
+bool s3_collect_properties(struct s3 *s3, const struct stored *original, struct buf *lines,
+                           struct buf *tags)
 {
-    return s3_collect_lock(s3, lines) && s3_collect_tags(s3, original, lines) &&
+    return s3_collect_lock(s3, lines) && s3_collect_tags(s3, original, tags) &&
            s3_collect_acl(s3, lines);
 }
 

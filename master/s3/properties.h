@@ -32,10 +32,11 @@ void s3_change_property(struct s3 *s3, const char *name, const char *value, int 
 void s3_read_property(struct s3 *s3, const char *root,
                       void (*parsed)(struct s3 *s3, const struct xml *root));
 
-/* Adds the properties that the request gives a new object to its stored headers. `original` is the
- * object that is copied, or NULL. Returns false if it has refused the request. */
-bool s3_collect_properties(struct s3 *s3, const struct stored *original,
-                           struct buf *lines) MUST_CHECK;
+/* Adds the lock and ACL that the request gives a new object to its stored headers, and its tags to
+ * `tags`. `original` is the object that is copied, or NULL. Returns false if it has refused the
+ * request. */
+bool s3_collect_properties(struct s3 *s3, const struct stored *original, struct buf *lines,
+                           struct buf *tags) MUST_CHECK;
 /* Adds the headers that describe the properties among `lines` to a GET's or HEAD's response. */
 void s3_property_headers(const struct s3 *s3, const char *lines);
 
@@ -44,7 +45,7 @@ void s3_get_object_tagging(struct s3 *s3);
 void s3_put_object_tagging(struct s3 *s3);
 void s3_delete_object_tagging(struct s3 *s3);
 /* This is the part of s3_collect_properties() that concerns tags. */
-bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *lines) MUST_CHECK;
+bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *tags) MUST_CHECK;
 
 /* --- retention.c --- */
 void s3_get_retention(struct s3 *s3);

@@ -46,7 +46,7 @@ struct writing {
     enum { OBJECT, PART, UPLOAD } kind;
     struct key key; /* The key to write. */
     struct put_operation put;
-    struct buf headers;
+    struct buf headers, tags;
     struct buf copied; /* The stored headers and the type that a copy takes from its original. */
     bool is_copy;
     /* For a copy, this is the object to copy. For CreateMultipartUpload, it is the existing object,
@@ -68,6 +68,7 @@ static void writing_clear(void *state)
     stored_free(&writing->original);
     stored_free(&writing->upload);
     buf_free(&writing->headers);
+    buf_free(&writing->tags);
     buf_free(&writing->copied);
 }
 
@@ -199,6 +200,7 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, ed
 
 static void store(struct writing *writing, enum status st)
 {
+    writing->put.tags = writing->tags.data;
     if (s3_check(writing->s3, st, NULL))
         s3_edit(writing->s3, &writing->key, &writing->put, stored, writing);
 }
@@ -302,7 +304,8 @@ static void store_body(struct writing *writing)
         s3_refuse(s3, S3_InvalidDigest, NULL);
     } else if (http_request_no_length(s3->req)) {
         s3_fail(s3, ST_LENGTH_REQUIRED, NULL);
-    } else if ((writing->kind == PART || s3_collect_properties(s3, NULL, &writing->headers)) &&
+    } else if ((writing->kind == PART ||
+                s3_collect_properties(s3, NULL, &writing->headers, &writing->tags)) &&
                s3_open_payload(s3, true)) {
         writing->put.source = payload_source(s3->payload);
         if (checksum_of(writing)->algorithm && !checksum_of(writing)->base64[0])
@@ -364,7 +367,8 @@ static void copy(void *arg, enum status st)
         s3_refuse(s3, S3_BadDigest, "the bytes to be copied do not match the request's checksum");
         return;
     }
-    if (writing->kind == OBJECT && !s3_collect_properties(s3, object, &writing->headers))
+    if (writing->kind == OBJECT &&
+        !s3_collect_properties(s3, object, &writing->headers, &writing->tags))
         return;
     if (writing->range.length == object->meta.size)
         memcpy(writing->put.md5, object->rec.md5, MD5_HEX);
@@ -496,7 +500,7 @@ static void write_marker(struct writing *writing)
                   "x-amz-checksum-type needs x-amz-checksum-algorithm as well");
     else if (requested->type == CHECKSUM_FULL_OBJECT && !checksum_is_crc(algorithm))
         s3_refuse(writing->s3, S3_InvalidRequest, S3_FULL_OBJECT_NEEDS_CRC);
-    else if (s3_collect_properties(writing->s3, NULL, &writing->headers))
+    else if (s3_collect_properties(writing->s3, NULL, &writing->headers, &writing->tags))
         store(writing, collect_headers(writing));
 }
 

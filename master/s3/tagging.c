@@ -64,31 +64,23 @@ void s3_delete_object_tagging(struct s3 *s3)
     s3_change_property(s3, PROPERTY_TAGS, "", 204);
 }
 
-bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *lines)
+bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *tags)
 {
     const char *directive = original ? s3_header(s3, "x-amz-tagging-directive") : "REPLACE";
     const char *why = NULL, *text;
-    struct buf tags = BUF_INIT;
     size_t len;
     if (!directive || !*directive || !strcasecmp(directive, "COPY")) {
         if ((text = stored_headers_find(original->meta.headers, PROPERTY_TAGS, &len)))
-            buf_add(&tags, text, len);
+            buf_add(tags, text, len);
     } else if (strcasecmp(directive, "REPLACE") != 0) {
         s3_refuse(s3, S3_InvalidArgument, "x-amz-tagging-directive must be COPY or REPLACE");
         return false;
     } else if ((text = s3_header(s3, "x-amz-tagging"))) {
-        why = tags_add_header(&tags, text);
+        why = tags_add_header(tags, text);
     }
-    enum status st =
-        buf_ok(&tags) ? stored_headers_add(lines, PROPERTY_TAGS, tags.data) : ST_NO_MEMORY;
-    buf_free(&tags);
     if (why) {
         s3_refuse(s3, S3_InvalidTag, why);
         return false;
     }
-    return s3_check(s3, st,
-                    st == ST_METADATA_TOO_LARGE
-                        ? "the tags and the other stored headers exceed 3 KiB together. Store or "
-                          "copy the object without tags, and then call PutObjectTagging"
-                        : NULL);
+    return s3_check(s3, buf_ok(tags) ? ST_OK : ST_NO_MEMORY, NULL);
 }

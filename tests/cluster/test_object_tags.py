@@ -2,11 +2,14 @@
 import shutil
 
 from harness import SLOW, poll
-from s3 import S3Test, files_of, text, texts, with_door
+from s3 import S3Test, files_of, texts, with_door
 from shards import Shards, ShardsTest
 
 SIDECARS = "/admin/s3/h"
 LARGEST = {str(n) + "€" * 127: "€" * 256 for n in range(10)}
+LARGE = {"%0128d" % n: "%0256d" % n for n in range(10)}  # Too large for a file's attributes.
+LARGE_HEADERS = {"x-amz-tagging": "&".join("%s=%s" % tag for tag in LARGE.items()),
+                 "x-amz-meta-m": "m" * 2000}
 
 
 def tagging(pairs):
@@ -68,10 +71,6 @@ class Requests(TagsTest):
         self.refused(self.s3.put(key, tagging([("a", "1")]), tagging=""), 404, "NoSuchKey")
         self.refused(self.s3.get("/no-bucket/k", tagging=""), 404, "NoSuchBucket")
         self.refused(self.s3.put(key, b"", {"x-amz-tagging": "a=1&a=2"}), 400, "InvalidTag")
-        large = "&".join("%0128d=%0256d" % (n, n) for n in range(10))
-        answer = self.s3.put(key, b"", {"x-amz-tagging": large})
-        self.refused(answer, 400, "MetadataTooLarge")
-        self.assertIn("PutObjectTagging", text(answer, "Message"))
         self.expect(self.s3.head(key), 404)
         self.ok(self.s3.put(key, b"", {"x-amz-tagging": "a=1"}))
         for pairs in ([(n, n) for n in range(11)], [("k" * 129, "")], [("k", "v" * 257)], [("", "v")],
@@ -117,6 +116,19 @@ class Recovery(TagsTest, ShardsTest):
         for name, tags in expected.items():
             self.has_tags(self.b + name, tags)
 
+    def test_new_objects_with_large_tags(self):
+        c = self.store(volumes=1)
+        put, joined, copy, native = keys = [self.b + name for name in ("/put", "/joined", "/copy", "/native")]
+        self.ok(self.s3.put(put, b"value", LARGE_HEADERS))
+        self.put_in_parts(joined, [b"value"], LARGE_HEADERS)
+        self.ok(self.s3.copy(put, copy))
+        self.expect(c.request("PUT", native, query="from=" + put), 201)
+        for step in (lambda: None, lambda: self.rebuild(c)):
+            step()
+            for key in keys:
+                self.has_tags(key, LARGE)
+                self.has(key, b"value", {"x-amz-meta-m": LARGE_HEADERS["x-amz-meta-m"]})
+
     def test_a_new_object_does_not_inherit_a_sidecar_that_has_survived(self):
         c = self.store(volumes=1)
         key = self.b + "/k"
@@ -144,5 +156,5 @@ class Recovery(TagsTest, ShardsTest):
             self.tag(key, {"after": key})
             self.ok(self.s3.copy(key, key + "-copy"))
             self.has_tags(key + "-copy", {"after": key})
-            self.put_in_parts(key, [b"part"], {"x-amz-tagging": "a=1"})
-            self.has_tags(key, {"a": "1"})
+            self.put_in_parts(key, [b"part"], LARGE_HEADERS)
+            self.has_tags(key, LARGE)
