@@ -7,26 +7,6 @@
 #include "common/base/table.h"
 #include "master/context.h"
 
-enum status history_mode(struct edit *edit, struct history_mode *mode)
-{
-    *mode = (struct history_mode){.versioning = VERSIONING_NEVER};
-    if (key_is_internal(edit->key.bytes, edit->key.len))
-        return ST_OK;
-    const struct bucket_settings *settings =
-        bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len);
-    const char *lock = settings->text[SETTING_OBJECT_LOCK];
-    if (settings->unknown) {
-        edit->why = SETTINGS_UNKNOWN;
-        return ST_LAGGING;
-    }
-    mode->versioning = settings->versioning;
-    mode->lock_stamp = lock ? hash_bytes(0, lock, strlen(lock)) : 0;
-    /* Only a delete by ID may destroy a version, even if the bucket's settings have been lost. */
-    if (mode->versioning == VERSIONING_NEVER && !naming_is_null(edit->rec.naming))
-        mode->versioning = VERSIONING_SUSPENDED;
-    return ST_OK;
-}
-
 /* Reads the record under the version key for `id`. Returns ST_NOT_FOUND if it has no version. */
 static enum status read_version(const struct edit *edit, struct version_id id,
                                 struct edit_version *found)
@@ -65,6 +45,34 @@ static enum status generation_before(const struct edit *edit, uint64_t generatio
     *before = version.rec.generation;
     record_free(&version.rec);
     return st;
+}
+
+enum status history_mode(struct edit *edit, struct history_mode *mode)
+{
+    *mode = (struct history_mode){.versioning = VERSIONING_NEVER};
+    if (key_is_internal(edit->key.bytes, edit->key.len))
+        return ST_OK;
+    const struct bucket_settings *settings =
+        bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len);
+    const char *lock = settings->text[SETTING_OBJECT_LOCK];
+    if (settings->unknown) {
+        edit->why = SETTINGS_UNKNOWN;
+        return ST_LAGGING;
+    }
+    mode->versioning = settings->versioning;
+    mode->lock_stamp = lock ? hash_bytes(0, lock, strlen(lock)) : 0;
+    if (mode->versioning != VERSIONING_NEVER)
+        return ST_OK;
+    /* A key can have versions although its bucket has no versioning, if the settings were lost or
+     * a DeleteBucket has cleared them during a write. Those versions must stay, and stay in order.
+     */
+    uint64_t newest;
+    enum status st = ST_OK;
+    if (naming_is_null(edit->rec.naming))
+        st = settings->number ? generation_before(edit, UINT64_MAX, &newest) : ST_NOT_FOUND;
+    if (!st)
+        mode->versioning = VERSIONING_SUSPENDED;
+    return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
 /* If the object's own key has a version, that is the newest. Otherwise the newest is a marker. */

@@ -69,6 +69,7 @@ static struct slot *find_slot(const struct edit *edit, struct version_id id)
     return NULL;
 }
 
+/* Adds a slot for a history key, which lock_slots() will lock. */
 static enum status want(struct edit *edit, struct version_id id)
 {
     if (find_slot(edit, id))
@@ -81,7 +82,8 @@ static enum status want(struct edit *edit, struct version_id id)
     return version_key(&slot->version.key, &edit->key, id);
 }
 
-/* Wants a history key only if it has a record. *generation is then set to that of the record. */
+/* Works like want(), but returns ST_NOT_FOUND if the history key has no record. Otherwise it sets
+ * *generation to that of the record. */
 static enum status want_existing(struct edit *edit, struct version_id id, uint64_t *generation)
 {
     struct index *index = edit->worker->master->index;
@@ -117,7 +119,8 @@ static enum status retry_later(struct edit *edit)
     return ST_OK;
 }
 
-/* A sidecar is locked only in order to delete it, so that is done here. */
+/* Locks and reads the remaining slots. A sidecar has a slot only if it is to be deleted, so its
+ * record is marked as deleted at once. */
 static void lock_slots(void *arg)
 {
     struct edit *edit = arg;
@@ -269,7 +272,9 @@ static enum status entomb_nulls(struct record *rec)
 
 /* --- Adding a version --- */
 
-/* A hidden object dates from before versioning was enabled, and counts as deleted. */
+/* Returns true if the current object becomes noncurrent when a version with this naming is added.
+ * A hidden object does not: it was unlinked before versioning was enabled, and counts as deleted.
+ */
 static bool survives(const struct record *current, enum naming naming)
 {
     return current->state == KEY_LIVE &&

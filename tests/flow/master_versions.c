@@ -83,6 +83,31 @@ START_TEST(versions_survive_lost_settings)
 }
 END_TEST
 
+START_TEST(a_history_stays_in_order_after_the_settings_are_cleared)
+{
+    (void)add(&put_flow, VERSIONING_ENABLED);
+    struct version_id marker = add(&delete_flow, VERSIONING_ENABLED);
+    world.settings.number = 1;
+    (void)add(&put_flow, VERSIONING_NEVER);
+    ck_assert_int_eq(destroy(marker, &(struct version_seen){marker.generation, .noncurrent = true}),
+                     ST_OK);
+    (void)add(&delete_flow, VERSIONING_NEVER);
+    ck_assert(in_history(null_id));
+}
+END_TEST
+
+START_TEST(a_put_reports_its_id_before_it_ends)
+{
+    world.settings.versioning = VERSIONING_ENABLED;
+    start(&put_flow, plain);
+    finish_commit();
+    struct version_id early = world.result.id;
+    ck_assert(!world.ended && early.kind == VERSION_OBJECT);
+    ck_assert_int_eq(finish(), ST_OK);
+    ck_assert(version_id_equal(early, world.result.id));
+}
+END_TEST
+
 START_TEST(a_hidden_object_does_not_become_a_version)
 {
     struct record rec = {.state = KEY_UNLINKED};
@@ -245,6 +270,8 @@ int main(void)
                                    {protect_refuses_to_destroy_the_current_object, 1},
                                    {a_locked_version_can_be_hidden_but_not_destroyed, 1},
                                    {versions_survive_lost_settings, 2},
+                                   {a_history_stays_in_order_after_the_settings_are_cleared, 1},
+                                   {a_put_reports_its_id_before_it_ends, 1},
                                    {a_hidden_object_does_not_become_a_version, 1},
                                    {a_job_acts_only_on_what_it_saw, 1},
                                    {conditions_apply_to_the_named_version, 1},
