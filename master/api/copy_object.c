@@ -31,6 +31,7 @@ struct copy_request {
     enum reader_failure failure;
     /* The stored headers of the original, and the stored headers that the copy gets. */
     struct buf fields, merged;
+    struct buf tags;
 };
 
 static void copy_object_stored(void *arg, enum status st, const char *why, const char *md5)
@@ -53,6 +54,7 @@ static void copy_object_stored(void *arg, enum status st, const char *why, const
     stored_free(&copy->original);
     buf_free(&copy->fields);
     buf_free(&copy->merged);
+    buf_free(&copy->tags);
     free(copy);
 }
 
@@ -81,13 +83,12 @@ static enum status apply_headers(struct copy_request *copy)
     size_t len;
     const char *tags = stored_headers_find(copy->original.meta.headers, PROPERTY_TAGS, &len);
     if (tags)
-        buf_addf(&copy->merged, PROPERTY_TAGS ": %.*s\n", (int)len, tags);
-    if (copy->merged.len > STORED_HEADERS_MAX)
-        st = ST_METADATA_TOO_LARGE;
+        buf_add(&copy->tags, tags, len);
+    copy->put.tags = copy->tags.data;
     copy->put.headers = buf_text(&copy->merged);
     if (type && !is_default_type(type))
         copy->put.type = type;
-    return st || buf_ok(&copy->merged) ? st : ST_NO_MEMORY;
+    return st || (buf_ok(&copy->merged) && buf_ok(&copy->tags)) ? st : ST_NO_MEMORY;
 }
 
 /* A copy of one of the key's own versions loses nothing while versioning is enabled. It is

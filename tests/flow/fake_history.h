@@ -38,6 +38,11 @@ bool sidecar_occupies_generation_0(const struct master *master UNUSED, const str
     return false;
 }
 
+void sidecar_add_and_end(struct edit *edit, const char *headers UNUSED, const char *tags UNUSED)
+{
+    edit_end(edit, ST_INTERNAL, NULL);
+}
+
 void sidecar_check_lock_eager(struct edit *edit,
                               void (*done)(void *edit, enum status st, const char *why))
 {
