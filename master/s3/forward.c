@@ -98,15 +98,6 @@ static size_t supply_body(void *arg, char *to, size_t max)
     return len;
 }
 
-static bool response_received(void *arg, const char *data, size_t len)
-{
-    struct forward *forward = arg;
-    if (!http_call_header(forward->call, "Content-Length"))
-        s3_may_take_long(forward->s3);
-    buf_add(&forward->response, data, len);
-    return buf_ok(&forward->response) && forward->response.len < RESPONSE_MAX;
-}
-
 static void copy_header(void *req, const char *name, const char *value)
 {
     if (!strcasecmp(name, "ETag") || !strcasecmp(name, "Location") ||
@@ -116,6 +107,18 @@ static void copy_header(void *req, const char *name, const char *value)
         !strncasecmp(name, "x-amz-abort-", strlen("x-amz-abort-")) ||
         !strncasecmp(name, "x-amz-checksum-", strlen("x-amz-checksum-")))
         http_reply_header(req, name, value);
+}
+
+static bool response_received(void *arg, const char *data, size_t len)
+{
+    struct forward *forward = arg;
+    /* The headers are copied now, because a slow response is started before it is complete. */
+    if (len && !forward->response.len)
+        http_call_each_header(forward->call, copy_header, forward->s3->req);
+    if (!http_call_header(forward->call, "Content-Length"))
+        s3_may_take_long(forward->s3);
+    buf_add(&forward->response, data, len);
+    return buf_ok(&forward->response) && forward->response.len < RESPONSE_MAX;
 }
 
 static void give_up(struct forward *forward, const char *what)
@@ -149,7 +152,8 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     buf_add(&s3->xml, text, id ? (size_t)(id - text) : strlen(text));
     if (id)
         buf_addf(&s3->xml, "<RequestId>%s</RequestId></Error>", http_request_id(s3->req));
-    http_call_each_header(call, copy_header, s3->req);
+    if (!forward->response.len)
+        http_call_each_header(call, copy_header, s3->req);
     s3_respond(s3, http_call_status(call));
 }
 

@@ -13,6 +13,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/s3/form.h"
+#include "master/s3/versions.h"
 
 #define END_OF_YEAR_9999 253402300799 /* Clients cannot parse a later time. */
 
@@ -214,6 +215,8 @@ static void send_blank(void *arg)
     struct s3 *s3 = arg;
     const char *text = s3->started ? " " : S3_DECLARATION;
     if (!s3->started) {
+        s3->announced = s3->changed.id;
+        s3_changed_headers(s3);
         http_reply_header(s3->req, "Content-Type", "application/xml");
         http_reply_start(s3->req, 200);
     }
@@ -233,7 +236,8 @@ static void text_sent(void *text, int err UNUSED)
 }
 
 /* If a 200 has already been sent (s3_may_take_long()), an error closes the connection. Sending an
- * <Error> body instead would look like success to minio-py. */
+ * <Error> body instead would look like success to minio-py. The connection is also closed if the
+ * version did not get the ID that was sent with the 200. */
 void s3_respond(struct s3 *s3, int status)
 {
     enum { BEFORE = sizeof S3_DECLARATION - 1 };
@@ -244,7 +248,8 @@ void s3_respond(struct s3 *s3, int status)
     if (s3->root)
         add_tag(xml, "</", s3->root);
     if (s3->started) {
-        bool complete = buf_ok(xml) && status == 200;
+        bool wrong_id = s3->announced.kind && !version_id_equal(s3->announced, s3->changed.id);
+        bool complete = buf_ok(xml) && status == 200 && !wrong_id;
         if (complete)
             http_reply_piece(s3->req, xml->data, xml->len, NULL, NULL);
         http_reply_end(s3->req, complete);

@@ -59,7 +59,8 @@ struct s3 {
     enum status edit_error;
     /* The remaining members describe the response. */
     struct version_result changed; /* The version that s3_edit() has created or destroyed. */
-    int status; /* The status to send once the bucket marker is written. */
+    struct version_id announced;   /* The ID in the headers of an early 200, if any. */
+    int status;                    /* The status to send once the bucket marker is written. */
     struct buf xml;
     const char *root;         /* The root element of `xml`, which is still to be closed. */
     struct loop_timer *timer; /* The timer of s3_may_take_long(). */
