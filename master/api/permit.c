@@ -82,11 +82,18 @@ static bool is_copy(const struct permit *permit, struct key *source)
            http_request_head(permit->req)->query_len && input_key(permit->req, "from", source);
 }
 
+/* The router prefers "unlinked" to "list", and only the handler of "list" heeds "versions". */
+static bool lists_versions(const struct http_request *req)
+{
+    return http_request_has(req, "versions") && http_request_has(req, "list") &&
+           !http_request_has(req, "unlinked");
+}
+
 static enum action action_of(const struct permit *permit)
 {
     const struct http_request *req = permit->req;
     if (permit->permission == PERMIT_READ)
-        return http_request_has(req, "versions") ? ACTION_ListBucketVersions : ACTION_ListBucket;
+        return lists_versions(req) ? ACTION_ListBucketVersions : ACTION_ListBucket;
     enum action action = permit->permission == PERMIT_DOWNLOAD || permit->at_source
                              ? ACTION_GetObject
                          : http_request_method(req) == HTTP_PUT ? ACTION_PutObject

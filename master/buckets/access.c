@@ -85,8 +85,15 @@ static bool credentials_allow(const struct access *access)
                          : account_may_see(access->account, access->key, access->len);
 }
 
+/* RestrictPublicBuckets also overrides the "anonymous" line of the credentials file. */
+static bool shuts_out(const struct bucket_settings *settings, const struct access *access)
+{
+    return public_access_has(settings, RESTRICT_PUBLIC_BUCKETS) &&
+           account_is_anonymous(access->account);
+}
+
 /* A prefix such as "/" or "/lo" covers whole buckets. Only the credentials file can allow such a
- * listing, and each of those buckets can deny it. */
+ * listing, and each of those buckets can forbid it. */
 static enum access_decision decide_across_buckets(const struct master *master,
                                                   const struct access *access)
 {
@@ -98,9 +105,14 @@ static enum access_decision decide_across_buckets(const struct master *master,
         struct access inside = *access;
         inside.key = key;
         inside.len = (size_t)(stpcpy(stpcpy(key + 1, settings->bucket), "/") - key);
-        if (access->len < inside.len && !memcmp(key, access->key, access->len) &&
-            ask_policy(settings->parsed[SETTING_POLICY], &inside) == POLICY_DENIES)
+        if (access->len >= inside.len || memcmp(key, access->key, access->len) != 0)
+            continue;
+        if (settings->unknown)
+            return ACCESS_NOT_KNOWN;
+        if (ask_policy(settings->parsed[SETTING_POLICY], &inside) == POLICY_DENIES)
             return ACCESS_DENIED;
+        if (shuts_out(settings, access))
+            return ACCESS_NOT_GRANTED;
     }
     return bucket_settings_incomplete(master) ? ACCESS_NOT_KNOWN : ACCESS_ALLOWED;
 }
@@ -150,7 +162,7 @@ enum access_decision access_decide(const struct master *master, const struct acc
     bool restricted = public_access_has(settings, RESTRICT_PUBLIC_BUCKETS);
     if (effect == POLICY_DENIES)
         return ACCESS_DENIED;
-    if (credentials_allow(access) && !(restricted && account_is_anonymous(access->account)))
+    if (credentials_allow(access) && !shuts_out(settings, access))
         return ACCESS_ALLOWED;
     if (!bucket_settings_trusted(master))
         return ACCESS_NOT_GRANTED;

@@ -120,7 +120,7 @@ const char *ownership_document(const char *ownership)
 enum acl_use bucket_acl_use(const struct bucket_settings *settings)
 {
     const enum acl_use *use = settings->parsed[SETTING_OWNERSHIP];
-    return use ? *use : settings->text[SETTING_ACL] ? ACLS_ON : ACLS_UNDECIDED;
+    return use ? *use : acl_is_private(stored_acl(settings)) ? ACLS_UNDECIDED : ACLS_ON;
 }
 
 static bool parse_ownership(const char *bucket UNUSED, const char *text, size_t len, void **parsed,

@@ -24,7 +24,7 @@ enum acl_use {
     /* Nobody has chosen. The x-amz-acl header of an upload is ignored, because clients have always
      * been able to send it without making anything public. Other ways to set an ACL work. */
     ACLS_UNDECIDED,
-    ACLS_ON, /* The bucket has an ACL, or its ownership controls allow ACLs. */
+    ACLS_ON, /* The bucket's ACL is not private, or its ownership controls allow ACLs. */
     ACLS_OFF /* The ownership is BucketOwnerEnforced. */
 };
 

@@ -328,6 +328,19 @@ static long read_copy_source(char value[VALUE_MAX], const struct policy_request 
     return len;
 }
 
+/* Returns the x-amz-tagging header, or NULL if it has no effect. A copy ignores it unless the copy
+ * replaces the tags of its original. */
+static const char *requested_tags(const struct policy_request *request)
+{
+    const struct http_head *head = request->head;
+    const char *directive = http_head_header(head, "x-amz-tagging-directive");
+    const char *source = http_head_header(head, "x-amz-copy-source");
+    bool replaces = directive && !strcasecmp(directive, "REPLACE");
+    if (request->native || (source && *source && !replaces))
+        return NULL;
+    return http_head_header(head, "x-amz-tagging");
+}
+
 static long read_prefix(char value[VALUE_MAX], const struct policy_request *request)
 {
     const char *slash = memchr(request->key + 1, '/', request->len - 1);
@@ -379,7 +392,7 @@ static long read_value(char value[VALUE_MAX], const struct condition *condition,
         /* The tags of a PutObjectTagging are in its body, which has not been read yet. */
         if (head->method == HTTP_PUT && key_query_has(head->query, head->query_len, "tagging"))
             return NOT_KNOWN;
-        tags = request->native ? NULL : http_head_header(head, "x-amz-tagging");
+        tags = requested_tags(request);
         return tags ? read_tag(value, tags, strlen(tags), condition->tag.data) : ABSENT;
     case EXISTING_TAG:
         return request->tags

@@ -139,7 +139,8 @@ static bool sees_bucket(const struct s3 *s3)
     return account_may_see(s3->signer.account, s3->key.bytes, s3->bucket_len);
 }
 
-/* A follower's settings may be outdated at this point, and an object may have an ACL. */
+/* A request cannot be ruled out in a cluster, where the settings may still be outdated, or if it
+ * names an object, which may have an ACL. */
 bool s3_may_be_allowed(const struct s3 *s3)
 {
     if (!s3->bucket_len)

@@ -15,8 +15,9 @@ struct stored;
 bool s3_may_be_allowed(const struct s3 *s3) MUST_CHECK;
 /* Checks the operation's own action, and calls `allowed` unless it refuses the request. */
 void s3_authorize_eager(struct s3 *s3, void (*allowed)(struct s3 *s3));
-/* Checks the operation's own action strictly. s3_authorize_eager() lets more accounts ask for a
- * setting or delete it, because tools routinely do so. That holds only if it is not configured. */
+/* Checks the operation's own action with its full permission. s3_authorize_eager() asks for less
+ * when a setting is read or deleted, because tools routinely try that. If the setting turns out to
+ * be configured, the handler must call this function as well. */
 bool s3_allows_fully(const struct s3 *s3) MUST_CHECK;
 
 /* Returns whether the request's sender may perform `action`. `key` is "/BUCKET/NAME" for an object,

@@ -9,6 +9,7 @@
 #include "common/http/conditions.h"
 #include "master/http/input.h"
 #include "master/objects/stored.h"
+#include "master/s3/allows.h"
 #include "master/s3/checksums.h"
 #include "master/s3/operations.h"
 #include "master/s3/part_sizes.h"
@@ -91,6 +92,12 @@ static void object_found(void *arg, enum status st)
     const struct meta *meta = &attributes->object.meta;
     struct s3 *s3 = attributes->s3;
     char etag[META_ETAG], date[DATE_SIZE];
+    /* As in S3, this operation needs s3:GetObject in addition to its own action. */
+    if ((!st || st == ST_NOT_FOUND) &&
+        !s3_allows_object(s3, ACTION_GetObject, &attributes->object)) {
+        s3_fail(s3, ST_DENIED, NULL);
+        return;
+    }
     if (st) {
         s3_fail_lookup(s3, &attributes->object, st);
         return;

@@ -152,6 +152,20 @@ class AccessTest(ClientTest):
         self.denied(self.ann.put_object, Key="in/d", Tagging="kind=secret")
         self.denied(self.ann.put_object, Key="out")
 
+    def test_a_similar_request_does_not_evade_a_deny(self):
+        self.set_policy(
+            self.statement("s3:ListBucket", "", "Deny"), self.statement("s3:GetObject", "/a", "Deny"),
+            self.statement("s3:PutObject", effect="Deny",
+                           Condition={"StringNotEquals": {"s3:RequestObjectTag/kind": "plain"}}))
+        self.addCleanup(self.s3.delete_bucket_policy, **self.b)
+        for query, status in (("a?record", 403), ("?unlinked", 403), ("?list&unlinked", 403), ("?list", 200)):
+            path = "/%s/%s&versions" % (self.bucket, query)
+            self.assertEqual(self.native(path, "-u", KEY + ":" + SECRET), status, path)
+        self.denied(self.s3.get_object_attributes, Key="a", ObjectAttributes=["ETag"])
+        copy = {"Key": "c", "CopySource": self.bucket + "/pub/b", "Tagging": "kind=plain"}
+        self.denied(self.s3.copy_object, **copy)
+        self.s3.copy_object(**self.b, **copy, TaggingDirective="REPLACE")
+
     def test_what_is_not_implemented_is_refused(self):
         good = self.statement("s3:GetObject")
         for text in ("{", "[]", self.document(), self.document({**good, "Unknown": 1}),
@@ -191,6 +205,7 @@ class AccessTest(ClientTest):
 
     def test_the_acl_of_an_upload_counts_only_if_acls_are_on(self):
         public = {**self.b, "ACL": "public-read"}
+        self.s3.put_bucket_acl(**self.b, ACL="private")
         self.s3.put_object(**public, Key="early", Body=b"v")
         self.set_ownership("ObjectWriter")
         self.expect_public("early", False)

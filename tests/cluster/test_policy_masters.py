@@ -1,10 +1,12 @@
 """Bucket policies on followers, across shards, on a restored index, and in a store without credentials."""
 import json
+import os
+import shutil
 
 from access import Secret
 from harness import SLOW, curl, free_port, poll
 from masters import MastersTest
-from s3 import S3Test, door_of, with_door
+from s3 import S3Test, door_of, files_of, with_door
 from shards import ShardsTest
 from test_13_backup import BackupTest
 from test_s3_permissions import ROOT, Doors, credentials
@@ -91,3 +93,26 @@ class OneMaster(PolicyTest, BackupTest):
         poll("a signed read", 10 * SLOW, lambda: door_of(c.master, account=ROOT).get(key).status == 200)
         self.refused(self.s3.get(key), 403, "AccessDenied")
         self.expect(curl(c.master.url + key), 401)
+
+    def test_a_listing_across_buckets_obeys_each_bucket(self):
+        options = credentials(self)
+        with open(options[1], "a") as file:
+            file.write("anonymous - read\n")
+        c = self.store(*options, account=ROOT, volumes=1)
+        everything = c.master.url + "/?list"
+        self.expect(curl(everything), 200)
+        self.ok(self.s3.put(self.b, b"<PublicAccessBlockConfiguration><RestrictPublicBuckets>true"
+                            b"</RestrictPublicBuckets></PublicAccessBlockConfiguration>",
+                            publicAccessBlock=""))
+        self.expect(curl(everything), 401)
+        self.expect(curl(*ADMIN, everything), 200)
+        # The settings that the master cannot read might contain a Deny.
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
+                      "--volumes", ",".join(c.names()))
+        for path in files_of(c, "/admin/s3/c" + self.b):
+            os.remove(path)
+        c.start_master()
+        self.expect(curl(*ADMIN, everything), 503)
+        self.expect(curl(*ADMIN, c.master.url + "/other?list"), 200)
