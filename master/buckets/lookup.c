@@ -30,7 +30,10 @@ const struct bucket_settings *buckets_find(const struct buckets *buckets, const 
 bool bucket_settings_incomplete(const struct master *master)
 {
     const struct buckets *buckets = master->buckets;
-    return buckets && (buckets->list->incomplete || buckets->left_behind);
+    if (!buckets)
+        return false;
+    const struct bucket_list *list = buckets->list;
+    return list->incomplete || buckets->left_behind || (buckets->expects_copies && !list->count);
 }
 
 const struct bucket_settings *bucket_settings_of(const struct master *master, const char *path,

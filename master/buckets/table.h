@@ -36,6 +36,8 @@ struct buckets {
     struct bucket_list *_Atomic list;
     /* This master's shard has left the store, and the other shards have different settings. */
     atomic_bool left_behind;
+    /* This master was started to join a store that has settings, so an empty list is incomplete. */
+    bool expects_copies;
     atomic_bool adopting; /* A commit of copies is in progress (shards/settings_copies.c). */
 };
 

@@ -17,6 +17,7 @@
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
 #include "common/http/http_server.h"
+#include "master/buckets/table.h"
 #include "master/config.h"
 #include "master/index/index_cursor.h"
 #include "master/shards/internal.h"
@@ -145,6 +146,8 @@ static enum status prepare_join(struct shards *shards, struct config *config)
                       "start a new shard with an empty directory");
     if (!config_adopt(config, report.settings))
         return ST_BAD_REQUEST;
+    shards->master->buckets->expects_copies =
+        shards->wants_to_join && report.buckets_digest > BUCKETS_NO_COPIES;
     shards->map->self = !shards->wants_to_join;
     shards->active = true;
     return ST_OK;
