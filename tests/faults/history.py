@@ -61,6 +61,12 @@ class History:
             self.unknown += result == UNKNOWN
             self.acknowledged += op in (PUT, DELETE) and result == OK
 
+    def count(self, acknowledged):
+        """Counts a change that is recorded elsewhere."""
+        with self._lock:
+            self.operations += 1
+            self.acknowledged += acknowledged
+
     def complain(self, kind, text):
         with self._lock:
             getattr(self, kind).append(text)

@@ -26,10 +26,11 @@ import table  # noqa: E402
 # The order of the report: the basic ones first; what is left of the files follows.
 ORDER = ["test_checker", "test_kill", "test_power", "test_syscalls", "test_damage", "test_flipped_bits",
          "test_damaged_index", "test_away", "test_space", "test_network", "test_masters",
-         "test_masters_disks", "test_shards", "test_planted", "test_frozen", "test_speed"]
+         "test_masters_disks", "test_shards", "test_versions", "test_planted", "test_frozen", "test_speed"]
 ALONE = {"test_frozen", "test_speed"}
 # Those that take longest begin first, so that none of them goes on when all the others are over.
-LONG = ("test_masters", "test_planted", "test_shards", "test_masters_disks", "test_kill", "test_space")
+LONG = ("test_masters", "test_planted", "test_shards", "test_masters_disks", "test_versions", "test_kill",
+        "test_space")
 FIXED_SEED = bool(os.environ.get("FAULTS_SEED"))
 SHORT_LIMIT, FULL_LIMIT = 1800, 3 * 3600  # seconds for one file: a longer one hangs
 

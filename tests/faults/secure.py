@@ -12,12 +12,14 @@ from network import NET
 
 ON = os.environ.get("FAULTS_SECURE", "") not in ("", "0")
 MASTER, VOLUME = [], []  # their options
+ADMIN = ("admin", os.urandom(16).hex()) if ON else None  # This account may change bucket settings.
 
 if ON:
     _ca, _secret, _password = Authority(), access.Secret(), os.urandom(16).hex()
     _names = ",".join(["IP:127.0.0.1"] + ["IP:%s%d" % (NET, n) for n in range(2, 32)])
     VOLUME = _ca.options(names=_names, days=30) + _secret.options
-    MASTER = VOLUME + ["--credentials", access.file_with("client %s read,write\n" % _password)]
+    _accounts = "client %s read,write\n%s %s admin\n" % (_password, *ADMIN)
+    MASTER = VOLUME + ["--credentials", access.file_with(_accounts)]
     os.environ.update(LARDER_TLS_CA=_ca.cert, LARDER_SECRET_FILE=_secret.path)
 
 

@@ -130,11 +130,13 @@ class ShardedWorkload(Workload):
 class Sharded(Store):
     """One shard at first. With `disks` each index has one of them."""
 
-    def __init__(self, disks=None):
+    keys = KEYS  # The clients change these, in sorted order.
+
+    def __init__(self, disks=None, **options):
         if not os.path.exists(MKVDB):
             means.skip("needs CLUSTER_MKVDB, the program of tests/cluster/mkvdb.c")
         self.shards, self.etcds, self.last, self.disks = [], [], 1, disks
-        super().__init__(start=False, place=self._place)
+        super().__init__(start=False, place=self._place, **options)
         self.shards = [Shard(1, [self.master])]
         self.master.disk = "index"
 

@@ -1,0 +1,178 @@
+"""Adds and removes shards, and injects faults at chosen moments while their keys move."""
+import contextlib
+import subprocess
+import time
+
+import means  # noqa: F401  first: it says where the harness is
+import harness
+from harness import poll
+from inject import Injection
+from sharded import between
+from shards import owner
+from store import FaultTest
+
+BLOWS = 4  # of a move, unless it ends before
+MOMENTS = SENT, TAKEN, ENDING, ELSE = ("with a batch sent", "with one taken and its giver not told",
+                                       "as a move ends", "at other moments")
+
+
+class Removal:
+    """`larder remove-shard`, run again until it says that it is done."""
+
+    def __init__(self, store, rng, leaver):
+        self.store, self.rng, self.leaver = store, rng, leaver
+        self.process = None
+
+    def is_done(self):
+        if self.process is None or self.process.poll():
+            with open(self.store.path("remove-shard.log"), "ab") as log:
+                self.process = subprocess.Popen(
+                    [harness.BIN + "/larder", "remove-shard", self.leaver.writer.url, "--master",
+                     self.rng.choice(self.store.masters).url],
+                    stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        return self.process.returncode == 0
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+
+class MovesTest(FaultTest):
+    """A subclass sets `store`, `load`, `rng` and the counter `blows`, and then calls round()."""
+
+    # --- blows: each gets the programs that are hit ---
+
+    def kill(self, victims):
+        for victim in victims:
+            victim.process.kill()
+        for victim in victims:
+            victim.kill()
+
+    def cut_power(self, victims):
+        masters = [victim for victim in victims if victim in self.store.masters]
+        self.store.disks.power_off(victims, self.rng, [master.disk for master in masters])
+
+    def fail_syncs(self, victims):
+        """What could not be synced is in the index's log all the same, and comes to light later."""
+        self.thaw()
+        with contextlib.ExitStack() as injections:
+            for master in [victim for victim in victims if victim in self.store.masters]:
+                master.wait_ready()
+                injections.enter_context(Injection(master.process, "fdatasync",
+                                                   "error=EIO:when=%d" % self.rng.randint(1, 6)))
+            time.sleep(0.5)
+
+    def depose(self, victims):
+        """Writers of groups are killed or frozen, until another one writes."""
+        writers = {s.writer: s for s in self.store.shards if len(s.masters) > 1 and s.writer in victims}
+        frozen = [writer for writer in writers if self.rng.random() < 0.5]
+        for writer in frozen:
+            writer.pause()
+        self.kill([victim for victim in victims if victim not in frozen])
+        self.thaw(but=frozen)
+        harness.start_together([etcd for etcd in self.store.etcds if not etcd.running()])
+        for writer, shard in writers.items():
+            if any(master.running() for master in shard.masters if master is not writer):
+                poll("another master writes", 60, lambda s=shard, w=writer: s.map(but=w))
+        time.sleep(self.rng.random() * 0.5)
+
+    def thaw(self, but=()):
+        for master in self.store.masters:
+            if master.running() and master not in but:
+                master.resume()
+
+    # --- moments ---
+
+    def goes_on(self):
+        """Whether the move has not ended yet."""
+        if self.store.rests(self.after):
+            return False
+        if self.removal and self.removal.is_done():
+            self.assertTrue(poll("all shards answer", 60, lambda: all(s.map() for s in self.after))
+                            and self.store.rests(self.after), "remove-shard has ended too early")
+        return True
+
+    def hold_batch(self, givers, taker):
+        """(giver, begin, end) of a batch that waits for `taker`, who is frozen; or None."""
+        giver = next((g for g in self.rng.sample(givers, len(givers)) if g.in_flight()), None)
+        if not giver or not taker.map():
+            return None
+        taker.writer.pause()
+        time.sleep(0.03)  # he may have answered already: then the next one is held
+        batch = giver.in_flight()
+        time.sleep(0.03)
+        if batch and batch == giver.in_flight():
+            return (giver, *batch)
+        taker.writer.resume()
+        return None
+
+    def aim(self, moment, givers, taker):
+        """Waits for a moment: (which, the giver). None: the move is over."""
+        if moment == ENDING:
+            poll("all is given", 120, lambda: all(g.has_given() for g in givers) or not self.goes_on())
+            time.sleep(self.rng.random() * 0.08)
+            return ENDING, self.rng.choice(givers)
+        if moment == ELSE:
+            time.sleep(self.rng.random() ** 2 * 0.6)
+            return ELSE, self.rng.choice(givers)
+        held = poll("keys move", 60, lambda: self.hold_batch(givers, taker) or not self.goes_on(), 0.003)
+        if held is True:
+            return None
+        giver, begin, end = held
+        self.load.hot = between(self.moving, begin, end)
+        if moment == SENT:
+            return SENT, giver
+        giver.writer.pause()
+        taker.writer.resume()
+        for _ in range(20):
+            if taker.taken(giver) == end:
+                return TAKEN, giver
+            time.sleep(0.005)
+        return SENT, giver
+
+    # --- rounds ---
+
+    def victims(self, giver, taker):
+        servers = self.store.servers()
+        return self.rng.choices(
+            ([giver], [taker], [giver, taker], self.rng.sample(servers, 1), self.rng.sample(servers, 3),
+             servers), (4, 3, 1, 1, 1, 1))[0]
+
+    def move(self, givers, takers, after, blow):
+        store, names = self.store, [shard.name for shard in self.store.shards]
+        changing, = givers if self.removal else takers
+        self.after, self.moving = after, [key for key in store.keys if owner(key, names) == changing.name]
+        moments = self.rng.choices((SENT, TAKEN, ELSE), (1, 2, 1), k=BLOWS - 1)
+        for wanted in moments + [self.rng.choice((ENDING, ELSE))]:
+            taker = self.rng.choice(takers)
+            aimed = self.goes_on() and self.aim(wanted, givers, taker)
+            if not aimed:
+                break
+            moment, giver = aimed
+            victims = self.victims(giver.writer, taker.writer)
+            self.blows[moment if {giver.writer, taker.writer} & set(victims) else ELSE] += 1
+            if self.removal and self.rng.random() < 0.3:
+                self.removal.kill()
+            blow(victims)
+            self.thaw()
+            time.sleep(self.rng.random() * 0.3)
+            store.start_again()
+        poll("the move ends", 120, lambda: not self.goes_on(), 0.05)
+        for master in store.masters:
+            master.wait_ready()
+
+    def round(self, number, blow, masters):
+        store, rng, self.removal = self.store, self.rng, None
+        before = store.shards
+        joiner = store.new_shard(rng.choice(store.masters), masters)
+        self.move(before, [joiner], store.shards, blow)
+        # The founder goes at once, or else a group: the short form has these, too.
+        leaver = rng.choice(store.shards) if number else joiner if masters > 1 else before[0]
+        others = [shard for shard in store.shards if shard is not leaver]
+        self.removal = Removal(store, rng, leaver)
+        self.addCleanup(self.removal.kill)
+        self.move([leaver], others, others, blow)
+        poll("remove-shard ends well", 60, self.removal.is_done)
+        self.assertEqual(store.retire(leaver), [])
+        self.assertTrue(self.load.more(20), store.history.failures[:5])

@@ -1,0 +1,124 @@
+"""Versions and locks under faults. After each run, the store must hold what it acknowledged, and a rebuild
+of its index must give the same versions. FAULTS_ROUNDS sets the rounds."""
+import collections
+import os
+import random
+import time
+import unittest
+
+import means  # first: it says where the harness is
+from harness import poll
+
+import ledger
+from moves import MovesTest
+from power import disks_for
+from several import need_etcd
+from versioned import VersionedCluster, VersionedShards, VersionedStore, name_of
+
+
+class VersionsTest(MovesTest):
+    maxDiff = None
+
+    def begin(self, store, short, full):
+        """Starts the store, and returns the number of rounds."""
+        self.addCleanup(store.close, False)
+        self.store, self.rng = store, random.Random(self.seed)
+        store.begin()
+        return int(os.environ.get("FAULTS_ROUNDS") or means.rounds(short, full))
+
+    def work(self, load, most=50):
+        self.assertTrue(load.more(self.rng.randrange(10, most)),
+                        "%s\n%s" % (self.store.history.failures[:5], self.store.logs()))
+        time.sleep(self.rng.random() * 0.02)
+
+    def play(self, name, rounds, fault):
+        with self.store.workload(self.seed) as load:
+            for _ in range(rounds):
+                self.work(load)
+                fault()
+                self.store.start_again()
+            self.work(load)
+        self.end(self.store, name, rounds)
+
+    def test_kills(self):
+        store = VersionedStore(volumes=4)
+
+        def kill():
+            self.kill(self.rng.choice(([store.master], [self.rng.choice(store.volumes)], store.servers(),
+                                       self.rng.sample(store.servers(), 2))))
+        self.play("kill -9 of master and volumes", self.begin(store, 6, 100), kill)
+
+    def test_power(self):
+        disks = disks_for(self, "xfs")
+        store = VersionedStore(place=disks.place)
+        self.play("power loss", self.begin(store, 3, 30), lambda: disks.power_off(store.servers(), self.rng))
+
+    def test_volume_away(self):
+        """The index is lost before the volume returns, so only the volumes know what it has missed."""
+        store = VersionedStore(replicas=2)
+        rounds = self.begin(store, 1, 10)
+        for number in range(rounds):
+            with store.workload(self.seed + number) as load:
+                self.work(load, 150)
+                self.kill([self.rng.choice(store.volumes)])
+                self.work(load, 150)
+            store.master.kill()
+            for volume in store.volumes:
+                if not volume.running():
+                    volume.start()
+            store.replace_index()
+        self.end(store, "the index is lost while a volume is away", rounds)
+
+    def test_leader(self):
+        need_etcd()
+        store = VersionedCluster()
+
+        def depose():
+            leader = store.writer(60)
+            frozen = self.rng.random() < 0.5
+            leader.pause() if frozen else self.kill([leader])
+            others = [master for master in store.masters if master is not leader]
+            poll("another master leads", 60,
+                 lambda: any((store.state(master) or {}).get("role") == "writer" for master in others))
+            if frozen:
+                time.sleep(self.rng.random() * 0.5)
+                leader.resume()
+        self.play("the leader is killed or frozen", self.begin(store, 1, 20), depose)
+
+    def test_shard_moves(self):
+        store, self.blows = VersionedShards(), collections.Counter()
+        rounds = self.begin(store, 1, 15)
+        store.new_shard(store.master)
+        poll("a shard has joined", 60, lambda: store.rests(store.shards))
+        with store.workload(self.seed) as self.load:
+            self.work(self.load)
+            for number in range(rounds):
+                self.round(number, self.kill, 1)
+        self.end(store, "kill -9 while shards join and leave", rounds)
+
+    def test_losses_are_noticed(self):
+        """Removes versions behind the ledger's back, and expects a complaint about exactly those."""
+        store = VersionedStore(volumes=1, replicas=1)
+        self.begin(store, 1, 1)
+
+        def candidates(locked):
+            return [v for v in store.ledger if v.id and v.id.endswith("v") and v.locks() == {locked}
+                    and not v.deleted and not v.open_deletes]
+        with store.workload(self.seed):
+            poll("there are versions to lose", 60, lambda: min(map(len, map(candidates, (True, False)))) > 8)
+        plain, locked = candidates(False)[0], candidates(True)[0]
+        self.assertEqual(ledger.check(store.ledger, store.contents()[0]), [])
+
+        store.ask("DELETE", plain.key, statuses=(204,), versionId=plain.id)
+        store.master.kill()
+        volume, = store.volumes
+        for path in store.files(volume):
+            if name_of(path) == (locked.key, locked.id):
+                os.remove(os.path.join(volume.dir, path))
+        store.replace_index()
+        self.assertCountEqual(store.judge(), ["an acknowledged version is lost: %r" % plain,
+                                              "a locked version is lost: %r" % locked])
+
+
+if __name__ == "__main__":
+    unittest.main()

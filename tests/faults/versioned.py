@@ -1,0 +1,214 @@
+"""Stores with a bucket that has versioning, object lock and a lifecycle rule, and their final check."""
+import collections
+import os
+import shutil
+import time
+from xml.etree import ElementTree
+
+import means  # noqa: F401  first: it says where the harness is
+from harness import SLOW, free_port, poll, start_together
+from layout import key_of_path
+from minikeyvalue import write_index
+from s3 import text
+
+import copies
+import ledger
+import table
+from several import Several
+from sharded import META, PADDING_BYTES, Sharded
+from store import Store
+from values import judge, make_value
+from versioned_workload import BUCKET, EXPIRING, HOLD, KEYS, MODE, UNTIL, VersionWorkload, s3_request
+
+OPTIONS = ["--lifecycle-day", "200ms"]
+SETTINGS = {
+    "versioning": "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+    "object-lock": "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
+                   "</ObjectLockConfiguration>",
+    "lifecycle": "<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status>"
+                 "<Filter><Prefix>%s</Prefix></Filter><NoncurrentVersionExpiration>"
+                 "<NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>"
+                 "</Rule></LifecycleConfiguration>" % EXPIRING[len(BUCKET) + 1:],
+}
+
+
+def name_of(path):
+    """Returns the key and the version ID of a file on a volume."""
+    name, _, suffix = path.partition(".")
+    return key_of_path(name)[0].decode(), suffix if suffix.endswith(("v", "d")) else "null"
+
+
+class Versioned:
+    """A mixin for a kind of store, which must not have been started yet."""
+
+    def begin(self):
+        """Starts the store. Every second key gets a null version before versioning is enabled."""
+        self.ledger = []
+        for master in self.masters:
+            master.argv += ["--s3", str(free_port())]
+        start_together(self.volumes)
+        self.start_master()
+        self.settle()
+        self.ask("PUT", BUCKET)
+        for key in KEYS[::2]:
+            self.ledger.append(ledger.Version(key, "null", expires=key.startswith(EXPIRING)))
+            self.ask("PUT", key, make_value(key, "null", 200))
+            self.ledger[-1].created("null")
+        for name, document in SETTINGS.items():
+            self.ask("PUT", BUCKET, document.encode(), **{name: ""})
+
+    def workload(self, seed):
+        return VersionWorkload(self, seed)
+
+    def ask(self, *request, statuses=(200,), **query):
+        """Sends an S3 request, and repeats it while the store is unavailable."""
+        deadline = time.monotonic() + 30 * SLOW
+        while (answer := s3_request(self.masters[0], *request, **query)).status == 503:
+            if time.monotonic() > deadline:
+                break
+            time.sleep(0.05)
+        if answer.status not in statuses:
+            raise AssertionError("%.200r %s got %r" % (request, query, answer))
+        return answer
+
+    def listed(self, prefix=""):
+        """Yields the key and ID of each version, whether it is the latest, and whether it is a marker."""
+        query = {"prefix": prefix[len(BUCKET) + 1:], "max-keys": 97}
+        while True:
+            page = self.ask("GET", BUCKET, versions="", **query)
+            for entry in ElementTree.fromstring(page.body):
+                if entry.tag.endswith(("}Version", "}DeleteMarker")):
+                    yield (BUCKET + "/" + entry.findtext("{*}Key"), entry.findtext("{*}VersionId"),
+                           entry.findtext("{*}IsLatest") == "true", entry.tag.endswith("Marker"))
+            if text(page, "IsTruncated") != "true":
+                return
+            query["key-marker"] = text(page, "NextKeyMarker")
+            query["version-id-marker"] = text(page, "NextVersionIdMarker")
+
+    def inspect(self, key, version, latest, marker):
+        if marker:
+            if latest:
+                self.ask("GET", key, statuses=(404,))
+            return ledger.Found(key, version, latest, None, None, False, None)
+        answer = self.ask("GET", key, **({} if latest else {"versionId": version}))
+        verdict, value = judge(key, answer.body)
+        headers, tag = answer.headers, None
+        if "x-amz-tagging-count" in headers:
+            tag = text(self.ask("GET", key, tagging="", versionId=version), "TagSet/Tag/Value")
+        retention = (headers[MODE], int(headers[UNTIL][:4])) if MODE in headers else None
+        return ledger.Found(key, version, latest, value if verdict == "good" else "%s: %s" % (verdict, value),
+                            tag, headers.get(HOLD) == "ON", retention)
+
+    def has_expired_all(self):
+        """Returns whether the lifecycle rule has deleted every noncurrent version that has no lock."""
+        for key, version, latest, marker in list(self.listed(EXPIRING)):
+            if not latest:
+                answer = self.ask("GET", key, statuses=(200, 404, 405), versionId=version)
+                if marker or not (MODE in answer.headers or answer.headers.get(HOLD) == "ON"):
+                    return False
+        return True
+
+    def contents(self):
+        """Waits until the store is idle, and returns its versions and the bucket's settings."""
+        if "lifecycle" in SETTINGS:
+            poll("the lifecycle rule has deleted what it may", 60, self.has_expired_all, every=0.1)
+        self.settle()
+        return ([self.inspect(*row) for row in self.listed()],
+                [self.ask("GET", BUCKET, **{name: ""}).body for name in SETTINGS])
+
+    def check_files(self, state):
+        """Each version must have an intact file on --replicas volumes, and no other version may have one."""
+        files = collections.defaultdict(list)
+        for volume in self.volumes:
+            for path in self.files(volume):
+                key, version = name_of(path)
+                if key.startswith(BUCKET + "/"):
+                    with open(os.path.join(volume.dir, path), "rb") as file:
+                        data = file.read()
+                    files[key, version].append(judge(key, data)[1] if data else None)
+        wanted = {(found.key, found.id): [found.value] * self.replicas for found in state}
+        return ["the files of %s hold %s, not %s" % (name, files.get(name), wanted.get(name))
+                for name in {*files, *wanted} if files.get(name) != wanted.get(name)] + copies.left_over(self)
+
+    def judge(self):
+        """Checks the store against the ledger, rebuilds its index, and checks that nothing has changed."""
+        complaints, self.survivors = [], []
+        try:
+            self.settle()
+            state, settings = self.contents()
+            self.survivors = state
+            complaints += ledger.check(self.ledger, state) + self.verify() + self.check_files(state)
+            self.replace_index()
+            rebuilt, rebuilt_settings = self.contents()
+            if (rebuilt, rebuilt_settings) != (state, settings):
+                complaints.append("the rebuild differs: it lacks %s, and adds %s" % (
+                    {*state, *settings} - {*rebuilt, *rebuilt_settings},
+                    {*rebuilt, *rebuilt_settings} - {*state, *settings}))
+        except (AssertionError, OSError) as error:
+            complaints.append(str(error))
+        return complaints + self.crashes() + self.history.wrong[:20] + self.history.failures[:20]
+
+    def row(self, fault, tried, complaints, seed, notes=""):
+        history = self.history
+        denied = sum(entry[-1] == ledger.DENIED for version in self.ledger for entry in version.log)
+        table.add_row("versions and locks: " + fault, tried, 0 if complaints else tried, history.operations,
+                      history.acknowledged, sum("is lost" in text for text in complaints), len(history.wrong),
+                      0, len(KEYS), seed, "%d versions rebuilt; %d requests denied by locks; %.0f s" % (
+                          len(self.survivors), denied, time.monotonic() - self.began))
+
+
+class VersionedStore(Versioned, Store):
+    def __init__(self, **options):
+        super().__init__(start=False, master_options=OPTIONS, **options)
+        self.masters = [self.master]
+
+    def replace_index(self):
+        self.master.kill()
+        shutil.rmtree(self.master.dir)
+        self.rebuild()
+        self.master.start()
+        self.wait_master_ready()
+
+
+class VersionedCluster(Versioned, Several):
+    def __init__(self):
+        super().__init__(start=False, etcds=1, master_options=OPTIONS + ["--session-ttl", "2s"])
+
+    def verify(self):
+        return super().verify() + [text for text in [self.same()] if text]
+
+    def replace_index(self):
+        for master in self.masters:
+            master.kill()
+            shutil.rmtree(master.dir)
+            master.argv += ["--cluster-prefix", "/rebuilt"]
+        self.rebuild()
+        self.master.start()
+        self.writer(60)
+        self.start_again()
+        self.settle()
+
+
+class VersionedShards(Versioned, Sharded):
+    keys = KEYS
+
+    def __init__(self):
+        super().__init__(master_options=OPTIONS)
+        self.common_options = self.master_options
+        padding = [META + "%s-pad%d" % (key, n) for key in KEYS for n in range(24)]
+        write_index(self.master.dir, {key.encode(): "x" * PADDING_BYTES for key in padding})
+
+    def new_shard(self, via, masters=1):
+        self.master_options = self.common_options + ["--s3", str(free_port())]
+        return super().new_shard(via, masters)
+
+    def replace_index(self):
+        for master in self.masters:
+            other = next(other for other in self.masters if other is not master)
+            master.kill()
+            shutil.rmtree(master.dir)
+            done = self.larder("rebuild", "--db", master.dir, "--join", other.url, master=False)
+            if done.returncode:
+                raise AssertionError("rebuild: %s" % (done.stdout + done.stderr).decode())
+            master.start()
+            self.settle()

@@ -1,0 +1,212 @@
+"""Clients that create, change and delete object versions, and record the outcomes in the ledger."""
+import concurrent.futures
+
+import means  # noqa: F401  first: it says where the harness is
+from harness import Raw, fetch
+from s3 import door_of, text
+
+import secure
+from ledger import COMPLIANCE, DENIED, DONE, GOVERNANCE, MISSING, NOT_DONE, UNKNOWN, Version
+from values import make_value
+from workload import Worker, Workload
+
+BUCKET = "/vault"
+EXPIRING = BUCKET + "/expiring/"  # A lifecycle rule deletes the noncurrent versions of these keys.
+KEYS = sorted(["%s/k%02d" % (BUCKET, n) for n in range(20)] + ["%sk%d" % (EXPIRING, n) for n in range(6)])
+MODE, UNTIL, HOLD = ("x-amz-object-lock-" + name for name in ("mode", "retain-until-date", "legal-hold"))
+DATE = "%d-01-01T00:00:00Z"
+
+
+def s3_request(master, method, path, body=None, fields=None, **query):
+    """Returns a complete response, or raises OSError."""
+    s3 = door_of(master, account=secure.ADMIN)
+    with Raw(s3.port, 10, tls=secure.ON) as connection:
+        connection.send(s3.request_head(method, path, body, fields, **query) + (body or b""))
+        answer = connection.answer(method)
+    if answer is None or len(answer.body) < int(answer.headers.get("content-length", 0)):
+        raise ConnectionError("the response is incomplete")
+    return answer
+
+
+def bypassing(bypass):
+    return {"x-amz-bypass-governance-retention": "true"} if bypass else {}
+
+
+class VersionWorker(Worker):
+    def __init__(self, load, number):
+        super().__init__(load, number)
+        self.store = load.store
+        self.mine = [v for v in self.store.ledger if v.id and not v.deleted][number::load.size]
+
+    def step(self):
+        actions = (self.put, self.add_marker, self.change, self.delete, self.race, self.read)
+        action = self.random.choices(actions, (30, 8, 25, 25, 6, 6))[0] if self.mine else self.put
+        outcome = action()
+        self.history.count(outcome == DONE and action != self.read)
+        self.mine = [version for version in self.mine if not version.deleted]
+        return 0 if outcome in (UNKNOWN, NOT_DONE) else 200
+
+    # Each request goes to a random master, and returns the outcome and the response.
+
+    def send(self, request, *arguments, **query):
+        try:
+            answer = request(*arguments, **query)
+        except ConnectionRefusedError:
+            return NOT_DONE, None
+        except (OSError, ValueError):
+            return UNKNOWN, None
+        if answer.status < 300:
+            return DONE, answer
+        if answer.status >= 500 and answer.status != 501:
+            return UNKNOWN, answer
+        if answer.status not in (403, 404, 408, 409):
+            self.history.complain("failures", "%.120r %s got %d %s" % (
+                arguments, query, answer.status, answer.body))
+        return {403: DENIED, 404: MISSING}.get(answer.status, NOT_DONE), answer
+
+    def master(self):
+        return self.random.choice(self.store.masters)
+
+    def s3(self, *request, **query):
+        return self.send(s3_request, self.master(), *request, **query)
+
+    def native(self, method, path, body=None):
+        return self.send(fetch, method, self.master().url + path, body, secure.headers(path), timeout=10)
+
+    def cli(self, *arguments):
+        done = self.store.larder(*arguments, "--master", self.master().url, master=False)
+        return (UNKNOWN if done.returncode else DONE), None
+
+    # These create versions.
+
+    def create(self, version, outcome, answer):
+        # The native API responds with 404 to the delete of a key that has no current version.
+        if outcome == DENIED or (outcome == MISSING and version.value):
+            self.history.complain("failures", "%r was refused: %r" % (version, answer))
+        if outcome == DONE and answer:
+            version.created(answer.headers.get("x-amz-version-id") or answer.headers["larder-version"])
+            self.mine.append(version)
+        if outcome in (DONE, UNKNOWN):
+            self.store.ledger.append(version)
+        return outcome
+
+    def retention(self):
+        mode = self.random.choice((None, None, GOVERNANCE, GOVERNANCE, COMPLIANCE))
+        return mode and (mode, self.random.randrange(2100, 2104))
+
+    def put(self):
+        rng, key = self.random, self.load.key(self.random)
+        self.client.writes += 1
+        value, expires = "%s.%d" % (self.client.name, self.client.writes), key.startswith(EXPIRING)
+        body = make_value(key, value, rng.choices((200, 5000, 1200000), (50, 20, 1))[0])
+        if rng.random() < 0.3:
+            return self.create(Version(key, value, expires=expires), *self.native("PUT", key, body))
+        hold, retention = rng.random() < 0.2, self.retention()
+        fields = {"x-amz-tagging": "t=first", HOLD: "ON" if hold else "OFF"}
+        if retention:
+            fields.update({MODE: retention[0], UNTIL: DATE % retention[1]})
+        version = Version(key, value, "first", hold, retention, expires)
+        return self.create(version, *self.s3("PUT", key, body, fields))
+
+    def add_marker(self):
+        """A delete without an ID must destroy nothing, whichever route it takes."""
+        key = self.load.key(self.random)
+        route = self.random.choice((lambda: self.s3("DELETE", key, None, bypassing(True)),
+                                    lambda: self.native("DELETE", key),
+                                    lambda: self.native("UNLINK", key),
+                                    lambda: self.cli("rm", key)))
+        return self.create(Version(key, None, expires=key.startswith(EXPIRING)), *route())
+
+    # These work on one of this client's versions.
+
+    def pick(self):
+        """Prefers recent versions, because they move between the object's key and its history."""
+        return self.random.choice(self.mine[-self.random.choice((1, 4, len(self.mine))):])
+
+    def set_hold(self, version, hold):
+        document = "<LegalHold><Status>%s</Status></LegalHold>" % ("ON" if hold else "OFF")
+        return self.s3("PUT", version.key, document.encode(), legal_hold="", versionId=version.id)[0]
+
+    def change(self):
+        version, name, bypass = self.pick(), self.random.choice(("tag", "hold", "retention")), False
+        if version.value is None:
+            return self.put()
+        if name == "hold":
+            value = not version.acknowledged["hold"]
+            outcome = self.set_hold(version, value)
+        elif name == "tag":
+            value = str(self.random.randrange(1000000))
+            document = "<Tagging><TagSet><Tag><Key>t</Key><Value>%s</Value></Tag></TagSet></Tagging>" % value
+            outcome, _ = self.s3("PUT", version.key, document.encode(), tagging="", versionId=version.id)
+        else:
+            value, bypass = self.retention(), self.random.random() < 0.5
+            document = "<Retention>%s</Retention>" % (
+                "<Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate>" % (value[0], DATE % value[1])
+                if value else "")
+            outcome, _ = self.s3("PUT", version.key, document.encode(), bypassing(bypass), retention="",
+                                 versionId=version.id)
+        version.changed(name, value, outcome, bypass)
+        return outcome
+
+    def delete_object(self, version, bypass=False):
+        return self.s3("DELETE", version.key, None, bypassing(bypass), versionId=version.id)[0]
+
+    def delete_objects(self, version, bypass):
+        document = "<Delete><Object><Key>%s</Key><VersionId>%s</VersionId></Object></Delete>" % (
+            version.key[len(BUCKET) + 1:], version.id)
+        outcome, answer = self.s3("POST", BUCKET, document.encode(), bypassing(bypass), delete="")
+        if outcome == DONE and text(answer, "Deleted/VersionId") != version.id:
+            return DENIED if text(answer, "Error/Code") == "AccessDenied" else UNKNOWN
+        return outcome
+
+    def delete(self):
+        version = self.pick()
+        route = self.random.choice(("DeleteObject", "DeleteObjects", "native DELETE"))
+        bypass = route.startswith("DeleteObject") and self.random.random() < 0.5
+        if route == "DeleteObject":
+            outcome = self.delete_object(version, bypass)
+        elif route == "DeleteObjects":
+            outcome = self.delete_objects(version, bypass)
+        else:
+            outcome, _ = self.native("DELETE", "%s?versionId=%s" % (version.key, version.id))
+        version.delete_ended(route, outcome, bypass)
+        return outcome
+
+    def race(self):
+        """Sends a legal hold and a delete at the same time. At most one of them may succeed."""
+        version = self.pick()
+        if version.value is None:
+            return self.put()
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            hold, delete = pool.submit(self.set_hold, version, True), pool.submit(self.delete_object, version)
+        if hold.result() == MISSING:
+            version.delete_ended("racing delete", delete.result())
+            version.may_be_gone |= version.deleted
+            version.changed("hold", True, MISSING)
+        else:
+            version.changed("hold", True, hold.result())
+            version.delete_ended("racing delete", delete.result())
+        return hold.result()
+
+    def read(self):
+        version = self.pick()
+        if version.value is None:
+            return self.put()
+        outcome, answer = self.s3("GET", version.key, versionId=version.id)
+        if outcome == MISSING:
+            version.was_missing()
+        elif outcome == DONE and answer.body != make_value(version.key, version.value, len(answer.body)):
+            self.history.complain("wrong", "%r was read as %.80r" % (version, answer.body))
+        return outcome
+
+
+class VersionWorkload(Workload):
+    worker = VersionWorker
+    size = 5
+    hot = ()  # These keys get half of the new versions.
+
+    def __init__(self, store, seed):
+        super().__init__(store, seed, workers=self.size)
+
+    def key(self, rng):
+        return rng.choice(rng.choice((self.hot or KEYS[4:8], KEYS)))
