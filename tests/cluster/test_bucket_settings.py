@@ -151,6 +151,25 @@ class Sharded(SettingsTest, ShardsTest):
         self.ok(self.s3.put(name, b""))
         return name
 
+    def test_a_rebuilt_shard_waits_for_the_settings(self):
+        store = self.new_store(**with_door(volumes=1))
+        second = self.join(store)
+        self.enter(store.master)
+        bucket = self.bucket_at(1, [1, 2])
+        self.set_tags({"a": "1"}, bucket=bucket)
+        key = store.key_of(second, bucket + "/k")
+        self.ok(self.s3.put(key, b"v"))
+        store.lose_index(second)
+        done = store.larder("rebuild", "--db", second.argv[second.argv.index("--db") + 1],
+                            "--join", store.master.url, master=False)
+        self.assertEqual(done.returncode, 0, done)
+        store.master.stop()
+        second.start()
+        self.expect(door_of(second).get(key), 503)
+        store.master.start()
+        self.assertEqual(self.patiently(lambda: door_of(second).get(key), 200).body, b"v")
+        self.assertEqual(self.tags(door_of(second), bucket), {"a": "1"})
+
     def test_changes_reach_all_shards(self):
         store = self.new_store(**with_door(volumes=1))
         self.enter(store.master)

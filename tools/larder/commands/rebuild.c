@@ -19,6 +19,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/options.h"
+#include "common/format/index_keys.h"
 #include "common/format/key.h"
 #include "common/format/owner.h"
 #include "common/format/placement.h"
@@ -256,6 +257,12 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
     buf_addf(&rebuild->notes, "%s%s: %s\n", id[0] ? ", version " : "", id, note);
 }
 
+static bool is_settings(const struct key *key)
+{
+    return key->len > strlen(KEY_SETTINGS) &&
+           !memcmp(key->bytes, KEY_SETTINGS, strlen(KEY_SETTINGS));
+}
+
 /* Writes a record for each scanned key. It uses one thread, because it sends no requests and
  * LevelDB is fastest when keys arrive in order. Progress is reported in batches, because each
  * report takes a lock. */
@@ -272,12 +279,15 @@ static enum status rebuild_write(struct rebuild *rebuild)
         progress_new("writing the index", "files", rebuild->found.files + 1);
     struct scan_group group = {0};
     size_t files = 0;
+    bool lacks_settings = false;
     enum status st = resolver && reader && progress ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = interrupt_seen() ? ST_CLOSED : scan_next(reader, &group))) {
         struct resolution resolution;
         files += group.files.count;
-        if (!history_is_held(history.map, &group.key))
+        if (!history_is_held(history.map, &group.key)) {
+            lacks_settings |= is_settings(&group.key);
             continue;
+        }
         st = history_add(&history, &group, NULL, &resolution);
         if (!st)
             count_problems(rebuild, &group.key, &resolution);
@@ -287,6 +297,8 @@ static enum status rebuild_write(struct rebuild *rebuild)
         }
     }
     st = history_finish(&history, st == ST_NOT_FOUND ? ST_OK : st);
+    if (!st && lacks_settings && gets_keys(rebuild))
+        st = newindex_await_settings(rebuild->index);
     scan_group_free(&group);
     progress_free(progress);
     scan_reader_free(reader);

@@ -510,6 +510,11 @@ enum status newindex_add_map(struct newindex *index, const struct shard_map *map
                                             : put_text(index, INDEX_RESTORED, "", INDEX_OUTDATED);
 }
 
+enum status newindex_await_settings(struct newindex *index)
+{
+    return put_text(index, INDEX_BUCKET, "", "");
+}
+
 const char *newindex_id(const struct newindex *index)
 {
     return index->id;

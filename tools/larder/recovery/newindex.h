@@ -55,6 +55,9 @@ enum status newindex_add_owners(struct newindex *index, const char *store,
 enum status newindex_add_volume_list(struct newindex *index, const struct json *volumes) MUST_CHECK;
 /* Adds the shard map. Unless map->state is SHARD_NORMAL, also marks the index as restored. */
 enum status newindex_add_map(struct newindex *index, const struct shard_map *map) MUST_CHECK;
+/* Marks the index as lacking the bucket settings that other shards store. Its master then refuses
+ * requests for buckets until it has received them. */
+enum status newindex_await_settings(struct newindex *index) MUST_CHECK;
 /* Returns the ID of a rebuilt index. Do not call this for a restore. */
 const char *newindex_id(const struct newindex *index);
 
