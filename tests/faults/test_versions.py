@@ -106,18 +106,20 @@ class VersionsTest(MovesTest):
                     and not v.deleted and not v.open_deletes]
         with store.workload(self.seed):
             poll("there are versions to lose", 60, lambda: min(map(len, map(candidates, (True, False)))) > 8)
-        plain, locked = candidates(False)[0], candidates(True)[0]
+        plain, (locked, bypassed, *_) = candidates(False)[0], candidates(True)
         self.assertEqual(ledger.check(store.ledger, store.contents()[0]), [])
 
         store.ask("DELETE", plain.key, statuses=(204,), versionId=plain.id)
+        bypassed.delete_ended("a route that ignores locks", ledger.DONE)
         store.master.kill()
         volume, = store.volumes
         for path in store.files(volume):
-            if name_of(path) == (locked.key, locked.id):
+            if name_of(path) in [(version.key, version.id) for version in (locked, bypassed)]:
                 os.remove(os.path.join(volume.dir, path))
         store.replace_index()
         self.assertCountEqual(store.judge(), ["an acknowledged version is lost: %r" % plain,
-                                              "a locked version is lost: %r" % locked])
+                                              "a locked version is lost: %r" % locked,
+                                              "a locked version was deleted: %r" % bypassed])
 
 
 if __name__ == "__main__":

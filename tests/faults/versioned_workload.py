@@ -75,6 +75,8 @@ class VersionWorker(Worker):
 
     def cli(self, *arguments):
         done = self.store.larder(*arguments, "--master", self.master().url, master=False)
+        if b"the version cannot be deleted" in done.stderr:
+            return DENIED, None
         return (UNKNOWN if done.returncode else DONE), None
 
     # These create versions.
@@ -161,12 +163,14 @@ class VersionWorker(Worker):
 
     def delete(self):
         version = self.pick()
-        route = self.random.choice(("DeleteObject", "DeleteObjects", "native DELETE"))
+        route = self.random.choice(("DeleteObject", "DeleteObjects", "native DELETE", "larder rm"))
         bypass = route.startswith("DeleteObject") and self.random.random() < 0.5
         if route == "DeleteObject":
             outcome = self.delete_object(version, bypass)
         elif route == "DeleteObjects":
             outcome = self.delete_objects(version, bypass)
+        elif route == "larder rm":
+            outcome, _ = self.cli("rm", "--version-id", version.id, version.key)
         else:
             outcome, _ = self.native("DELETE", "%s?versionId=%s" % (version.key, version.id))
         version.delete_ended(route, outcome, bypass)
