@@ -30,6 +30,7 @@ struct permit {
     struct permit_next next;
     struct account *account;
     bool at_source; /* The source of a copy is being checked. Its destination is allowed. */
+    bool explained; /* The bucket's settings explain the refusal. */
     size_t len;
     char path[KEY_CAPACITY]; /* The decoded key, or the prefix of a listing. */
 };
@@ -57,7 +58,8 @@ static void refuse(const struct permit *permit, enum status st, const char *why)
     struct http_request *req = permit->req;
     if (st == ST_DENIED && account_is_anonymous(permit->account)) {
         st = ST_UNSIGNED;
-        why = advice_to_unsigned(http_request_head(req));
+        if (!permit->explained)
+            why = advice_to_unsigned(http_request_head(req));
         /* Basic authentication is offered only if others cannot read the connection. */
         http_reply_headerf(req, "WWW-Authenticate", "%s realm=\"larder\"",
                            http_request_is_private(req) ? "Basic" : "AWS4-HMAC-SHA256");
@@ -143,6 +145,7 @@ static void decided(void *arg, enum status st, const char *why)
         authorize_eager(permit->worker, &access, named_version(permit->req), decided, permit);
         return;
     }
+    permit->explained = why != NULL;
     if (st)
         refuse(permit, st, st == ST_DENIED && !why ? missing_permission(permit) : why);
     else if (permit->worker->master->cluster)
@@ -171,7 +174,7 @@ static void authorize_key(const struct permit *start)
     struct permit *permit = NULL;
     struct key source;
     if (!master->cluster && !is_copy(start, &source) &&
-        access_decide(master, &access) == ACCESS_ALLOWED)
+        access_decide(master, &access) == ACCESS_ALLOWED && !access_hides_absence(master, &access))
         start->next.serve(start->worker, start->req, start->next.route);
     else if (!(permit = malloc(sizeof *permit)))
         http_reply_status(start->req, ST_NO_MEMORY, NULL);

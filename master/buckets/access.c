@@ -79,10 +79,16 @@ static enum policy_effect ask_policy(const struct policy *policy, const struct a
     return policy_evaluate(policy, &request);
 }
 
-static bool credentials_allow(const struct access *access)
+/* Reading a version takes "read", because version IDs are easy to guess. Without versioning, the
+ * only version is the current object, so "download" is enough. */
+static bool credentials_allow(const struct master *master, const struct access *access)
 {
-    return access->right ? account_may(access->account, access->right, access->key, access->len)
-                         : account_may_see(access->account, access->key, access->len);
+    unsigned right = access->right;
+    if (right == RIGHT_READ &&
+        bucket_settings_of(master, access->key, access->len)->versioning == VERSIONING_NEVER)
+        right = RIGHT_DOWNLOAD;
+    return right ? account_may(access->account, right, access->key, access->len)
+                 : account_may_see(access->account, access->key, access->len);
 }
 
 /* RestrictPublicBuckets also overrides the "anonymous" line of the credentials file. */
@@ -97,7 +103,7 @@ static bool shuts_out(const struct bucket_settings *settings, const struct acces
 static enum access_decision decide_across_buckets(const struct master *master,
                                                   const struct access *access)
 {
-    if (!credentials_allow(access))
+    if (!credentials_allow(master, access))
         return ACCESS_NOT_GRANTED;
     for (const struct bucket_settings *settings = bucket_settings_next(master, ""); settings;
          settings = bucket_settings_next(master, settings->bucket)) {
@@ -150,7 +156,7 @@ enum access_decision access_decide(const struct master *master, const struct acc
     if (access->len < 2 || !memchr(access->key + 1, '/', access->len - 1)) {
         if (actions[access->action].scope == SCOPE_LISTING)
             return decide_across_buckets(master, access);
-        return credentials_allow(access) ? ACCESS_ALLOWED : ACCESS_NOT_GRANTED;
+        return credentials_allow(master, access) ? ACCESS_ALLOWED : ACCESS_NOT_GRANTED;
     }
     const struct bucket_settings *settings = bucket_settings_of(master, access->key, access->len);
     const struct policy *policy = settings->parsed[SETTING_POLICY];
@@ -162,11 +168,46 @@ enum access_decision access_decide(const struct master *master, const struct acc
     bool restricted = public_access_has(settings, RESTRICT_PUBLIC_BUCKETS);
     if (effect == POLICY_DENIES)
         return ACCESS_DENIED;
-    if (credentials_allow(access) && !shuts_out(settings, access))
+    if (credentials_allow(master, access) && !shuts_out(settings, access))
         return ACCESS_ALLOWED;
     if (!bucket_settings_trusted(master))
         return ACCESS_NOT_GRANTED;
     if (effect == POLICY_ALLOWS && !(restricted && policy_is_public(policy)))
         return ACCESS_ALLOWED;
     return ask_acls(settings, access);
+}
+
+bool access_may_list(const struct master *master, const struct access *access)
+{
+    struct access listing = *access;
+    listing.action = ACTION_ListBucket;
+    listing.right = RIGHT_LIST;
+    return access_decide(master, &listing) == ACCESS_ALLOWED;
+}
+
+bool access_hides_absence(const struct master *master, const struct access *access)
+{
+    if (object_permission(access->action) != ACL_READ)
+        return false;
+    const struct bucket_settings *settings = bucket_settings_of(master, access->key, access->len);
+    return settings->parsed[SETTING_POLICY] &&
+           (!credentials_allow(master, access) || shuts_out(settings, access)) &&
+           !access_may_list(master, access);
+}
+
+const char *access_why(const struct master *master, const struct access *access,
+                       enum access_decision decision)
+{
+    if (access->len < 2 || !memchr(access->key + 1, '/', access->len - 1))
+        return decision == ACCESS_DENIED ? "the policy of a bucket under this prefix denies "
+                                           "listing it; list each bucket separately"
+                                         : NULL;
+    if (decision == ACCESS_DENIED)
+        return "the bucket's policy denies this request";
+    const struct bucket_settings *settings = bucket_settings_of(master, access->key, access->len);
+    if (shuts_out(settings, access) ||
+        (public_access_has(settings, IGNORE_PUBLIC_ACLS) && account_is_anonymous(access->account)))
+        return "this request is not signed, and the bucket's public access block restricts "
+               "unsigned requests; sign it with an access key";
+    return NULL;
 }

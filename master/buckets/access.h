@@ -43,4 +43,13 @@ enum access_decision {
 enum access_decision access_decide(const struct master *master,
                                    const struct access *access) MUST_CHECK;
 
+/* Returns whether the sender may list the key that it asks for. */
+bool access_may_list(const struct master *master, const struct access *access) MUST_CHECK;
+/* Returns whether an allowed read must be denied if the object is missing. As in S3, a policy that
+ * allows reading but not listing does not reveal which keys exist. */
+bool access_hides_absence(const struct master *master, const struct access *access) MUST_CHECK;
+/* Explains a refusal by the bucket's settings. Returns NULL if a permission is simply missing. */
+const char *access_why(const struct master *master, const struct access *access,
+                       enum access_decision decision);
+
 #endif

@@ -16,13 +16,13 @@ enum action_scope {
  * permission for any key of the bucket is enough. */
 #define ACTIONS(X)                                                                                 \
     X(GetObject, OBJECT, RIGHT_DOWNLOAD)                                                           \
-    X(GetObjectVersion, OBJECT, RIGHT_DOWNLOAD)                                                    \
+    X(GetObjectVersion, OBJECT, RIGHT_READ)                                                        \
     X(GetObjectAttributes, OBJECT, RIGHT_DOWNLOAD)                                                 \
-    X(GetObjectVersionAttributes, OBJECT, RIGHT_DOWNLOAD)                                          \
+    X(GetObjectVersionAttributes, OBJECT, RIGHT_READ)                                              \
     X(GetObjectAcl, OBJECT, RIGHT_DOWNLOAD)                                                        \
-    X(GetObjectVersionAcl, OBJECT, RIGHT_DOWNLOAD)                                                 \
+    X(GetObjectVersionAcl, OBJECT, RIGHT_READ)                                                     \
     X(GetObjectTagging, OBJECT, RIGHT_DOWNLOAD)                                                    \
-    X(GetObjectVersionTagging, OBJECT, RIGHT_DOWNLOAD)                                             \
+    X(GetObjectVersionTagging, OBJECT, RIGHT_READ)                                                 \
     X(GetObjectRetention, OBJECT, RIGHT_DOWNLOAD)                                                  \
     X(GetObjectLegalHold, OBJECT, RIGHT_DOWNLOAD)                                                  \
     X(PutObject, OBJECT, RIGHT_WRITE)                                                              \

@@ -1,4 +1,4 @@
-/* Looks up an object if its ACL or its tags decide whether a request is allowed. */
+/* Looks up an object if its ACL, its tags or its existence decide whether a request is allowed. */
 #include "master/http/authorize.h"
 
 #include <stdlib.h>
@@ -15,29 +15,25 @@ struct lookup {
     void *arg;
 };
 
-static void report(const struct access *access, enum access_decision decision, authorized *done,
-                   void *arg)
+static void report(const struct master *master, const struct access *access,
+                   enum access_decision decision, authorized *done, void *arg)
 {
     if (decision == ACCESS_ALLOWED)
         done(arg, ST_OK, NULL);
     else if (decision == ACCESS_NOT_KNOWN)
         done(arg, ST_LAGGING, SETTINGS_UNKNOWN);
-    else if (decision != ACCESS_DENIED)
-        done(arg, ST_DENIED, NULL);
-    else if (access->len > 1 && memchr(access->key + 1, '/', access->len - 1))
-        done(arg, ST_DENIED, "the bucket's policy denies this request");
     else
-        done(arg, ST_DENIED,
-             "the policy of a bucket under this prefix denies listing it; list each bucket "
-             "separately");
+        done(arg, ST_DENIED, access_why(master, access, decision));
 }
 
-static bool may_list(const struct master *master, const struct access *access)
+/* Returns whether the object must be looked up to find out if it exists. The index alone answers
+ * that for the usual request. */
+static bool may_be_missing(struct worker *worker, const struct access *access,
+                           struct version_id version)
 {
-    struct access listing = *access;
-    listing.action = ACTION_ListBucket;
-    listing.right = RIGHT_LIST;
-    return access_decide(master, &listing) == ACCESS_ALLOWED;
+    struct key key;
+    return version.kind || key_from_bytes(&key, access->key, access->len) ||
+           stored_exists(worker, &key);
 }
 
 /* If the lookup fails in a bucket without settings, the request is denied. Objects there rarely
@@ -49,12 +45,15 @@ static void object_found(void *arg, enum status st)
     struct access *access = &lookup->access;
     access->object = !st && lookup->object.meta.headers ? lookup->object.meta.headers : "";
     enum access_decision decision = access_decide(master, access);
+    if (st == ST_NOT_FOUND && decision == ACCESS_ALLOWED && access_hides_absence(master, access))
+        decision = ACCESS_NOT_GRANTED;
     if (st && st != ST_NOT_FOUND && bucket_settings_of(master, access->key, access->len)->number)
         lookup->done(lookup->arg, st, NULL);
-    else if (st == ST_NOT_FOUND && decision == ACCESS_NOT_GRANTED && may_list(master, access))
+    else if (st == ST_NOT_FOUND && decision == ACCESS_NOT_GRANTED &&
+             access_may_list(master, access))
         lookup->done(lookup->arg, ST_NOT_FOUND, NULL);
     else
-        report(access, decision, lookup->done, lookup->arg);
+        report(master, access, decision, lookup->done, lookup->arg);
     stored_free(&lookup->object);
     free(lookup);
 }
@@ -63,8 +62,11 @@ void authorize_eager(struct worker *worker, const struct access *access, struct 
                      authorized *done, void *arg)
 {
     enum access_decision decision = access_decide(worker->master, access);
+    if (decision == ACCESS_ALLOWED && access_hides_absence(worker->master, access) &&
+        may_be_missing(worker, access, version))
+        decision = ACCESS_NEEDS_OBJECT;
     if (decision != ACCESS_NEEDS_OBJECT) {
-        report(access, decision, done, arg);
+        report(worker->master, access, decision, done, arg);
         return;
     }
     struct lookup *lookup = calloc(1, sizeof *lookup);

@@ -11,7 +11,7 @@ struct worker;
  * Receives one of these statuses:
  *
  * - ST_OK: the request is allowed.
- * - ST_DENIED: it is not. `why` is NULL unless a policy denies it.
+ * - ST_DENIED: it is not. `why` is NULL unless the bucket's settings explain it.
  * - ST_NOT_FOUND: the object does not exist, and the sender may know that because it may list it.
  * - Any other status: no decision was possible. `why` may be NULL.
  */

@@ -18,6 +18,7 @@
 #include "master/s3/bucket_settings.h"
 #include "master/s3/properties.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 
 static const struct {
     const char *name;
@@ -279,7 +280,8 @@ static void change_bucket_acl(struct s3 *s3, const struct xml *document)
 /* An account that may write objects but not read them must not be able to make them readable. */
 static bool is_write_only(const struct s3 *s3)
 {
-    return s3_may(s3, RIGHT_WRITE, &s3->key) && !s3_may(s3, RIGHT_DOWNLOAD, &s3->key);
+    enum right reading = s3_version(s3).kind ? RIGHT_READ : RIGHT_DOWNLOAD;
+    return s3_may(s3, RIGHT_WRITE, &s3->key) && !s3_may(s3, reading, &s3->key);
 }
 
 static void change_object_acl(struct s3 *s3, const struct stored *object)

@@ -109,13 +109,38 @@ bool s3_allows(const struct s3 *s3, enum action action, const char *key, size_t 
     return is_allowed(s3, &access);
 }
 
-bool s3_allows_object(const struct s3 *s3, enum action action, const struct stored *object)
+const char *s3_why_denied(const struct s3 *s3, enum action action, const char *key, size_t len)
+{
+    const struct access access = describe(s3, action, key, len);
+    return access_why(s3->worker->master, &access, access_decide(s3->worker->master, &access));
+}
+
+static struct access describe_object(const struct s3 *s3, enum action action,
+                                     const struct stored *object)
 {
     if (object->version.kind)
         action = action_on_version(action);
     struct access access = describe(s3, action, object->key.bytes, object->key.len);
     access.object = object->meta.headers ? object->meta.headers : "";
+    return access;
+}
+
+bool s3_allows_object(const struct s3 *s3, enum action action, const struct stored *object)
+{
+    const struct access access = describe_object(s3, action, object);
     return is_allowed(s3, &access);
+}
+
+bool s3_check_readable(struct s3 *s3, const struct stored *object, enum status st)
+{
+    const struct master *master = s3->worker->master;
+    const struct access access = describe_object(s3, ACTION_GetObject, object);
+    enum access_decision decision = access_decide(master, &access);
+    if (decision == ACCESS_ALLOWED &&
+        (st != ST_NOT_FOUND || !access_hides_absence(master, &access)))
+        return true;
+    s3_fail(s3, ST_DENIED, access_why(master, &access, decision));
+    return false;
 }
 
 bool s3_allows_with_upload(const struct s3 *s3, enum action action)
@@ -149,12 +174,27 @@ bool s3_may_be_allowed(const struct s3 *s3)
            s3_settings(s3)->number || s3_settings(s3)->unknown;
 }
 
+/* Deleting a bucket deletes its settings, so it must not be a way around those that protect it. */
+static bool deletes_protection(const struct s3 *s3)
+{
+    if (s3->operation->start != s3_delete_bucket)
+        return false;
+    const struct bucket_settings *settings = s3_settings(s3);
+    return settings->text[SETTING_POLICY] || settings->text[SETTING_PUBLIC_ACCESS] ||
+           settings->text[SETTING_OBJECT_LOCK] || !acl_is_private(bucket_acl(settings));
+}
+
 /* Returns the permission that the credentials file must give. Requests that neither reveal nor
  * change a setting need less than their action does. */
 static unsigned right_needed(const struct s3 *s3, enum action action)
 {
     if (s3->operation->start == s3_head_bucket)
         return 0;
+    if (deletes_protection(s3))
+        return RIGHT_ADMIN;
+    if ((action == ACTION_GetObjectRetention || action == ACTION_GetObjectLegalHold) &&
+        s3_version(s3).kind)
+        return RIGHT_READ; /* S3 has no separate actions for the lock of a version. */
     if (action == ACTION_PutBucketAcl)
         return RIGHT_WRITE; /* See change_bucket_acl(). */
     if (actions[action].right != RIGHT_ADMIN || !is_on_setting(s3))
@@ -165,6 +205,9 @@ static unsigned right_needed(const struct s3 *s3, enum action action)
 static void decided(void *arg, enum status st, const char *why)
 {
     struct s3 *s3 = arg;
+    if (st == ST_DENIED && !why && deletes_protection(s3) && s3_may(s3, RIGHT_WRITE, &s3->key))
+        why = "deleting a bucket that has a policy, an ACL, a public access block or object lock "
+              "needs the admin permission";
     if (st == ST_NOT_FOUND)
         s3_fail_reading(s3, &s3->key, st);
     else if (s3_check(s3, st, why))

@@ -6,6 +6,7 @@
 #include <stddef.h>
 
 #include "common/base/attr.h"
+#include "common/base/status.h"
 #include "master/buckets/action.h"
 
 struct s3;
@@ -28,6 +29,11 @@ bool s3_allows(const struct s3 *s3, enum action action, const char *key, size_t 
  * If a version was looked up, the action for versions is used. */
 bool s3_allows_object(const struct s3 *s3, enum action action,
                       const struct stored *object) MUST_CHECK;
+/* Returns false if it has refused the request because the sender may not read `object`, or may not
+ * learn that it is missing. `st` is the result of its lookup. */
+bool s3_check_readable(struct s3 *s3, const struct stored *object, enum status st) MUST_CHECK;
+/* Returns the reason why s3_allows() is false, or NULL if a permission is simply missing. */
+const char *s3_why_denied(const struct s3 *s3, enum action action, const char *key, size_t len);
 /* Returns whether an upload may also perform `action` on its new object. */
 bool s3_allows_with_upload(const struct s3 *s3, enum action action) MUST_CHECK;
 

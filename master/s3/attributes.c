@@ -93,11 +93,8 @@ static void object_found(void *arg, enum status st)
     struct s3 *s3 = attributes->s3;
     char etag[META_ETAG], date[DATE_SIZE];
     /* As in S3, this operation needs s3:GetObject in addition to its own action. */
-    if ((!st || st == ST_NOT_FOUND) &&
-        !s3_allows_object(s3, ACTION_GetObject, &attributes->object)) {
-        s3_fail(s3, ST_DENIED, NULL);
+    if ((!st || st == ST_NOT_FOUND) && !s3_check_readable(s3, &attributes->object, st))
         return;
-    }
     if (st) {
         s3_fail_lookup(s3, &attributes->object, st);
         return;

@@ -108,11 +108,14 @@ static bool add_object(struct deleting *deleting)
         return false;
     if (deleting->has_version && !read_version(deleting, &id))
         deleting->error = S3_NoSuchVersion;
-    if (!s3_allows(s3, deleting->has_version ? ACTION_DeleteObjectVersion : ACTION_DeleteObject,
-                   key->data, key->len))
+    enum action action = deleting->has_version ? ACTION_DeleteObjectVersion : ACTION_DeleteObject;
+    const char *why = NULL;
+    if (!s3_allows(s3, action, key->data, key->len)) {
         deleting->error = S3_AccessDenied;
+        why = s3_why_denied(s3, action, key->data, key->len);
+    }
     if (deleting->error)
-        add_error(s3, key->data, buf_text(&deleting->version), deleting->error, NULL);
+        add_error(s3, key->data, buf_text(&deleting->version), deleting->error, why);
     else
         removal_add_version(&deleting->removal, key->data, buf_text(&deleting->match), id,
                             s3_bypasses_governance(s3, key->data, key->len));

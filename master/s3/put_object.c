@@ -435,10 +435,8 @@ static void original_found(void *arg, enum status st)
                                           .length = object->meta.size};
     enum s3_error error = range ? read_range(range, &writing->range) : S3_OK;
     /* The object's ACL or tags may decide, so the permission is checked only after the lookup. */
-    if (!s3_allows_object(s3, ACTION_GetObject, object)) {
-        s3_fail(s3, ST_DENIED, NULL);
+    if (!s3_check_readable(s3, object, st))
         return;
-    }
     if (!st)
         add_source_version(s3, object);
     if (object->is_marker && st == ST_NOT_FOUND) {

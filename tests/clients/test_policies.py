@@ -5,7 +5,8 @@ import pathlib
 from harness import curl
 from store import KEY, REGION, SECRET, ClientTest
 
-ACCOUNTS = {"ann": "read,write /elsewhere/", "writer": "read,write", "dropper": "write"}
+ACCOUNTS = {"ann": "read,write /elsewhere/", "writer": "read,write", "dropper": "write",
+            "fetcher": "download"}
 EVERYONE = "http://acs.amazonaws.com/groups/global/AllUsers"
 
 
@@ -47,9 +48,10 @@ class AccessTest(ClientTest):
         with self.assertRaises(botocore.exceptions.ClientError) as caught:
             call(**{**self.b, **arguments})
         self.assertEqual(caught.exception.response["Error"]["Code"], code, caught.exception)
+        return caught.exception.response["Error"]["Message"]
 
     def denied(self, call, **arguments):
-        self.refused("AccessDenied", call, **arguments)
+        return self.refused("AccessDenied", call, **arguments)
 
     def statement(self, action, resource="/*", effect="Allow", principal="*", **more):
         return {"Effect": effect, "Principal": principal, "Action": action,
@@ -120,6 +122,7 @@ class AccessTest(ClientTest):
         self.denied(self.s3.list_objects)
         errors = self.s3.delete_objects(**self.b, Delete={"Objects": [{"Key": "a"}]})["Errors"]
         self.assertEqual([e["Code"] for e in errors], ["AccessDenied"])
+        self.assertIn("policy denies", errors[0]["Message"])
         for args in ((), ("-X", "DELETE"), ("-X", "UNLINK"), ("-X", "PUT", "-d", "w")):
             self.expect(self.plain("a", *args), 403)
         admin = ("-u", KEY + ":" + SECRET)
@@ -165,6 +168,44 @@ class AccessTest(ClientTest):
         copy = {"Key": "c", "CopySource": self.bucket + "/pub/b", "Tagging": "kind=plain"}
         self.denied(self.s3.copy_object, **copy)
         self.s3.copy_object(**self.b, **copy, TaggingDirective="REPLACE")
+
+    def test_download_does_not_read_versions(self):
+        fetcher = self.client("fetcher")
+        fetcher.get_object(**self.b, Key="a", VersionId="null")
+        self.s3.put_bucket_versioning(**self.b, VersioningConfiguration={"Status": "Enabled"})
+        second = self.s3.put_object(**self.b, Key="a", Body=b"w")["VersionId"]
+        fetcher.get_object(**self.b, Key="a")
+        self.s3.delete_object(**self.b, Key="a")
+        for version in ("null", second):
+            for call in (fetcher.get_object, fetcher.get_object_tagging, fetcher.get_object_retention):
+                self.denied(call, Key="a", VersionId=version)
+            path = "/%s/a?versionId=%s" % (self.bucket, version)
+            for name, status in (("fetcher", 403), ("writer", 200)):
+                self.assertEqual(self.native(path, "-u", "%s:secret-of-%s" % (name, name)), status)
+
+    def test_a_policy_reveals_missing_keys_only_if_it_allows_listing(self):
+        reading = self.statement("s3:GetObject")
+        self.set_policy(reading)
+        self.expect_public("a")
+        self.expect_public("none", False)
+        self.refused("NoSuchKey", self.client("fetcher").get_object, Key="none")
+        self.set_policy(reading, self.statement("s3:ListBucket", ""))
+        self.refused("NoSuchKey", self.anyone.get_object, Key="none")
+        self.assertEqual(self.native("/%s/none" % self.bucket), 404)
+
+    def test_only_an_administrator_deletes_a_protected_bucket(self):
+        writer = self.client("writer")
+        for key in ("a", "pub/b"):
+            writer.delete_object(**self.b, Key=key)
+        self.block("BlockPublicAcls")
+        self.assertIn("admin permission", self.denied(writer.delete_bucket))
+        self.s3.delete_bucket(**self.b)
+        body = ("<CreateBucketConfiguration><Tags><Tag><Key>k</Key><Value>v</Value></Tag></Tags>"
+                "</CreateBucketConfiguration>")
+        self.assertEqual(curl("-X", "PUT", "-u", "writer:secret-of-writer", "-d", body,
+                              "%s/%s" % (self.cluster.s3_url, self.bucket)).status, 403)
+        writer.create_bucket(**self.b)
+        writer.delete_bucket(**self.b)
 
     def test_what_is_not_implemented_is_refused(self):
         good = self.statement("s3:GetObject")
@@ -263,5 +304,6 @@ class AccessTest(ClientTest):
             self.block(switch)
             for key in ("a", "pub/b"):
                 self.expect_public(key, key != hidden)
+        self.assertIn("public access block", self.denied(self.anyone.get_object, Key="pub/b"))
         self.s3.delete_public_access_block(**self.b)
         self.expect_public("pub/b")
