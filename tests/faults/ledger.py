@@ -62,6 +62,11 @@ class Version:
         if not self.may_be_gone:
             self._complain("a request did not find an acknowledged version")
 
+    def was_read(self, hold, retention):
+        if not self.may_be_gone and (hold not in self.possible("hold")
+                                     or retention not in self.possible("retention")):
+            self._complain("a read returned the hold %s and the retention %s" % (hold, retention))
+
     def changed(self, name, value, outcome, bypass=False):
         self.log.append((name, value, "bypass" * bypass, outcome))
         allowed = {name != "retention" or may_replace(old, value, bypass) for old in self.possible(name)}

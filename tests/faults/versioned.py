@@ -18,7 +18,7 @@ from several import Several
 from sharded import META, PADDING_BYTES, Sharded
 from store import Store
 from values import judge, make_value
-from versioned_workload import BUCKET, EXPIRING, HOLD, KEYS, MODE, UNTIL, VersionWorkload, s3_request
+from versioned_workload import BUCKET, EXPIRING, KEYS, VersionWorkload, lock_of, s3_request
 
 OPTIONS = ["--lifecycle-day", "200ms"]
 SETTINGS = {
@@ -92,26 +92,24 @@ class Versioned:
             return ledger.Found(key, version, latest, None, None, False, None)
         answer = self.ask("GET", key, **({} if latest else {"versionId": version}))
         verdict, value = judge(key, answer.body)
-        headers, tag = answer.headers, None
-        if "x-amz-tagging-count" in headers:
+        tag = None
+        if "x-amz-tagging-count" in answer.headers:
             tag = text(self.ask("GET", key, tagging="", versionId=version), "TagSet/Tag/Value")
-        retention = (headers[MODE], int(headers[UNTIL][:4])) if MODE in headers else None
         return ledger.Found(key, version, latest, value if verdict == "good" else "%s: %s" % (verdict, value),
-                            tag, headers.get(HOLD) == "ON", retention)
+                            tag, *lock_of(answer.headers))
 
     def has_expired_all(self):
         """Returns whether the lifecycle rule has deleted every noncurrent version that has no lock."""
         for key, version, latest, marker in list(self.listed(EXPIRING)):
             if not latest:
                 answer = self.ask("GET", key, statuses=(200, 404, 405), versionId=version)
-                if marker or not (MODE in answer.headers or answer.headers.get(HOLD) == "ON"):
+                if marker or not any(lock_of(answer.headers)):
                     return False
         return True
 
     def contents(self):
         """Waits until the store is idle, and returns its versions and the bucket's settings."""
-        if "lifecycle" in SETTINGS:
-            poll("the lifecycle rule has deleted what it may", 60, self.has_expired_all, every=0.1)
+        poll("the lifecycle rule has deleted what it may", 60, self.has_expired_all, every=0.1)
         self.settle()
         return ([self.inspect(*row) for row in self.listed()],
                 [self.ask("GET", BUCKET, **{name: ""}).body for name in SETTINGS])

@@ -28,6 +28,11 @@ def s3_request(master, method, path, body=None, fields=None, **query):
     return answer
 
 
+def lock_of(headers):
+    """Returns the legal hold and the retention in a response."""
+    return headers.get(HOLD) == "ON", (headers[MODE], int(headers[UNTIL][:4])) if MODE in headers else None
+
+
 def bypassing(bypass):
     return {"x-amz-bypass-governance-retention": "true"} if bypass else {}
 
@@ -201,6 +206,8 @@ class VersionWorker(Worker):
             version.was_missing()
         elif outcome == DONE and answer.body != make_value(version.key, version.value, len(answer.body)):
             self.history.complain("wrong", "%r was read as %.80r" % (version, answer.body))
+        elif outcome == DONE:
+            version.was_read(*lock_of(answer.headers))
         return outcome
 
 
