@@ -132,7 +132,8 @@ static bool read_expiration(struct lifecycle_rule *rule, const struct xml *actio
                    !action->first || action->first->next))
         return setting_refuse(error, "MalformedXML",
                               "<Expiration> must contain exactly one of <Days>, <Date> and "
-                              "<ExpiredObjectDeleteMarker>");
+                              "<ExpiredObjectDeleteMarker>. Other elements, such as MinIO's "
+                              "<ExpiredObjectAllVersions>, are not implemented");
     if (date && !iso_time_parse(date, &rule->date_ms))
         return setting_refuse(error, "MalformedXML",
                               "<Date> must have the form 2030-01-31T00:00:00Z");

@@ -213,7 +213,8 @@ static enum undo_result plan_and_undo(struct undo *undo, struct plan *plan)
     if (st && undo->version.kind)
         return refuse(undo, no_version);
     if (st)
-        return refuse(undo, ": it has no earlier version. A bucket keeps deleted and overwritten "
+        return refuse(undo, ": it has no earlier version. Check the key with 'larder ls "
+                            "--versions'. A bucket keeps deleted and overwritten "
                             "objects only while its versioning is enabled");
     if (plan->wanted.marker)
         return refuse(undo, is_marker);
