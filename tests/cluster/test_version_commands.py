@@ -205,6 +205,7 @@ class CommandTest(VersionCommandTest):
         self.document(self.b, "<Tagging><TagSet><Tag><Key>team</Key><Value>a b</Value></Tag>"
                               "</TagSet></Tagging>", tagging="")
         shown = self.larder("bucket", "s3:/" + self.b)
+        self.assertIn("ACL:\n  private\n", shown)
         self.assertIn("Versioning:\n  Status: Enabled\n", shown)
         self.assertIn("Tags:\n  TagSet\n    Tag\n      Key: team\n      Value: a b\n", shown)
         settings = json.loads(self.larder("bucket", "--json", self.b + "/"))["settings"]

@@ -115,6 +115,16 @@ static void explain(const struct client *client, enum status st, const struct xm
         client_why(client, st, why);
 }
 
+/* S3 describes a bucket without an ACL as having one grant, which gives its owner full control. */
+static bool is_default_acl(const struct xml *root)
+{
+    const struct xml *list = xml_child(root, "AccessControlList");
+    const struct xml *grant = xml_child(list, "Grant");
+    const char *owner = xml_text(xml_child(root, "Owner"), "ID");
+    return owner && grant && !grant->next && has_text(grant, "Permission", "FULL_CONTROL") &&
+           has_text(xml_child(grant, "Grantee"), "ID", owner);
+}
+
 static bool fetch_one(struct client *client, const char *bucket, struct shown_setting *setting,
                       struct buf *why)
 {
@@ -130,7 +140,9 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
     } else if (http == 200) {
         const char *body = client_body(client, &len);
         buf_add(&setting->document, body, len);
-        if (root)
+        if (is_default_acl(root))
+            buf_adds(&setting->text, "private\n");
+        else if (root)
             add_outline(&setting->text, root);
         else
             add_lines(&setting->text, buf_text(&setting->document));
