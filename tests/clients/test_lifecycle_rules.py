@@ -106,16 +106,16 @@ class Rules(ClientTest):
         check(self.s3.copy_object(**at, CopySource=self.bucket + "/other"), 7, "a%20%22week%22")
 
     def test_multipart_headers(self):
-        self.put(rule(AbortIncompleteMultipartUpload=ABORT))
+        self.put(rule(ID="a rule", AbortIncompleteMultipartUpload=ABORT))
         at = {"Bucket": self.bucket, "Key": "key"}
         created = self.s3.create_multipart_upload(**at)
         began = self.s3.list_multipart_uploads(Bucket=self.bucket)["Uploads"][0]["Initiated"]
         at["UploadId"] = created["UploadId"]
         for response in (created, self.s3.list_parts(**at)):
             self.assertEqual((response["AbortDate"], response["AbortRuleId"]),
-                             (midnight_after(began, 2), "rule"))
+                             (midnight_after(began, 2), "a rule"))
         parts = [{"PartNumber": 1, "ETag": self.s3.upload_part(**at, PartNumber=1, Body=b"v")["ETag"]}]
-        self.assertIn('rule-id="rule"',
+        self.assertIn('rule-id="a%20rule"',
                       self.s3.complete_multipart_upload(**at, MultipartUpload={"Parts": parts})["Expiration"])
 
     def test_aws(self):
