@@ -8,6 +8,7 @@
 #include "master/index/record_cache.h"
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
+#include "master/shards/map/shards.h"
 
 enum {
     BODY_MAX = 64 * 1024, /* Ten tags of the largest size take 35 KiB. */
@@ -49,6 +50,9 @@ enum status sidecar_apply(const struct master *master, struct stored *object)
     struct record_cache_ticket ticket;
     struct record rec;
     struct meta meta;
+    /* A sidecar that has not arrived may hold a stricter ACL or a longer retention. */
+    if (shards_awaits_history(master->shards, &object->key))
+        return ST_SHARD_UNAVAILABLE;
     if (!index_may_have_history(master->index, &object->key) ||
         key_is_internal(object->key.bytes, object->key.len) ||
         version_sidecar_key(&key, &object->key, object->rec.generation))

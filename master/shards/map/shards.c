@@ -231,6 +231,15 @@ bool shards_may_change(struct shards *shards, const struct key *key)
     return has;
 }
 
+bool shards_awaits_history(struct shards *shards, const struct key *key)
+{
+    if (!shards_active(shards))
+        return false;
+    bool awaits = shard_map_awaits_history(shards_hold(shards), key);
+    shards_release(shards);
+    return awaits;
+}
+
 bool shards_has_history(struct shards *shards, const struct key *key)
 {
     if (!shards_active(shards))

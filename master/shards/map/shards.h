@@ -44,6 +44,8 @@ bool shards_is_here(struct shards *shards, const struct key *key) MUST_CHECK;
  * from another shard, a version that is not found may still exist. Check before and after the
  * lookup. */
 bool shards_has_history(struct shards *shards, const struct key *key) MUST_CHECK;
+/* Returns true if the key has arrived from another shard, but part of its history has not. */
+bool shards_awaits_history(struct shards *shards, const struct key *key) MUST_CHECK;
 /* Returns true if the key belongs to this shard, has arrived with its entire history, and is not
  * about to move away. */
 bool shards_may_change(struct shards *shards, const struct key *key) MUST_CHECK;
