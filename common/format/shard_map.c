@@ -220,6 +220,7 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
     const struct shard *us = shard_map_find(report->map, self);
     *news = (struct peer_status){.number = report->map->number,
                                  .volumes_digest = report->volumes_digest,
+                                 .buckets_digest = report->buckets_digest,
                                  .owning_ms = report->owning_ms,
                                  .our_incarnation = us ? us->incarnation : 0,
                                  .stale = report->stale,

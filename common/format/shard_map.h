@@ -213,7 +213,7 @@ bool shard_report_read(struct shard_report *report, const struct json *json) MUS
 
 /* The parts of a peer's report that concern this shard. */
 struct peer_status {
-    uint64_t number, volumes_digest, owning_ms;
+    uint64_t number, volumes_digest, buckets_digest, owning_ms;
     uint64_t our_incarnation; /* this shard's incarnation according to the peer */
     bool stale, ready, sent_all, knows_versions;
     char old_master[SHARD_ADDRESS];

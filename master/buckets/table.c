@@ -125,7 +125,9 @@ static struct bucket_settings *entry_new(const char *name, const char *copy, boo
                   "event=unreadable-settings bucket=\"%s\" error=\"%s\" advice=\"requests for this "
                   "bucket are refused; upgrade this master, or run 'larder rebuild'\"",
                   name, error.why);
-    for (unsigned i = 0; copy && i < 6; i++)
+    /* An entry without a copy counts too. Otherwise a new shard, which has no copies either, would
+     * take the equal digests to mean that the bucket has no settings. */
+    for (unsigned i = 0; i < 6; i++)
         settings->digest |= (uint64_t)md5[i] << 8 * i;
     settings->digest &= ~(uint64_t)1; /* The list's digest stays odd, and so is never 0. */
     settings->outdated = outdated;

@@ -17,7 +17,7 @@
 struct index_change;
 struct ldb;
 
-/* The digest of a table without copies. */
+/* The digest of an empty table. */
 enum { BUCKETS_NO_COPIES = 1 };
 
 /* One immutable state of the table. */

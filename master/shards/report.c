@@ -206,6 +206,21 @@ static void complete_join(struct shards *shards, struct shard_map *map,
         buckets_change_incomplete(change, true);
 }
 
+/* Returns true if the report shows that this shard has the settings of all buckets. The digest of
+ * a sender that is ready is enough, because it has them all, and every later change is sent here.
+ * Any other sender may lack some itself, as after a rebuild, so all shards must then agree. */
+static bool confirms_settings(struct shards *shards, const struct shard_report *report)
+{
+    uint64_t digest = shards->master->buckets->list->digest;
+    bool confirms = report->is_leader && !report->stale && report->buckets_digest == digest;
+    const struct shard_map *map = shards_hold(shards);
+    for (size_t i = 0; confirms && !report->ready && i < map->count; i++)
+        confirms = map->shards[i].name == map->self || map->shards[i].name == report->map->self ||
+                   shards->peers[i].status.buckets_digest == digest;
+    shards_release(shards);
+    return confirms;
+}
+
 static enum status merge_report(void *arg, struct shard_map *map, struct index_change *change)
 {
     const struct incoming_report *incoming = arg;
@@ -248,11 +263,7 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
         shard_map_adopt(map, report->map);
     if (trusted && report->is_leader && report->map->self == shard_map_first(map))
         memcpy(map->settings, report->settings, SHARD_SETTINGS);
-    /* A new shard has all bucket settings once it has those of any other shard, because every later
-     * change is sent to it. */
-    const struct bucket_list *buckets = shards->master->buckets->list;
-    if (buckets->incomplete && trusted && report->is_leader && !report->stale &&
-        report->buckets_digest == buckets->digest)
+    if (shards->master->buckets->list->incomplete && trusted && confirms_settings(shards, report))
         buckets_change_incomplete(change, false);
     return ST_OK;
 }

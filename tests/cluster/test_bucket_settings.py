@@ -3,6 +3,7 @@ for all settings, because they share the mechanism."""
 import hashlib
 import json
 import shutil
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, fetch, free_port, poll
@@ -144,6 +145,19 @@ class Sharded(SettingsTest, ShardsTest):
     def join(self, store):
         return store.join(["--s3", str(free_port())])
 
+    def rebuild(self, store, shard, other):
+        store.lose_index(shard)
+        done = store.larder("rebuild", "--db", shard.argv[shard.argv.index("--db") + 1],
+                            "--join", other.url, master=False)
+        self.assertEqual(done.returncode, 0, done)
+
+    def assert_keeps_refusing(self, request):
+        """Repeats the request for as long as several heartbeats take."""
+        end = time.monotonic() + 2
+        while time.monotonic() < end:
+            self.expect(request(), 503)
+            time.sleep(0.05)
+
     def bucket_at(self, shard, shards):
         """Creates a bucket whose settings the given shard stores."""
         name = next(name for name in map((self.b + "-{}").format, range(999))
@@ -159,16 +173,30 @@ class Sharded(SettingsTest, ShardsTest):
         self.set_tags({"a": "1"}, bucket=bucket)
         key = store.key_of(second, bucket + "/k")
         self.ok(self.s3.put(key, b"v"))
-        store.lose_index(second)
-        done = store.larder("rebuild", "--db", second.argv[second.argv.index("--db") + 1],
-                            "--join", store.master.url, master=False)
-        self.assertEqual(done.returncode, 0, done)
+        self.rebuild(store, second, store.master)
         store.master.stop()
         second.start()
         self.expect(door_of(second).get(key), 503)
         store.master.start()
         self.assertEqual(self.patiently(lambda: door_of(second).get(key), 200).body, b"v")
         self.assertEqual(self.tags(door_of(second), bucket), {"a": "1"})
+
+    def test_a_rebuilt_shard_waits_while_another_reads_the_settings(self):
+        store = self.new_store(**with_door(volumes=1))
+        second = self.join(store)
+        self.enter(store.master)
+        bucket = self.bucket_at(1, [1, 2])
+        self.set_tags({"a": "1"}, bucket=bucket)
+        self.rebuild(store, second, store.master)
+        store.master.stop()
+        second.start()
+        self.rebuild(store, store.master, second)
+        [path] = files_of(store, "/admin/s3/c" + bucket)
+        shutil.move(path, store.path("hidden"))
+        store.master.start()
+        self.assert_keeps_refusing(lambda: door_of(second).get(bucket, tagging=""))
+        shutil.move(store.path("hidden"), path)
+        self.wait_tags({"a": "1"}, door_of(second), bucket)
 
     def test_changes_reach_all_shards(self):
         store = self.new_store(**with_door(volumes=1))
