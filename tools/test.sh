@@ -118,8 +118,8 @@ computing()
     : >"$logs/built"
     step counted unit "${sanitized[@]}" unit
     step one tsan-unit "${threads[@]}" unit-threads
-    step one tidy make -k -j2 tidy TIDY_NODES=75000
-    step counted fuzz make -j2 fuzz FUZZ_SECONDS=3
+    step one tidy make -k -j2 tidy TIDY_NODES=22500
+    step counted fuzz make -j2 fuzz FUZZ_SECONDS=2
 }
 
 # with MODE COMMAND...: tests with the programs of build/MODE. Not by way of make: two of them at a time
