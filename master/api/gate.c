@@ -7,6 +7,7 @@
  * local index must reach in order to include every acknowledged write. A stale read skips that
  * wait.
  */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -197,6 +198,7 @@ void gate_start_eager(struct worker *worker, struct http_request *req, bool loca
 void gate_await_eager(struct worker *worker, struct http_request *req,
                       void (*done)(void *arg, bool passed), void *arg)
 {
+    assert(done);
     const struct gate gate = {.worker = worker, .req = req, .done = done, .arg = arg};
     struct master *master = worker->master;
     char text[HEALTH_TEXT], leader[CLUSTER_ADDRESS_MAX];

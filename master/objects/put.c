@@ -66,11 +66,11 @@ enum {
 struct put {
     struct edit edit;
     struct put_operation op;
-    int64_t length;           /* the object's size, or -1 if it is not known in advance */
-    uint64_t generation;      /* the generation of the new version */
-    enum naming naming;       /* the naming scheme of the new version's files */
-    struct history_mode mode; /* the bucket's settings when the PUT began */
+    int64_t length;      /* the object's size, or -1 if it is not known in advance */
+    uint64_t generation; /* the generation of the new version */
+    enum naming naming;  /* the naming scheme of the new version's files */
     enum { OBJECT, DELETE_MARKER, UNLINK_MARKER } stores;
+    struct history_mode mode; /* the bucket's settings when the PUT began */
     struct ranked *ranked;
     /* The candidate locations, which point into `ranked`, and their zones. The first --replicas are
      * followed by spares, which replace any that fail. */
@@ -83,8 +83,8 @@ struct put {
     struct buf why;           /* a specific error message for the client, or empty */
     /* Holds `op.headers` if the bucket's default retention or `op.tags` had to be added. */
     struct buf headers;
-    bool large_tags; /* `op.tags` did not fit into `op.headers`. */
     uint64_t received;
+    bool large_tags; /* `op.tags` did not fit into `op.headers`. */
     /* The following members are used for yielding the key while the source pauses. */
     enum { LOCKED, YIELDING, YIELDED, RELOCKING } lock;
     struct loop_timer *pause;
