@@ -42,7 +42,8 @@ static enum status override_from_headers(struct stored *object, const struct met
     return st;
 }
 
-enum status sidecar_apply(const struct master *master, struct stored *object)
+/* Reads only the local index. Returns ST_NO_METADATA if that does not suffice. */
+static enum status apply_from_index(const struct master *master, struct stored *object)
 {
     struct key key;
     struct buf text = BUF_INIT;
@@ -151,7 +152,7 @@ static void sidecar_found(void *arg, enum status st)
 void sidecar_apply_eager(struct worker *worker, struct stored *object,
                          void (*done)(void *arg, enum status st), void *arg)
 {
-    enum status st = sidecar_apply(worker->master, object);
+    enum status st = apply_from_index(worker->master, object);
     struct loading *loading = st == ST_NO_METADATA ? malloc(sizeof *loading) : NULL;
     if (!loading) {
         done(arg, st);

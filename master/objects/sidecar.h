@@ -20,11 +20,9 @@ struct stored;
 
 /* --- Reading (sidecar.c) --- */
 
-/* Replaces the properties in `object->meta` with those in the version's sidecar, if it has one.
- * This runs on any thread, and reads only the local index. Returns ST_NO_METADATA if that does not
- * suffice. stored_find_eager() applies the sidecar itself. */
-enum status sidecar_apply(const struct master *master, struct stored *object) MUST_CHECK;
-/* Works like sidecar_apply(), but asks the volumes if necessary, and calls `done` once. */
+/* Replaces the properties in `object->meta` with those in the version's sidecar, if it has one, and
+ * calls `done` once. It asks the volumes if the local index does not suffice. stored_find_eager()
+ * applies the sidecar itself. */
 void sidecar_apply_eager(struct worker *worker, struct stored *object,
                          void (*done)(void *arg, enum status st), void *arg);
 /* Returns true if a new object must not get generation 0, because an earlier object with that
