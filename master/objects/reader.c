@@ -67,6 +67,9 @@ struct reader {
     /* If reader_free() is called from within the sink, it only sets `freed`. The reader is then
      * freed after the sink has returned. */
     bool in_sink, freed;
+    /* The arguments of reader_collect(). Its `arg` is in `spec`. */
+    struct buf *into;
+    void (*collected)(void *arg, enum status st);
 };
 
 void reader_free(struct http_source *source)
@@ -321,5 +324,37 @@ struct http_source *reader_new(const struct reader_spec *spec)
     reader->remaining = spec->length;
     if (spec->next)
         reader->spec.length = 0;
+    return &reader->source;
+}
+
+static size_t collect_data(void *arg, const char *data, size_t len)
+{
+    buf_add(((struct reader *)arg)->into, data, len);
+    return len;
+}
+
+static void collect_ended(void *arg, enum status st)
+{
+    const struct reader *reader = arg;
+    reader->collected(reader->spec.arg, st || buf_ok(reader->into) ? st : ST_NO_MEMORY);
+}
+
+struct http_source *reader_collect(struct worker *worker, const char *request_id,
+                                   const struct stored *object, struct buf *into,
+                                   void (*done)(void *arg, enum status st), void *arg)
+{
+    static const struct http_body_sink sink = {collect_data, collect_ended};
+    const struct reader_spec spec = {.worker = worker,
+                                     .request_id = request_id,
+                                     .object = object,
+                                     .length = object->meta.size,
+                                     .arg = arg};
+    struct reader *reader = (struct reader *)reader_new(&spec);
+    if (!reader)
+        return NULL;
+    buf_clear(into);
+    reader->into = into;
+    reader->collected = done;
+    reader_read(&reader->source, &sink, reader);
     return &reader->source;
 }

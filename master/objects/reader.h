@@ -10,6 +10,7 @@
 #include "common/base/attr.h"
 #include "common/http/http_source.h"
 
+struct buf;
 struct stored;
 struct worker;
 
@@ -36,6 +37,12 @@ struct reader_spec {
 /* Creates a reader, or returns NULL if there is no memory. The sink ends with ST_UNAVAILABLE if the
  * volumes could not deliver all the bytes. */
 struct http_source *reader_new(const struct reader_spec *spec) MUST_CHECK;
+/* Creates a reader that replaces the content of `into` with the whole object, and then calls
+ * `done`. The caller must have checked that the object is small, and must free the reader. Returns
+ * NULL, and never calls `done`, if there is no memory. */
+struct http_source *reader_collect(struct worker *worker, const char *request_id,
+                                   const struct stored *object, struct buf *into,
+                                   void (*done)(void *arg, enum status st), void *arg) MUST_CHECK;
 /* Cancels and frees a reader. It may be called at any time, even from within the sink. `source` may
  * be NULL. */
 void reader_free(struct http_source *source);

@@ -45,13 +45,6 @@ static void refilled(void *arg, enum status st)
         loop_timer_set(refill->timer, st ? TICK_MS : 0);
 }
 
-static size_t received(void *arg, const char *data, size_t len)
-{
-    struct settings_refill *refill = arg;
-    buf_add(&refill->json, data, len);
-    return len;
-}
-
 /* If the volumes have lost the newest object, the index's copy is newer than the one that was read.
  * It then keeps its content. */
 static enum status adopt(struct settings_refill *refill)
@@ -86,20 +79,13 @@ static void ended(void *arg, enum status st)
 
 static void found(void *arg, enum status st)
 {
-    static const struct http_body_sink sink = {received, ended};
     struct settings_refill *refill = arg;
-    const struct reader_spec spec = {.worker = refill->worker,
-                                     .request_id = "settings",
-                                     .object = &refill->object,
-                                     .length = refill->object.meta.size};
-    if (!st && (!spec.length || spec.length > SETTINGS_BYTES_MAX))
+    uint64_t size = refill->object.meta.size;
+    if (!st && (!size || size > SETTINGS_BYTES_MAX))
         st = ST_CORRUPT;
-    if (st || !(refill->reader = reader_new(&spec))) {
+    if (st || !(refill->reader = reader_collect(refill->worker, "settings", &refill->object,
+                                                &refill->json, ended, refill)))
         refilled(refill, st ? st : ST_NO_MEMORY);
-        return;
-    }
-    buf_clear(&refill->json);
-    refill->reader->read(refill->reader, &sink, refill);
 }
 
 static void tick(void *arg)

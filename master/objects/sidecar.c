@@ -108,12 +108,6 @@ static void finish(struct loading *loading, enum status st)
     free(loading);
 }
 
-static size_t body_data(void *arg, const char *data, size_t len)
-{
-    buf_add(&((struct loading *)arg)->body, data, len);
-    return len;
-}
-
 static void body_ended(void *arg, enum status st)
 {
     struct loading *loading = arg;
@@ -121,32 +115,25 @@ static void body_ended(void *arg, enum status st)
         stored_may_be_outdated(loading->worker->master, &loading->sidecar)) {
         reader_free(loading->reader);
         loading->reader = NULL;
-        buf_clear(&loading->body);
         stored_find_eager(loading->worker, &loading->sidecar, sidecar_found, loading);
-    } else if (st || !buf_ok(&loading->body)) {
-        finish(loading, st ? ST_UNAVAILABLE : ST_NO_MEMORY);
     } else {
-        finish(loading, override(loading->object, buf_text(&loading->body)));
+        finish(loading, st ? st : override(loading->object, buf_text(&loading->body)));
     }
 }
 
 static void sidecar_found(void *arg, enum status st)
 {
-    static const struct http_body_sink sink = {body_data, body_ended};
     struct loading *loading = arg;
-    const struct reader_spec spec = {.worker = loading->worker,
-                                     .request_id = "-",
-                                     .object = &loading->sidecar,
-                                     .length = loading->sidecar.meta.size};
     if (st) /* The sidecar was there a moment ago, so it would be wrong to report a missing key. */
         finish(loading, st == ST_NOT_FOUND ? ST_UNAVAILABLE : st);
     else if ((st = override_from_headers(loading->object, &loading->sidecar.meta)) !=
              ST_NO_METADATA)
         finish(loading, st);
-    else if (spec.length > BODY_MAX || !(loading->reader = reader_new(&spec)))
-        finish(loading, spec.length > BODY_MAX ? ST_CORRUPT : ST_NO_MEMORY);
-    else
-        loading->reader->read(loading->reader, &sink, loading);
+    else if (loading->sidecar.meta.size > BODY_MAX)
+        finish(loading, ST_CORRUPT);
+    else if (!(loading->reader = reader_collect(loading->worker, "-", &loading->sidecar,
+                                                &loading->body, body_ended, loading)))
+        finish(loading, ST_NO_MEMORY);
 }
 
 void sidecar_apply_eager(struct worker *worker, struct stored *object,
