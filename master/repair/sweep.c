@@ -15,7 +15,7 @@
  * - A write may choose its replicas before a volume is lost, and commit after the sweep has passed
  *   its key. The key would then never be flagged. Before it starts the walk, the sweep therefore
  *   waits for the commits that are already in progress (flush_loops.h). A PUT that commits later
- *   flags its own key (put.c).
+ *   flags its own key (put_publish.c).
  */
 #include "master/repair/sweep.h"
 
