@@ -228,14 +228,15 @@ class IdentityTest(FaultTest):
 
     @staticmethod
     def read_all(client):
-        """What cannot be read now is on a volume that is away, and has copies elsewhere."""
+        """Until its next health check, the master may redirect any number of reads to a volume that has
+        just stopped. So the retries are limited by time, and not by number."""
+        def is_readable(key):
+            if client.get(key) == 200:
+                return True
+            client.close()
+            return False
         for number in range(20):
-            for _ in range(10):
-                if client.get("/f/%d" % number) == 200:
-                    break
-                client.close()
-            else:
-                client.history.complain("failures", "/f/%d cannot be read" % number)
+            poll("/f/%d can be read" % number, 3, lambda key="/f/%d" % number: is_readable(key))
 
     @staticmethod
     def decided(volume):
