@@ -80,6 +80,27 @@ class ReplaceTest(ServerTest):
         self.assertIn("1 disk and 1 replica", store.start("c", "--forget", "b", "--replicas", "1"))
         self.assert_recovered(store, "c")
 
+    def test_a_second_loss_before_the_volumes_know_of_the_first(self):
+        """The volumes' member lists lose a forgotten disk only after the master has removed it."""
+        store = self.local_machine()
+        store.start(*"abc")
+        stored = self.fill(store, objects(3))
+        self.await_replicas(store, "abc", stored)
+        member_list, forgotten = store / "b/volume/.larder/members", f"{store.host}:{store.port + 3}"
+        store.until("b has a member list", lambda: forgotten in member_list.read_text())
+        store.stop()
+        shutil.rmtree(store / "c")
+        for disk in "ab":  # This keeps the volumes from replacing their lists.
+            (store / disk / "volume/.larder/members.new").mkdir()
+        store.start(*"ab", "--forget", "c", "--replicas", "2")
+        store.stop()
+        self.assertIn(forgotten, member_list.read_text())
+        (store / "b/volume/.larder/members.new").rmdir()
+        shutil.rmtree(store / "a")
+        store.start("b", "--forget", "a", "--replicas", "1")
+        self.assert_readable(store, stored)
+        store.until("the record has one volume", lambda: len(store.record()["volumes"]) == 1)
+
     def test_a_corrupt_index(self):
         store = self.stopped_store("a")
         (store / "a/index").rename(store / "old-index")

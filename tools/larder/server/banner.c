@@ -36,8 +36,8 @@ static void say_word(const char *word)
 static void say_state(const struct machine *machine, const struct json *status, bool disks_up)
 {
     const struct membership *members = machine->members;
-    size_t disks =
-        members->volumes.count > members->disk_count ? members->volumes.count : members->disk_count;
+    size_t volumes = (size_t)json_int(json_member(status, "volumes"), 0);
+    size_t disks = volumes > members->disk_count ? volumes : members->disk_count;
     size_t replicas = (size_t)json_int(json_member(status, "replicas"), members->replicas);
     const char *verdict = string_member(status, "verdict");
     if (!status) {

@@ -39,7 +39,7 @@ static bool read_stored_token(struct machine *machine)
 }
 
 /* Adds the token's volumes that the record lacks. If `lost_host` is not NULL, the volumes on that
- * host are marked as lost. */
+ * host are marked as lost, and so are those that the token marks. */
 static bool adopt_volumes(struct machine *machine, const char *lost_host)
 {
     struct member_volumes *volumes = &machine->members->volumes;
@@ -49,7 +49,7 @@ static bool adopt_volumes(struct machine *machine, const char *lost_host)
         (void)addresses_split(volume->address, host);
         if (!member_volumes_find(volumes, volume->name) &&
             !member_volumes_add(volumes, volume->name, volume->address,
-                                lost_host && strcasecmp(host, lost_host) == 0)) {
+                                lost_host && (volume->lost || !strcasecmp(host, lost_host)))) {
             output_error("out of memory");
             return false;
         }

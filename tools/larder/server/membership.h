@@ -40,7 +40,7 @@ struct disk {
 /* A volume of the store, on any machine. */
 struct member_volume {
     char name[VOLUME_NAME_MAX + 1], address[VOLUME_NAME_MAX + 1];
-    bool lost; /* The operator has given up its data, but the master does not know that yet. */
+    bool lost; /* The operator has given up its data, but the store still lists it. */
 };
 
 struct member_volumes {

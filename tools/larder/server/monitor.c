@@ -12,6 +12,8 @@
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/terminal/output.h"
 
+#define MEMBER_LIST_FILE "volume/.larder/members"
+
 /* --- The number of replicas --- */
 
 static void set_replicas(struct machine *machine, unsigned replicas)
@@ -144,12 +146,47 @@ static bool learn_names(struct machine *machine, const struct json *entries)
     return all_used;
 }
 
+/* Returns whether the newest member list on this machine's disks names the volume. */
+static bool is_in_member_list(const struct membership *members, const char *name)
+{
+    struct buf text = BUF_INIT;
+    int64_t newest = 0;
+    bool found = false;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (!directories_uses(disk) || !files_read(disk, MEMBER_LIST_FILE, &text))
+            continue;
+        struct json *list = json_parse(buf_text(&text), text.len, NULL);
+        int64_t version = json_int(json_member(list, "version"), 0);
+        if (version > newest) {
+            newest = version;
+            found = find_entry(json_member(list, "volumes"), "name", name) != NULL;
+        }
+        json_free(list);
+    }
+    buf_free(&text);
+    return found;
+}
+
+/* The master updates the member lists on the volumes shortly after it has removed a volume. Until
+ * then, `larder rebuild` insists on that volume, so the record must still be able to name it. */
+static bool keep_removed(const struct membership *members, struct member_volumes *now)
+{
+    for (size_t i = 0; i < members->volumes.count; i++) {
+        const struct member_volume *old = &members->volumes.items[i];
+        if (!member_volumes_find(now, old->name) && is_in_member_list(members, old->name) &&
+            !member_volumes_add(now, old->name, old->address, old->lost))
+            return false;
+    }
+    return true;
+}
+
 /* Replaces the record's list of volumes with the master's. Returns true if it has a new volume. */
 static bool learn_volumes(struct membership *members, const struct json *entries)
 {
     struct member_volumes now = {NULL, 0};
     bool has_grown = false;
-    if (!member_volumes_parse(&now, entries)) {
+    if (!member_volumes_parse(&now, entries) || !keep_removed(members, &now)) {
         member_volumes_free(&now);
         return false;
     }
