@@ -35,8 +35,12 @@ def is_alive(pid):
 
 
 def wipe(directory):
-    """Leaves an empty directory, as an unmounted or a new disk does."""
-    shutil.rmtree(directory)
+    """Leaves an empty directory, as an unmounted or a new disk does. A running server may add a file
+    while the others are being removed, so this can take several attempts."""
+    def is_removed():
+        shutil.rmtree(directory, ignore_errors=True)
+        return not directory.exists()
+    poll(f"{directory} is removed", 10, is_removed)
     directory.mkdir()
 
 
