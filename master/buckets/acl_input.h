@@ -1,7 +1,7 @@
 /*
- * Translates the three forms in which S3 clients send an ACL into grants. Each function appends to
- * an ACL that has been started with acl_begin(). If it refuses its input, it fills in `error` and
- * returns false.
+ * Translates the three forms in which S3 clients send an ACL into grants. The acl_add_ functions
+ * append to an ACL that has been started with acl_begin(). A function that refuses its input fills
+ * in `error` and returns false.
  */
 #ifndef LARDER_MASTER_ACL_INPUT_H
 #define LARDER_MASTER_ACL_INPUT_H
@@ -14,6 +14,10 @@ struct xml;
 #define ACL_URI_EVERYONE      "http://acs.amazonaws.com/groups/global/AllUsers"
 #define ACL_URI_AUTHENTICATED "http://acs.amazonaws.com/groups/global/AuthenticatedUsers"
 
+/* Checks that S3 has a canned ACL of this name, even if larder does not implement it. */
+bool acl_check_canned(const char *name, struct setting_error *error) MUST_CHECK;
+/* Returns whether a canned ACL grants access only to a service of AWS, which larder lacks. */
+bool acl_is_for_aws_service(const char *name) MUST_CHECK;
 /* Adds the grants of a canned ACL, such as "public-read". */
 bool acl_add_canned(struct buf *out, const char *name, const char *owner, const char *bucket_owner,
                     struct setting_error *error) MUST_CHECK;

@@ -4,9 +4,12 @@
  */
 #include "master/s3/acls.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
+#include "common/base/log.h"
 #include "common/format/properties.h"
 #include "common/format/stored_headers.h"
 #include "common/format/xml.h"
@@ -66,10 +69,12 @@ static void add_grant(struct s3 *s3, enum acl_permission permission, enum acl_gr
              acl_permission_name(permission));
 }
 
+/* Like S3, this leaves out the grants that IgnorePublicAcls has made ineffective. */
 static void send_acl(struct s3 *s3, struct acl acl)
 {
     char buffer[ACL_NAME_SIZE];
     const char *owner = owner_of(s3, acl, buffer);
+    bool groups = !public_access_has(s3_settings(s3), IGNORE_PUBLIC_ACLS);
     struct acl_grant grant;
     s3_xml_begin(s3, "AccessControlPolicy");
     buf_adds(&s3->xml, "<Owner>");
@@ -79,7 +84,8 @@ static void send_acl(struct s3 *s3, struct acl acl)
     if (!acl.len)
         add_grant(s3, ACL_FULL_CONTROL, ACL_ACCOUNT, owner);
     for (size_t at = 0; acl_next(acl, &at, &grant);)
-        add_grant(s3, grant.permission, grant.grantee, grant.name);
+        if (groups || grant.grantee == ACL_ACCOUNT)
+            add_grant(s3, grant.permission, grant.grantee, grant.name);
     buf_adds(&s3->xml, "</AccessControlList>");
     s3_respond(s3, 200);
 }
@@ -196,6 +202,18 @@ static bool is_default(struct acl acl)
            grant.permission == ACL_FULL_CONTROL && at == acl.len;
 }
 
+/* Checks the value of an x-amz-acl header that will have no effect. Returns false if it has refused
+ * the request. */
+static bool check_ignored(struct s3 *s3)
+{
+    const char *canned = header(s3, "x-amz-acl");
+    struct setting_error error;
+    if (!canned || acl_check_canned(canned, &error))
+        return true;
+    s3_refuse_setting(s3, &error);
+    return false;
+}
+
 bool s3_collect_acl(struct s3 *s3, struct buf *lines)
 {
     if (!has_acl_header(s3))
@@ -205,7 +223,7 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
     bool ignored = use == ACLS_UNDECIDED && !has_grant_header(s3), collected = false;
     struct buf acl = BUF_INIT;
     if (ignored && !public_access_has(settings, BLOCK_PUBLIC_ACLS))
-        return true;
+        return check_ignored(s3);
     if (read_acl(s3, NULL, (struct acl){0}, &acl)) {
         if (ignored || is_default(acl_in(&acl)))
             collected = true;
@@ -220,8 +238,21 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
     return collected;
 }
 
+static void warn_of_ignored_acl(const struct s3 *s3)
+{
+    static atomic_flag warned = ATOMIC_FLAG_INIT;
+    const char *canned = header(s3, "x-amz-acl");
+    if (canned && strcasecmp(canned, "private") != 0 && !atomic_flag_test_and_set(&warned))
+        log_event(LOG_WARN, "s3",
+                  "request=%s account=%s warning=\"The x-amz-acl of a CreateBucket was ignored, "
+                  "because the account lacks the admin permission. To share the bucket, call "
+                  "PutBucketAcl as an admin. This is logged only once.\"",
+                  http_request_id(s3->req), account_name(s3->signer.account));
+}
+
 /* Any account that can create a bucket may send x-amz-acl and BucketOwnerEnforced, because clients
- * do so unasked. They take effect only if the account may also change the bucket's settings. */
+ * do so unasked. The ACL takes effect only if the account may also change the bucket's settings.
+ * BucketOwnerEnforced always does, because it can only restrict access. */
 bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, struct buf *acl)
 {
     const char *ownership = header(s3, "x-amz-object-ownership");
@@ -232,13 +263,21 @@ bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, str
                   "ObjectWriter");
         return false;
     }
+    change->text[SETTING_OWNERSHIP] = document;
     if (!s3_may(s3, RIGHT_ADMIN, &s3->key)) {
         bool needs_admin =
             has_grant_header(s3) || (ownership && strcmp(ownership, "BucketOwnerEnforced") != 0);
-        return s3_check(s3, needs_admin ? ST_DENIED : ST_OK, NULL);
+        if (needs_admin)
+            return s3_check(s3, ST_DENIED,
+                            "creating a bucket with grants, or with ACLs turned on, needs the "
+                            "admin permission");
+        if (!check_ignored(s3))
+            return false;
+        warn_of_ignored_acl(s3);
+        return true;
     }
-    change->text[SETTING_OWNERSHIP] = document;
-    if (!has_acl_header(s3))
+    const char *canned = header(s3, "x-amz-acl");
+    if (!has_grant_header(s3) && (!canned || acl_is_for_aws_service(canned)))
         return true;
     if (!read_acl(s3, NULL, (struct acl){0}, acl))
         return false;

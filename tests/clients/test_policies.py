@@ -244,6 +244,30 @@ class AccessTest(ClientTest):
         self.s3.create_bucket(Bucket=self.bucket + "-new", ACL="public-read")
         self.anyone.list_objects(Bucket=self.bucket + "-new")
 
+    def test_canned_acls_without_effect_must_still_be_valid(self):
+        writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
+        for acl in ("public-read", "Private", "aws-exec-read"):
+            writer.put_object(**self.b, Key="a", Body=b"v", ACL=acl)
+            self.expect_public("a", False)
+        for call, more in ((writer.put_object, {}), (writer.create_multipart_upload, {}),
+                           (writer.copy_object, {"CopySource": self.bucket + "/a"})):
+            self.refused("InvalidArgument", call, Key="new", ACL="zzz", **more)
+        self.refused("NoSuchKey", writer.get_object, Key="new")
+        for client, acl in ((writer, "public-read"), (self.s3, "log-delivery-write")):
+            self.refused("InvalidArgument", client.create_bucket, **other, ACL="zzz")
+            client.create_bucket(**other, ACL=acl)
+            self.denied(self.anyone.list_objects, **other)
+            client.delete_bucket(**other)
+
+    def test_a_writer_can_create_a_bucket_with_acls_off_but_not_on(self):
+        writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
+        self.assertIn("admin", self.denied(writer.create_bucket, **other, ObjectOwnership="ObjectWriter"))
+        for bucket in (other, self.b):
+            writer.create_bucket(**bucket, ObjectOwnership="BucketOwnerEnforced")
+        self.assertEqual(writer.get_bucket_ownership_controls(**other)["OwnershipControls"],
+                         {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
+        self.refused("OwnershipControlsNotFoundError", writer.get_bucket_ownership_controls)
+
     def test_the_acl_of_an_upload_counts_only_if_acls_are_on(self):
         public = {**self.b, "ACL": "public-read"}
         self.s3.put_bucket_acl(**self.b, ACL="private")
@@ -304,6 +328,8 @@ class AccessTest(ClientTest):
             self.block(switch)
             for key in ("a", "pub/b"):
                 self.expect_public(key, key != hidden)
+            grants = self.grants(self.s3.get_object_acl(**self.b, Key="a"))
+            self.assertEqual((EVERYONE, "READ") in grants, hidden != "a")
         self.assertIn("public access block", self.denied(self.anyone.get_object, Key="pub/b"))
         self.s3.delete_public_access_block(**self.b)
         self.expect_public("pub/b")
