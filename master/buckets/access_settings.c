@@ -144,6 +144,9 @@ const struct setting_kind ownership_kind = {parse_ownership, free, NULL};
 
 /* --- The public access block --- */
 
+const char *const public_access_names[PUBLIC_ACCESS_SWITCHES] = {
+    "BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"};
+
 bool public_access_has(const struct bucket_settings *settings, enum public_access which)
 {
     const bool *switches = settings->parsed[SETTING_PUBLIC_ACCESS];
@@ -153,8 +156,6 @@ bool public_access_has(const struct bucket_settings *settings, enum public_acces
 static bool parse_public_access(const char *bucket UNUSED, const char *text, size_t len,
                                 void **parsed, struct setting_error *error)
 {
-    static const char *const names[PUBLIC_ACCESS_SWITCHES] = {
-        "BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"};
     bool switches[PUBLIC_ACCESS_SWITCHES] = {0};
     struct xml *root;
     bool valid = !xml_parse(&root, text, len) &&
@@ -162,7 +163,7 @@ static bool parse_public_access(const char *bucket UNUSED, const char *text, siz
                  xml_has_shape(root, "BlockPublicAcls? IgnorePublicAcls? BlockPublicPolicy? "
                                      "RestrictPublicBuckets?");
     for (size_t i = 0; valid && i < PUBLIC_ACCESS_SWITCHES; i++) {
-        const char *value = xml_text(root, names[i]);
+        const char *value = xml_text(root, public_access_names[i]);
         switches[i] = value && !strcasecmp(value, "true");
         valid = !value || switches[i] || !strcasecmp(value, "false");
     }

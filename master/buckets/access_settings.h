@@ -16,6 +16,8 @@ enum public_access {
     PUBLIC_ACCESS_SWITCHES
 };
 
+extern const char *const public_access_names[PUBLIC_ACCESS_SWITCHES]; /* The XML elements. */
+
 #define BLOCKED_ACL "the bucket's public access block (BlockPublicAcls) forbids public ACLs"
 
 bool public_access_has(const struct bucket_settings *settings, enum public_access which);

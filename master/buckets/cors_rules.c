@@ -45,6 +45,10 @@ static bool check_item(const struct xml *item, struct setting_error *error)
                                                  "The method '%.64s' is not supported in CORS "
                                                  "rules. Use GET, PUT, POST, DELETE or HEAD",
                                                  text);
+    if (star && !strcmp(name, "ExposeHeader"))
+        return setting_refuse(error, "InvalidRequest",
+                              "ExposeHeader '%.64s' cannot have a wildcard. Name each header",
+                              text);
     if (star && strchr(star + 1, '*'))
         return setting_refuse(error, "InvalidRequest",
                               "%s '%.64s' cannot have more than one wildcard", name, text);

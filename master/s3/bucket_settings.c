@@ -213,7 +213,9 @@ static void put_read(struct s3 *s3, const char *text)
 {
     struct settings_change change = {0};
     enum setting setting = s3_setting_of(s3);
-    change.text[setting] = text;
+    /* As in S3, an empty set of tags deletes the setting. */
+    bool no_tags = setting == SETTING_TAGS && !strcmp(text, "<Tagging><TagSet></TagSet></Tagging>");
+    change.text[setting] = no_tags ? "" : text;
     s3_change_settings(s3, &change,
                        setting == SETTING_POLICY || setting == SETTING_TAGS ? 204 : 200);
 }

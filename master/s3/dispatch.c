@@ -94,7 +94,7 @@ static const struct s3_operation operations[] = {
     {ON_BUCKET, HTTP_PUT, "object-lock", 0, s3_put_setting, "",
      CHECKSUMS "x-amz-bucket-object-lock-token "},
     {ON_BUCKET, HTTP_PUT, "lifecycle", 0, s3_put_lifecycle, "",
-     CHECKSUMS "x-amz-transition-default-minimum-object-size=all_storage_classes_128K "},
+     CHECKSUMS S3_TRANSITION_SIZE "=" S3_TRANSITION_SIZE_DEFAULT " "},
     {ON_BUCKET, HTTP_PUT, "cors", 0, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "tagging", 0, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "acl", 0, s3_put_bucket_acl, "", CHECKSUMS S3_GRANTS},

@@ -24,6 +24,7 @@
 #include "master/objects/health.h"
 #include "master/objects/shard_client.h"
 #include "master/s3/endpoint.h"
+#include "master/s3/lifecycle.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
@@ -103,7 +104,7 @@ static void copy_header(void *req, const char *name, const char *value)
     if (!strcasecmp(name, "ETag") || !strcasecmp(name, "Location") ||
         !strcasecmp(name, "x-amz-version-id") || !strcasecmp(name, "x-amz-delete-marker") ||
         !strcasecmp(name, "x-amz-copy-source-version-id") ||
-        !strcasecmp(name, "x-amz-expiration") ||
+        !strcasecmp(name, "x-amz-expiration") || !strcasecmp(name, S3_TRANSITION_SIZE) ||
         !strncasecmp(name, "x-amz-abort-", strlen("x-amz-abort-")) ||
         !strncasecmp(name, "x-amz-checksum-", strlen("x-amz-checksum-")))
         http_reply_header(req, name, value);

@@ -11,6 +11,7 @@
 #include "master/objects/stored.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/names.h"
+#include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
 /* --- Setting the rules --- */
@@ -35,6 +36,17 @@ static enum status add_rule(struct buf *out, const struct xml *rule)
     return ST_OK;
 }
 
+void s3_transition_header(const struct s3 *s3)
+{
+    http_reply_header(s3->req, S3_TRANSITION_SIZE, S3_TRANSITION_SIZE_DEFAULT);
+}
+
+static void rules_stored(struct s3 *s3)
+{
+    s3_transition_header(s3);
+    s3_respond_to_change(s3, 200);
+}
+
 /* A document that is not a list of rules is passed on unchanged, and is refused by the parser. */
 static void rules_read(struct s3 *s3, const char *text)
 {
@@ -50,7 +62,7 @@ static void rules_read(struct s3 *s3, const char *text)
         change.text[SETTING_LIFECYCLE] = buf_text(&named);
     }
     if (s3_check(s3, buf_ok(&named) ? st : ST_NO_MEMORY, NULL))
-        s3_change_settings(s3, &change, 200);
+        s3_change_settings_then(s3, &change, rules_stored);
     buf_free(&named);
     xml_free(root);
 }

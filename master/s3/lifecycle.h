@@ -6,8 +6,14 @@ struct key;
 struct s3;
 struct stored;
 
+#define S3_TRANSITION_SIZE         "x-amz-transition-default-minimum-object-size"
+#define S3_TRANSITION_SIZE_DEFAULT "all_storage_classes_128K"
+
 /* Implements PutBucketLifecycleConfiguration. */
 void s3_put_lifecycle(struct s3 *s3);
+/* Adds S3_TRANSITION_SIZE to the response. larder has no transitions, but a client may compare the
+ * header with the value that it has sent, to see whether its rules are in force. */
+void s3_transition_header(const struct s3 *s3);
 
 /* Adds x-amz-expiration to the response, if `object` is a current version that will expire. `lines`
  * are its stored headers. */

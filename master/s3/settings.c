@@ -12,6 +12,7 @@
 #include "master/context.h"
 #include "master/s3/allows.h"
 #include "master/s3/bucket_settings.h"
+#include "master/s3/lifecycle.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
@@ -66,15 +67,36 @@ static bool is_public(const struct s3 *s3)
            (acl_is_public(bucket_acl(bucket)) && !public_access_has(bucket, IGNORE_PUBLIC_ACLS));
 }
 
-void s3_get_setting(struct s3 *s3)
+/* S3 reports all four switches, including those that the client left out. */
+static void send_public_access(struct s3 *s3)
 {
-    const struct unset_setting *setting = find(s3);
-    if (is_configured(s3) && !s3_allows_fully(s3)) {
+    s3_xml_begin(s3, "PublicAccessBlockConfiguration");
+    for (enum public_access i = 0; i < PUBLIC_ACCESS_SWITCHES; i++)
+        s3_xml(s3, public_access_names[i],
+               public_access_has(s3_settings(s3), i) ? "true" : "false");
+    s3_respond(s3, 200);
+}
+
+static void send_configured(struct s3 *s3)
+{
+    enum setting setting = s3_setting_of(s3);
+    if (!s3_allows_fully(s3)) {
         s3_fail(s3, ST_DENIED, NULL);
         return;
     }
+    if (setting == SETTING_LIFECYCLE)
+        s3_transition_header(s3);
+    if (setting == SETTING_PUBLIC_ACCESS)
+        send_public_access(s3);
+    else
+        s3_send_setting(s3, setting);
+}
+
+void s3_get_setting(struct s3 *s3)
+{
+    const struct unset_setting *setting = find(s3);
     if (is_configured(s3)) {
-        s3_send_setting(s3, s3_setting_of(s3));
+        send_configured(s3);
         return;
     }
     if (!setting->root || (setting->error && s3->key.len == s3->bucket_len)) {

@@ -21,3 +21,7 @@ class BucketTags(ClientTest):
         s3.delete_bucket_tagging(**at)
         with self.assertRaisesRegex(ClientError, "NoSuchTagSet"):
             s3.get_bucket_tagging(**at)
+        for tag_set in (tags, []):
+            s3.put_bucket_tagging(**at, Tagging={"TagSet": tag_set})
+        with self.assertRaisesRegex(ClientError, "NoSuchTagSet"):
+            s3.get_bucket_tagging(**at)

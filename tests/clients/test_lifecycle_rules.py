@@ -39,6 +39,13 @@ class Rules(ClientTest):
             operation(*arguments)
         self.assertEqual(caught.exception.response["Error"]["Code"], code, str(arguments)[:300])
 
+    def test_the_transition_size_is_confirmed(self):
+        name, size = "TransitionDefaultMinimumObjectSize", "all_storage_classes_128K"
+        stored = self.s3.put_bucket_lifecycle_configuration(
+            Bucket=self.bucket, LifecycleConfiguration={"Rules": [rule()]}, **{name: size})
+        read = self.s3.get_bucket_lifecycle_configuration(Bucket=self.bucket)
+        self.assertEqual((stored[name], read[name]), (size, size))
+
     def test_put_get_delete(self):
         self.refused("NoSuchLifecycleConfiguration", self.get)
         rules = [

@@ -317,8 +317,9 @@ class AccessTest(ClientTest):
         self.set_policy(self.statement("s3:GetObject", "/pub/*"))
         self.s3.put_object_acl(**self.b, Key="a", ACL="public-read")
         self.block("BlockPublicAcls", "BlockPublicPolicy")
-        self.assertTrue(self.s3.get_public_access_block(
-            **self.b)["PublicAccessBlockConfiguration"]["BlockPublicAcls"])
+        self.assertEqual(self.s3.get_public_access_block(**self.b)["PublicAccessBlockConfiguration"],
+                         {"BlockPublicAcls": True, "IgnorePublicAcls": False, "BlockPublicPolicy": True,
+                          "RestrictPublicBuckets": False})
         self.denied(self.s3.put_bucket_acl, ACL="authenticated-read")
         self.denied(self.s3.put_object_acl, Key="a", ACL="public-read")
         self.denied(self.s3.put_object, Key="c", ACL="public-read")

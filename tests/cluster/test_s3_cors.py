@@ -91,7 +91,7 @@ class Rules(CorsTest):
                       rule(APP, "GET", MaxAgeSeconds="soon")):
             self.refused(self.configure(rules), 400, "MalformedXML")
         for rules in (rule(APP, "PATCH"), rule("*.*", "GET"), rule(APP + ", " + APP, "GET"),
-                      rule(APP, "GET", ExposeHeader="a\nb: c")):
+                      rule(APP, "GET", ExposeHeader="a\nb: c"), rule(APP, "GET", ExposeHeader="*")):
             self.refused(self.configure(rules), 400, "InvalidRequest")
         self.expect(self.configure(rule("x" * 70000, "GET")), 400)
         self.refused(self.s3.get(self.b, cors=""), 404, "NoSuchCORSConfiguration")
