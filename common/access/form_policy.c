@@ -124,8 +124,12 @@ static void match(struct check *c, bool exact, const char *name, const char *exp
     if (exact ? strcmp(value, expected) != 0 : !starts_with(name, value, expected))
         refuse(c, ST_DENIED,
                "Invalid according to Policy: Policy Condition failed: [\"%s\", \"$%.64s\", "
-               "\"%.128s\"]",
-               exact ? "eq" : "starts-with", name, expected);
+               "\"%.128s\"]%s",
+               exact ? "eq" : "starts-with", name, expected,
+               strstr(expected, "${filename}")
+                   ? ". Conditions apply after ${filename} has been replaced, so use starts-with "
+                     "with the text before it"
+                   : "");
 }
 
 static void match_member(void *arg, const char *name, const struct json *value)

@@ -376,6 +376,15 @@ enum s3_error form_error(const struct form *form, const char **why)
     return form->file.error;
 }
 
+void s3_xml_form_limit(struct s3 *s3)
+{
+    const struct form_file *file = &s3->form->file;
+    if (file->error == S3_EntityTooLarge)
+        s3_xml_number(s3, "MaxSizeAllowed", file->max_size);
+    else if (file->error == S3_EntityTooSmall)
+        s3_xml_number(s3, "MinSizeAllowed", file->min_size);
+}
+
 void form_free(struct form *form)
 {
     if (!form)

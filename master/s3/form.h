@@ -31,6 +31,8 @@ void s3_read_form(struct s3 *s3, void (*ready)(void *s3));
 struct http_source *form_source(struct form *form);
 /* Returns the error that made that source fail and sets *why, or returns S3_OK. */
 enum s3_error form_error(const struct form *form, const char **why);
+/* Adds the limit to an error response, if the file is too large or too small for the policy. */
+void s3_xml_form_limit(struct s3 *s3);
 /* Prepares the response that the form asks for after a successful upload, and returns its status.
  */
 int s3_form_result(struct s3 *s3, const char *md5);

@@ -99,17 +99,8 @@ static void add_entry(const struct list *list, const struct catalog_entry *entry
     buf_adds(&s3->xml, tag + 1);
 }
 
-/* Returns whether the text contains control characters that XML cannot represent. V1 clients do not
- * URL-decode the top-level <Prefix>, so that element is encoded only if it would otherwise break
- * the XML. */
-static bool has_controls(const char *text)
-{
-    while (*text && ((unsigned char)*text >= ' ' || strchr("\t\n\r", *text)))
-        text++;
-    return *text != 0;
-}
-
-/* Appends the elements that echo the request's parameters. */
+/* Appends the elements that echo the request's parameters. V1 clients do not URL-decode the
+ * top-level <Prefix>, so that element is encoded only if it would otherwise break the XML. */
 static void add_request(const struct list *list)
 {
     struct s3 *s3 = list->s3;
@@ -118,7 +109,8 @@ static void add_request(const struct list *list)
     s3_xml_bucket(s3, format->bucket);
     s3_xml_bytes(s3, "Prefix", page->prefix.data + list->name_offset,
                  page->prefix.len - list->name_offset,
-                 list->url_encode && (list->kind != V1 || has_controls(page->prefix.data)));
+                 list->url_encode &&
+                     (list->kind != V1 || s3_xml_forbids(page->prefix.data, page->prefix.len)));
     if (list->kind != V2 || list->marker.len)
         s3_xml_bytes(s3, format->marker_element, buf_text(&list->marker), list->marker.len,
                      list->url_encode);

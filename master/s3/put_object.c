@@ -442,6 +442,7 @@ static void original_found(void *arg, enum status st)
     if (object->is_marker && st == ST_NOT_FOUND) {
         s3_refuse(s3, S3_InvalidRequest, "The source of a copy cannot be a delete marker");
     } else if (st || !conditions_hold(s3, object)) {
+        s3->failed_source = object;
         s3_fail_lookup(s3, object, st ? st : ST_CONDITION);
     } else if (error) {
         s3_refuse(s3, error, "x-amz-copy-source-range must be bytes=FIRST-LAST, within the object");

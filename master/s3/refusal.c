@@ -7,10 +7,12 @@
 #include "common/access/payload.h"
 #include "common/base/log.h"
 #include "master/context.h"
+#include "master/objects/stored.h"
 #include "master/s3/form.h"
 #include "master/s3/host.h"
 #include "master/s3/probe.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 #include "master/shards/map/shards.h"
 
 enum { LOG_PERIOD_MS = 10000, LOG_LINES_PER_PERIOD = 20, LOG_PATH_MAX = 256, MESSAGE_SIZE = 1024 };
@@ -85,6 +87,71 @@ static void add_condition(struct s3 *s3)
     buf_free(&names);
 }
 
+/* Adds an element, unless its text has a control character that XML cannot represent. A client
+ * could then not even read the error's code. */
+static void add_detail(struct s3 *s3, const char *name, const char *text, size_t len)
+{
+    if (len && !s3_xml_forbids(text, len))
+        s3_xml_bytes(s3, name, text, len, false);
+}
+
+static void add_parameter(struct s3 *s3, const char *name, const char *parameter)
+{
+    struct buf value = BUF_INIT;
+    if (s3_parameter(s3, parameter, &value))
+        add_detail(s3, name, buf_text(&value), value.len);
+    buf_free(&value);
+}
+
+/* Adds the elements with which S3 names the subject of this kind of error. */
+static void add_details(struct s3 *s3, enum s3_error error)
+{
+    const struct stored *source = s3->failed_source;
+    const struct key *key = source ? &source->key : &s3->key;
+    size_t bucket_len = strcspn(key->bytes + 1, "/") + 2;
+    char id[VERSION_ID_TEXT];
+    if (!s3->bucket_len || key->len < bucket_len)
+        return;
+    switch (error) {
+    case S3_NoSuchKey:
+    case S3_NoSuchVersion:
+        add_detail(s3, "Key", key->bytes + bucket_len, key->len - bucket_len);
+        if (error == S3_NoSuchVersion)
+            s3_xml(s3, "VersionId", version_id_text(source ? source->version : s3_version(s3), id));
+        break;
+    case S3_NoSuchUpload:
+        add_parameter(s3, "UploadId", "uploadId");
+        break;
+    case S3_MethodNotAllowed:
+        s3_xml(s3, "Method", s3->head->method_name);
+        s3_xml(s3, "ResourceType", "DeleteMarker");
+        break;
+    case S3_EntityTooLarge:
+    case S3_EntityTooSmall:
+        if (s3->form)
+            s3_xml_form_limit(s3);
+        break;
+    case S3_BucketAlreadyOwnedByYou:
+    case S3_BucketNotEmpty:
+    case S3_InvalidBucketName:
+    case S3_NoSuchBucket:
+    case S3_NoSuchBucketPolicy:
+    case S3_NoSuchCORSConfiguration:
+    case S3_NoSuchLifecycleConfiguration:
+    case S3_NoSuchPublicAccessBlockConfiguration:
+    case S3_NoSuchTagSet:
+    case S3_NoSuchWebsiteConfiguration:
+    case S3_ObjectLockConfigurationNotFoundError:
+    case S3_OwnershipControlsNotFoundError:
+    case S3_ReplicationConfigurationNotFoundError:
+    case S3_ServerSideEncryptionConfigurationNotFoundError:
+        add_detail(s3, "BucketName", key->bytes + 1, bucket_len - 2);
+        break;
+    default:
+        break;
+    }
+}
+
 void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
 {
     if (s3->probe) {
@@ -106,6 +173,7 @@ void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
     s3_xml(s3, "Message", message);
     if (error == S3_PreconditionFailed)
         add_condition(s3);
+    add_details(s3, error);
     s3_xml_bytes(s3, "Resource", s3->head->path, s3->head->path_len, false);
     /* forward.c expects this element to come last. */
     s3_xml(s3, "RequestId", http_request_id(s3->req));

@@ -157,6 +157,14 @@ void s3_xml(struct s3 *s3, const char *name, const char *text)
     s3_xml_bytes(s3, name, text, strlen(text), false);
 }
 
+bool s3_xml_forbids(const char *text, size_t len)
+{
+    for (const char *at = text; at < text + len; at++)
+        if ((unsigned char)*at < ' ' && *at != '\t' && *at != '\n' && *at != '\r')
+            return true;
+    return false;
+}
+
 void s3_xml_number(struct s3 *s3, const char *name, uint64_t number)
 {
     add_tag(&s3->xml, "<", name);

@@ -60,7 +60,9 @@ struct s3 {
     /* The remaining members describe the response. */
     struct version_result changed; /* The version that s3_edit() has created or destroyed. */
     struct version_id announced;   /* The ID in the headers of an early 200, if any. */
-    int status;                    /* The status to send once the bucket marker is written. */
+    /* The source of a copy, if an error is about that object and not about `key`. */
+    const struct stored *failed_source;
+    int status; /* The status to send once the bucket marker is written. */
     struct buf xml;
     const char *root;         /* The root element of `xml`, which is still to be closed. */
     struct loop_timer *timer; /* The timer of s3_may_take_long(). */
@@ -112,6 +114,8 @@ void s3_xml_begin(struct s3 *s3, const char *root);
 void s3_xml(struct s3 *s3, const char *name, const char *text);
 /* Adds an element. Its text is percent-encoded if `as_url` is set, and otherwise XML-escaped. */
 void s3_xml_bytes(struct s3 *s3, const char *name, const char *text, size_t len, bool as_url);
+/* Returns whether the text contains control characters that XML cannot represent. */
+bool s3_xml_forbids(const char *text, size_t len);
 void s3_xml_number(struct s3 *s3, const char *name, uint64_t number);
 void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms);
 void s3_xml_bucket(struct s3 *s3, const char *name);

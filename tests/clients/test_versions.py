@@ -130,6 +130,32 @@ class Versions(ClientTest):
                          [("NoSuchVersion", "seven")])
         self.assertEqual(self.listed(), [(ids[0], True)])
 
+    def test_errors_name_their_subject(self):
+        def details(call, **arguments):
+            with self.assertRaises(self.s3.exceptions.ClientError) as caught:
+                call(**{"Bucket": self.bucket, **arguments})
+            return {name: value for name, value in caught.exception.response["Error"].items()
+                    if name not in ("Message", "Resource")}
+
+        self.versioning()
+        marker = self.s3.delete_object(**self.at)["VersionId"]
+        get, copy = self.s3.get_object, self.s3.copy_object
+        no_version = {"Code": "NoSuchVersion", "Key": "key", "VersionId": "7v"}
+        for found, expected in (
+                (details(get, Key="<ü>/&"), {"Code": "NoSuchKey", "Key": "<ü>/&"}),
+                (details(get, Key="not\x02xml"), {"Code": "NoSuchKey"}),
+                (details(get, Key="key", VersionId="7v"), no_version),
+                (details(get, Key="key", VersionId=marker),
+                 {"Code": "MethodNotAllowed", "Method": "GET", "ResourceType": "DeleteMarker"}),
+                (details(copy, Key="new", CopySource=self.at), {"Code": "NoSuchKey", "Key": "key"}),
+                (details(copy, Key="new", CopySource={**self.at, "VersionId": "7v"}), no_version),
+                (details(copy, Key="new", CopySource="gone/k"),
+                 {"Code": "NoSuchBucket", "BucketName": "gone"}),
+                (details(self.s3.delete_bucket), {"Code": "BucketNotEmpty", "BucketName": self.bucket}),
+                (details(self.s3.list_parts, Key="key", UploadId="x"),
+                 {"Code": "NoSuchUpload", "UploadId": "x"})):
+            self.assertEqual(found, expected)
+
     def test_aws(self):
         def aws(operation, *args):
             return json.loads(self.program("aws", "--endpoint-url", self.cluster.s3_url, "s3api", operation,

@@ -142,8 +142,11 @@ class Forms(FormTest):
         fields = self.signed(["content-length-range", 3, "100000"])
         for size in (3, 100000):
             self.expect(self.submit(fields, PART[:size]), 204)
-        self.refused(self.submit(fields, b"12"), 400, "EntityTooSmall")
-        self.refused(self.submit(fields, PART[:100001]), 400, "EntityTooLarge")
+        for content, code, element, limit in ((b"12", "EntityTooSmall", "MinSizeAllowed", "3"),
+                                              (PART[:100001], "EntityTooLarge", "MaxSizeAllowed", "100000")):
+            response = self.submit(fields, content)
+            self.refused(response, 400, code)
+            self.assertEqual(text(response, element), limit)
         body = body_of(fields, PART)
         with type(self.s3)(self.s3.port).begin("POST", self.b, body, FORM) as connection:
             self.refused(connection.send(body[:5000]).answer(), 400, "EntityTooLarge")
@@ -157,6 +160,8 @@ class Forms(FormTest):
             self.has(self.b + "/up/" + name, b"content")
         self.has(self.b + "/up/a.txt", b"content", {"x-amz-meta-name": "a.txt"})
         self.refused(self.submit({**fields, "key": "${filename}"}, filename=None), 400, "InvalidArgument")
+        exact = self.submit(self.signed(key="${filename}"), filename="a.txt")
+        self.assertIn("use starts-with", text(self.expect(exact, 403), "Message"))
         self.refused(self.submit({**fields, "key": "k" * 1025}), 400, "KeyTooLongError")
 
     def test_responses(self):
