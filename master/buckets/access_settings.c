@@ -92,7 +92,7 @@ const struct setting_kind acl_kind = {parse_acl, free, check_acl};
 #define OWNERSHIP(name, use)                                                                       \
     {                                                                                              \
         name,                                                                                      \
-            "<OwnershipControls xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Rule>"          \
+            "<OwnershipControls><Rule>"                                                            \
             "<ObjectOwnership>" name "</ObjectOwnership></Rule></OwnershipControls>",              \
             use                                                                                    \
     }
