@@ -87,7 +87,7 @@ static void add_condition(struct s3 *s3)
     buf_free(&names);
 }
 
-/* Adds an element, unless its text has a control character that XML cannot represent. A client
+/* Adds an element, unless its text has a character that XML cannot represent. A client
  * could then not even read the error's code. */
 static void add_detail(struct s3 *s3, const char *name, const char *text, size_t len)
 {

@@ -162,7 +162,7 @@ bool s3_xml_forbids(const char *text, size_t len)
     for (const char *at = text; at < text + len; at++)
         if ((unsigned char)*at < ' ' && *at != '\t' && *at != '\n' && *at != '\r')
             return true;
-    return false;
+    return memmem(text, len, "\uFFFE", 3) || memmem(text, len, "\uFFFF", 3);
 }
 
 void s3_xml_number(struct s3 *s3, const char *name, uint64_t number)

@@ -114,7 +114,7 @@ void s3_xml_begin(struct s3 *s3, const char *root);
 void s3_xml(struct s3 *s3, const char *name, const char *text);
 /* Adds an element. Its text is percent-encoded if `as_url` is set, and otherwise XML-escaped. */
 void s3_xml_bytes(struct s3 *s3, const char *name, const char *text, size_t len, bool as_url);
-/* Returns whether the text contains control characters that XML cannot represent. */
+/* Returns whether the text contains characters that XML cannot represent. */
 bool s3_xml_forbids(const char *text, size_t len);
 void s3_xml_number(struct s3 *s3, const char *name, uint64_t number);
 void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms);

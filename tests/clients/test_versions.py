@@ -144,6 +144,7 @@ class Versions(ClientTest):
         for found, expected in (
                 (details(get, Key="<ü>/&"), {"Code": "NoSuchKey", "Key": "<ü>/&"}),
                 (details(get, Key="not\x02xml"), {"Code": "NoSuchKey"}),
+                (details(get, Key="not\uffffxml"), {"Code": "NoSuchKey"}),
                 (details(get, Key="key", VersionId="7v"), no_version),
                 (details(get, Key="key", VersionId=marker),
                  {"Code": "MethodNotAllowed", "Method": "GET", "ResourceType": "DeleteMarker"}),
