@@ -14,59 +14,6 @@
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
 
-#define NONE ACTION_COUNT
-
-/* The actions for each selector of dispatch.c, by method. A POST counts as a PUT. An operation that
- * is missing here is refused. */
-struct row {
-    const char *selector;
-    enum action get, put, remove;
-};
-
-static const struct row on_object[] = {
-    {"", ACTION_GetObject, ACTION_PutObject, ACTION_DeleteObject},
-    {"uploadId", ACTION_ListMultipartUploadParts, ACTION_PutObject, ACTION_AbortMultipartUpload},
-    {"uploads", NONE, ACTION_PutObject, NONE},
-    {"partNumber", NONE, ACTION_PutObject, NONE},
-    {"attributes", ACTION_GetObjectAttributes, NONE, NONE},
-    {"acl", ACTION_GetObjectAcl, ACTION_PutObjectAcl, NONE},
-    {"tagging", ACTION_GetObjectTagging, ACTION_PutObjectTagging, ACTION_DeleteObjectTagging},
-    {"retention", ACTION_GetObjectRetention, ACTION_PutObjectRetention, NONE},
-    {"legal-hold", ACTION_GetObjectLegalHold, ACTION_PutObjectLegalHold, NONE},
-    {NULL, NONE, NONE, NONE},
-};
-
-/* In S3, deleting most settings needs the permission to put them. */
-#define SETTING(selector, name)                                                                    \
-    {                                                                                              \
-        selector, ACTION_Get##name, ACTION_Put##name, ACTION_Put##name                             \
-    }
-
-static const struct row on_bucket[] = {
-    {"", ACTION_ListBucket, ACTION_CreateBucket, ACTION_DeleteBucket},
-    {"versions", ACTION_ListBucketVersions, NONE, NONE},
-    {"uploads", ACTION_ListBucketMultipartUploads, NONE, NONE},
-    {"policy", ACTION_GetBucketPolicy, ACTION_PutBucketPolicy, ACTION_DeleteBucketPolicy},
-    {"policyStatus", ACTION_GetBucketPolicyStatus, NONE, NONE},
-    {"location", ACTION_GetBucketLocation, NONE, NONE},
-    {"logging", ACTION_GetBucketLogging, NONE, NONE},
-    {"notification", ACTION_GetBucketNotification, NONE, NONE},
-    {"accelerate", ACTION_GetAccelerateConfiguration, NONE, NONE},
-    {"requestPayment", ACTION_GetBucketRequestPayment, NONE, NONE},
-    {"website", ACTION_GetBucketWebsite, NONE, ACTION_DeleteBucketWebsite},
-    SETTING("acl", BucketAcl),
-    SETTING("publicAccessBlock", BucketPublicAccessBlock),
-    SETTING("ownershipControls", BucketOwnershipControls),
-    SETTING("cors", BucketCORS),
-    SETTING("tagging", BucketTagging),
-    SETTING("versioning", BucketVersioning),
-    SETTING("object-lock", BucketObjectLockConfiguration),
-    SETTING("lifecycle", LifecycleConfiguration),
-    SETTING("replication", ReplicationConfiguration),
-    SETTING("encryption", EncryptionConfiguration),
-    {NULL, NONE, NONE, NONE},
-};
-
 static bool is_on_setting(const struct s3 *s3)
 {
     return s3->operation->start == s3_get_setting || s3->operation->start == s3_delete_setting;
@@ -74,16 +21,7 @@ static bool is_on_setting(const struct s3 *s3)
 
 static enum action action_of(const struct s3 *s3)
 {
-    const struct s3_operation *op = s3->operation;
-    const char *selector = op->selector        ? op->selector
-                           : is_on_setting(s3) ? s3_named_setting(s3)
-                                               : "";
-    const struct row *row = op->target == ON_OBJECT ? on_object : on_bucket;
-    while (row->selector && strcmp(row->selector, selector) != 0)
-        row++;
-    enum action action = s3_reads(s3)                ? row->get
-                         : op->method == HTTP_DELETE ? row->remove
-                                                     : row->put;
+    enum action action = is_on_setting(s3) ? s3_setting_action(s3) : s3->operation->action;
     return s3->head->query_len && s3_version(s3).kind ? action_on_version(action) : action;
 }
 
@@ -154,7 +92,7 @@ bool s3_allows_with_upload(const struct s3 *s3, enum action action)
 bool s3_allows_fully(const struct s3 *s3)
 {
     enum action action = action_of(s3);
-    return action != NONE && s3_allows(s3, action, s3->key.bytes, s3->key.len);
+    return action != S3_NO_ACTION && s3_allows(s3, action, s3->key.bytes, s3->key.len);
 }
 
 /* --- The operation's own action --- */
@@ -245,7 +183,7 @@ void s3_authorize_eager(struct s3 *s3, void (*allowed)(struct s3 *s3))
         return;
     }
     enum action action = action_of(s3);
-    if (action == NONE) {
+    if (action == S3_NO_ACTION) {
         s3_refuse(s3, S3_NotImplemented, NULL);
         return;
     }

@@ -8,12 +8,13 @@
 #include <stdbool.h>
 
 #include "common/http/http_head.h"
+#include "master/buckets/action.h"
 
 struct s3;
 
 enum s3_target { ON_STORE, ON_BUCKET, ON_OBJECT };
 
-/* What must hold before an operation starts. allows.c finds the permission that it needs. */
+/* What must hold before an operation starts. */
 enum s3_needs {
     NO_BUCKET = 1, /* The operation itself checks whether the bucket exists. */
     AT_KEY = 2,    /* The operation runs on the shard that has its key. */
@@ -23,12 +24,15 @@ enum s3_needs {
     COPIES = 8
 };
 
+#define S3_NO_ACTION ACTION_COUNT
+
 struct s3_operation {
     enum s3_target target;
     enum http_method method; /* HTTP_GET includes HEAD. */
     const char *selector;    /* The query parameter that selects the operation, or NULL. */
     unsigned needs;
     void (*start)(struct s3 *s3);
+    enum action action; /* What the sender must be allowed, unless the request names a version. */
     /* Allow lists (allow_list.h) of the parameters and headers that the operation understands or
      * may safely ignore. */
     const char *parameters, *headers;

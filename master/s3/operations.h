@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 
+#include "master/buckets/action.h"
 #include "master/objects/edit.h"
 
 struct http_request;
@@ -38,6 +39,8 @@ void s3_put_policy(struct s3 *s3);
 void s3_delete_setting(struct s3 *s3);
 /* Returns the name of the bucket setting that the query names, or NULL. */
 const char *s3_named_setting(const struct s3 *s3);
+/* Returns the action for reading or deleting that setting, or S3_NO_ACTION if S3 has none. */
+enum action s3_setting_action(const struct s3 *s3);
 
 /* --- lists.c --- */
 void s3_list_objects(struct s3 *s3);

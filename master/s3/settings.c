@@ -12,32 +12,46 @@
 #include "master/context.h"
 #include "master/s3/allows.h"
 #include "master/s3/bucket_settings.h"
+#include "master/s3/dispatch.h"
 #include "master/s3/lifecycle.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
+/* In S3, deleting most settings needs the permission to put them. */
+#define GET_PUT(name)  ACTION_Get##name, ACTION_Put##name
+#define GET_ONLY(name) ACTION_Get##name, S3_NO_ACTION
+
 static const struct unset_setting {
     const char *parameter;
+    enum action get, remove;
     enum s3_error error;
     const char *root, *content; /* The root element and the content of a successful response. */
 } settings[] = {
-    {"policyStatus", S3_OK, "PolicyStatus", NULL}, /* The content is computed. */
-    {"location", S3_OK, "LocationConstraint", ""},
-    {"versioning", S3_OK, "VersioningConfiguration", ""},
-    {"logging", S3_OK, "BucketLoggingStatus", ""},
-    {"notification", S3_OK, "NotificationConfiguration", ""},
-    {"accelerate", S3_OK, "AccelerateConfiguration", ""},
-    {"requestPayment", S3_OK, "RequestPaymentConfiguration", "<Payer>BucketOwner</Payer>"},
-    {"tagging", .error = S3_NoSuchTagSet},
-    {"policy", .error = S3_NoSuchBucketPolicy},
-    {"cors", .error = S3_NoSuchCORSConfiguration},
-    {"lifecycle", .error = S3_NoSuchLifecycleConfiguration},
-    {"website", .error = S3_NoSuchWebsiteConfiguration},
-    {"publicAccessBlock", .error = S3_NoSuchPublicAccessBlockConfiguration},
-    {"ownershipControls", .error = S3_OwnershipControlsNotFoundError},
-    {"object-lock", .error = S3_ObjectLockConfigurationNotFoundError},
-    {"replication", .error = S3_ReplicationConfigurationNotFoundError},
-    {"encryption", .error = S3_ServerSideEncryptionConfigurationNotFoundError},
+    /* The content of this one is computed. */
+    {"policyStatus", GET_ONLY(BucketPolicyStatus), S3_OK, "PolicyStatus", NULL},
+    {"location", GET_ONLY(BucketLocation), S3_OK, "LocationConstraint", ""},
+    {"versioning", GET_PUT(BucketVersioning), S3_OK, "VersioningConfiguration", ""},
+    {"logging", GET_ONLY(BucketLogging), S3_OK, "BucketLoggingStatus", ""},
+    {"notification", GET_ONLY(BucketNotification), S3_OK, "NotificationConfiguration", ""},
+    {"accelerate", GET_ONLY(AccelerateConfiguration), S3_OK, "AccelerateConfiguration", ""},
+    {"requestPayment", GET_ONLY(BucketRequestPayment), S3_OK, "RequestPaymentConfiguration",
+     "<Payer>BucketOwner</Payer>"},
+    {"tagging", GET_PUT(BucketTagging), .error = S3_NoSuchTagSet},
+    {"policy", ACTION_GetBucketPolicy, ACTION_DeleteBucketPolicy, .error = S3_NoSuchBucketPolicy},
+    {"cors", GET_PUT(BucketCORS), .error = S3_NoSuchCORSConfiguration},
+    {"lifecycle", GET_PUT(LifecycleConfiguration), .error = S3_NoSuchLifecycleConfiguration},
+    {"website", ACTION_GetBucketWebsite, ACTION_DeleteBucketWebsite,
+     .error = S3_NoSuchWebsiteConfiguration},
+    {"publicAccessBlock", GET_PUT(BucketPublicAccessBlock),
+     .error = S3_NoSuchPublicAccessBlockConfiguration},
+    {"ownershipControls", GET_PUT(BucketOwnershipControls),
+     .error = S3_OwnershipControlsNotFoundError},
+    {"object-lock", GET_PUT(BucketObjectLockConfiguration),
+     .error = S3_ObjectLockConfigurationNotFoundError},
+    {"replication", GET_PUT(ReplicationConfiguration),
+     .error = S3_ReplicationConfigurationNotFoundError},
+    {"encryption", GET_PUT(EncryptionConfiguration),
+     .error = S3_ServerSideEncryptionConfigurationNotFoundError},
 };
 
 static const struct unset_setting *find(const struct s3 *s3)
@@ -52,6 +66,12 @@ const char *s3_named_setting(const struct s3 *s3)
 {
     const struct unset_setting *setting = find(s3);
     return setting ? setting->parameter : NULL;
+}
+
+enum action s3_setting_action(const struct s3 *s3)
+{
+    const struct unset_setting *setting = find(s3);
+    return !setting ? S3_NO_ACTION : s3_reads(s3) ? setting->get : setting->remove;
 }
 
 static bool is_configured(const struct s3 *s3)

@@ -198,6 +198,7 @@ class AccessTest(ClientTest):
         for key in ("a", "pub/b"):
             writer.delete_object(**self.b, Key=key)
         self.block("BlockPublicAcls")
+        self.denied(self.ann.delete_objects, Delete={"Objects": [{"Key": "a"}]})
         self.assertIn("admin permission", self.denied(writer.delete_bucket))
         self.s3.delete_bucket(**self.b)
         body = ("<CreateBucketConfiguration><Tags><Tag><Key>k</Key><Value>v</Value></Tag></Tags>"
