@@ -9,28 +9,11 @@
 #include "master/context.h"
 #include "master/http/cors.h"
 #include "master/http/sandbox.h"
-#include "master/s3/host.h"
+#include "master/s3/bucket_settings.h"
 #include "master/s3/s3.h"
 
 #define REQUEST_METHOD  "Access-Control-Request-Method"
 #define REQUEST_HEADERS "Access-Control-Request-Headers"
-
-/* The path has not been validated yet. If it names no bucket, the result has no rules. */
-static const struct bucket_settings *settings_of(const struct s3 *s3)
-{
-    const struct http_head *head = s3->head;
-    char bucket[KEY_BUCKET_MAX + 3] = "/";
-    s3_bucket_of_host(s3->worker->master->config->s3_domain, head, bucket + 1);
-    long len = (long)strlen(bucket + 1);
-    if (!len && head->path_len > 1) {
-        const char *name = head->path + 1, *slash = memchr(name, '/', head->path_len - 1);
-        len = key_decode(bucket + 1, KEY_BUCKET_MAX, name,
-                         slash ? (size_t)(slash - name) : head->path_len - 1);
-    }
-    if (len > 0)
-        bucket[len + 1] = '/';
-    return bucket_settings_of(s3->worker->master, bucket, len > 0 ? (size_t)len + 2 : 1);
-}
 
 /* Adds a header that lists the texts of the rule's elements called `element`, if there are any. */
 static void add_list(struct s3 *s3, const char *header, const struct xml *rule, const char *element)
@@ -88,7 +71,7 @@ static void respond_to_preflight(struct s3 *s3, const struct bucket_settings *se
 bool s3_cors_respond(struct s3 *s3)
 {
     const struct master *master = s3->worker->master;
-    const struct bucket_settings *settings = settings_of(s3);
+    const struct bucket_settings *settings = s3_settings(s3);
     const struct xml *rules = settings->parsed[SETTING_CORS];
     s3->has_cors_rules = rules != NULL;
     if (rules) {

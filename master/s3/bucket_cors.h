@@ -10,7 +10,7 @@ struct s3;
 
 /* Adds the CORS headers to the future response. Returns true if it has responded and freed `s3`,
  * as it does for a preflight request (OPTIONS). Only the master that the client has connected to
- * calls it, before the request is authenticated. */
+ * calls it, after the path is parsed and before the request is authenticated. */
 bool s3_cors_respond(struct s3 *s3) MUST_CHECK;
 
 #endif

@@ -2,8 +2,9 @@
  * The entry point of the S3 endpoint. It takes each request through the checks that all operations
  * share, and then starts the operation.
  *
- * 1. endpoint_open() recognizes health probes (probe.h), checks the signature, parses the bucket
- *    and key, and chooses the operation. An upload form is first translated into a PUT (form.h).
+ * 1. find_target() parses the bucket and the key. endpoint_open() recognizes health probes
+ *    (probe.h), checks the signature, and chooses the operation. An upload form is first translated
+ *    into a PUT (form.h).
  * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
  *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
  * 3. index_current() waits if the index still has to be checked against the volume servers, and
@@ -37,16 +38,31 @@
 #include "master/s3/versions.h"
 #include "master/shards/map/shards.h"
 
-static enum s3_error read_target(struct s3 *s3)
+/* Parses the bucket and the key. An error is reported only once the sender is known. If only the
+ * object's name is invalid, s3->key names the bucket, whose CORS rules apply to that error too. */
+static void read_target(struct s3 *s3)
 {
     struct buf *path = &s3->worker->scratch[0];
     buf_clear(path);
     if (s3->host_bucket[0])
         buf_addf(path, "/%s", s3->host_bucket);
     buf_add(path, s3->head->path, s3->head->path_len);
-    if (!buf_ok(path))
-        return S3_InternalError;
-    return path->len == 1 ? S3_OK : s3_read_path(&s3->key, &s3->bucket_len, path->data, path->len);
+    s3->target_error = buf_ok(path) ? S3_OK : S3_InternalError;
+    if (s3->target_error || path->len == 1)
+        return;
+    s3->target_error = s3_read_path(&s3->key, &s3->bucket_len, path->data, path->len);
+    if (s3->target_error && (!path->len || s3_read_path(&s3->key, &s3->bucket_len, path->data,
+                                                        1 + strcspn(path->data + 1, "/"))))
+        s3->bucket_len = 0;
+}
+
+/* If `hops` is not 0, s3_unwrap() has already set `host_bucket` to the bucket that the first master
+ * found in the host name. */
+static void find_target(struct s3 *s3)
+{
+    if (!s3->hops)
+        s3_bucket_of_host(s3->worker->master->config->s3_domain, s3->head, s3->host_bucket);
+    read_target(s3);
 }
 
 static void bucket_checked(struct s3 *s3, enum status st)
@@ -159,11 +175,10 @@ static void warn_of_encryption(const struct s3 *s3)
                   http_request_id(s3->req));
 }
 
-/* Parses the bucket and the key, and chooses the operation. Returns false if the request was
- * refused. */
+/* Chooses the operation for the request's target. Returns false if the request was refused. */
 static bool choose_operation(struct s3 *s3)
 {
-    enum s3_error error = read_target(s3);
+    enum s3_error error = s3->target_error;
     if (error && s3->signer.account == account_nobody())
         s3_fail(s3, ST_DENIED, NULL);
     else if (error)
@@ -187,22 +202,19 @@ static void route(struct s3 *s3)
 static void form_read(void *arg)
 {
     struct s3 *s3 = arg;
+    read_target(s3);
     if (s3->signer.account || authenticate(s3))
         route(s3);
 }
 
 static void endpoint_open(struct s3 *s3)
 {
-    /* If `hops` is not 0, s3_unwrap() has already set `host_bucket` to the bucket that the first
-     * master found in the host name. */
-    if (!s3->hops)
-        s3_bucket_of_host(s3->worker->master->config->s3_domain, s3->head, s3->host_bucket);
     s3->probe = s3_probe_of(s3);
     if (s3->probe && !s3->probe->may_be_object) {
         s3_probe_respond(s3);
         return;
     }
-    if (s3_may_be_form(s3) && !read_target(s3) && s3->bucket_len && s3->key.len == s3->bucket_len)
+    if (s3_may_be_form(s3) && !s3->target_error && s3->bucket_len && s3->key.len == s3->bucket_len)
         s3_read_form(s3, form_read);
     else if (authenticate(s3) && merge_query_headers(s3))
         route(s3);
@@ -212,7 +224,10 @@ void s3_handle(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
     struct s3 *s3 = s3_new(worker, req);
-    if (s3 && !s3_cors_respond(s3))
+    if (!s3)
+        return;
+    find_target(s3);
+    if (!s3_cors_respond(s3))
         endpoint_open(s3);
 }
 
@@ -241,8 +256,10 @@ bool s3_handle_forwarded(struct http_request *req, struct worker *worker)
     if (!s3_is_wrapped(worker, req))
         return false;
     struct s3 *s3 = s3_new(worker, req);
-    if (s3 && s3_unwrap(s3))
+    if (s3 && s3_unwrap(s3)) {
+        find_target(s3);
         endpoint_open(s3);
+    }
     return true;
 }
 
@@ -271,6 +288,7 @@ void s3_handle_buckets(struct worker *worker, struct http_request *req)
     struct s3 *s3 = s3_new(worker, req);
     if (!s3 || (!secret_has_signed(s3->sent) && !authenticate(s3)) || !remove_buckets_prefix(s3))
         return;
+    read_target(s3);
     if (!choose_operation(s3))
         return;
     void (*start)(struct s3 *) = s3->operation->start;

@@ -40,6 +40,7 @@ struct s3 {
     struct key key;       /* The key "/BUCKET/NAME", or "/BUCKET/" for a request on a bucket. */
     size_t bucket_len;    /* The length of "/BUCKET/", or 0 if the request names no bucket. */
     bool bucket_unmarked; /* The bucket has keys but no marker yet (buckets.c). */
+    enum s3_error target_error; /* Why the path is not a valid bucket and key, or S3_OK. */
     const struct s3_operation *operation;
     struct read_index_wait wait;
     struct payload *payload; /* The request body, or NULL until s3_open_payload(). */

@@ -74,6 +74,7 @@ class Rules(CorsTest):
         hosted = door_of(self.cluster.master, account=ROOT, host=self.b[1:] + ".s3.example")
         for answer, status in ((self.s3.get(key, origin, expires=60), 200), (hosted.get("/k", origin), 200),
                                (self.s3.get(self.b, origin), 200), (self.s3.get(key + "2", origin), 404),
+                               (self.s3.get(key + "\0", origin), 400),
                                (door_of(self.cluster.master).get(key, origin), 403)):
             self.assertEqual(granted(self.expect(answer, status)),
                              {"allow-origin": APP, "allow-methods": "GET", "allow-credentials": "true",
