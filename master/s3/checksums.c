@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "common/access/payload.h"
+#include "common/base/md5.h"
 #include "master/objects/reader.h"
 #include "master/s3/form.h"
 #include "master/s3/s3.h"
@@ -27,7 +28,12 @@ bool s3_read_checksum(struct s3 *s3, struct checksum_request *request)
 
 bool s3_open_payload(struct s3 *s3, bool of_body)
 {
-    const char *why;
+    const char *why, *md5 = s3_header(s3, "Content-MD5");
+    char digest[MD5_HEX + 1];
+    if (md5 && md5_parse(md5, digest)) {
+        s3_refuse(s3, S3_InvalidDigest, NULL);
+        return false;
+    }
     enum status st = payload_new(&s3->payload, s3->req, s3->head, &s3->signer, of_body, &why);
     if (!st && s3->form)
         payload_read_from(s3->payload, form_source(s3->form));

@@ -56,6 +56,7 @@ class OneMaster(SettingsTest):
                 (tagging({"a": "1", "b": "2"}).replace(b">b<", b">a<"), None, "InvalidTag"),
                 (tagging({"a": "1"}) + b" " * 131072, None, "MaxMessageLengthExceeded"),
                 (tagging({"a": "1"}), wrong_md5, "BadDigest"),
+                (tagging({"a": "1"}), {"Content-MD5": "zz"}, "InvalidDigest"),
                 (tagging({"a": "1"}), {"x-amz-checksum-crc32": "AAAAAA=="}, "BadDigest")):
             self.refused(self.s3.put(self.b, body, headers, tagging=""), 400, code)
         self.assertEqual(self.tags(), {"größe": "1"})
