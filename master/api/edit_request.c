@@ -71,6 +71,7 @@ void edit_request_start(struct worker *worker, struct http_request *req, const s
     *request = (struct edit_request){.worker = worker, .req = req, .key = *key};
     struct edit_operation op = edit_operation_of(req, edited, request);
     op.exclusive = true;
+    op.must_exist = true; /* A missing key gets 404, as it does without versioning. */
     op.rebalance = &request->rebalance;
     op.result = &request->version;
     /* Without versioning, versionId=null merely names the current object. */

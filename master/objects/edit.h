@@ -74,8 +74,9 @@ struct edit_operation {
     /* The version that delete_flow destroys. The edit's key is always the object's own. Conditions
      * apply to this version, and the edit fails with ST_NOT_FOUND if it does not exist. If no
      * version is named and the bucket has versioning, delete_flow and unlink_flow add a delete
-     * marker. They do so even if the key has no object, unless `exclusive` is set. */
+     * marker. They do so even if the key has no object, unless `must_exist` is set. */
     struct version_id version;
+    bool must_exist; /* Without an object to hide, fail with ST_NOT_FOUND and add no marker. */
     bool bypass_governance;          /* The caller has checked that the client may do this. */
     const struct version_seen *seen; /* describes `version` or the current object; may be NULL */
     /* Is filled in before `done` reports success; may be NULL. A PUT already sets the ID when it

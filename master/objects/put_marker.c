@@ -4,8 +4,7 @@
 #include "master/context.h"
 #include "master/objects/put_state.h"
 
-/* The native API, whose edits are exclusive, reports a missing key as it does without versioning.
- * --protect refuses only a marker that would destroy the current object. */
+/* --protect refuses only a marker that would destroy the current object. */
 static enum status marker_check(struct put *put)
 {
     const struct edit *edit = &put->edit;
@@ -13,7 +12,7 @@ static enum status marker_check(struct put *put)
     bool exists = live || (edit->rec.state == KEY_UNLINKED && put->stores == DELETE_MARKER);
     put->op.overwrite = true;
     enum status st = history_mode(&put->edit, &put->mode);
-    if (!st && !exists && edit->op.exclusive)
+    if (!st && !exists && edit->op.must_exist)
         st = ST_NOT_FOUND;
     if (!st && live && edit->worker->master->config->protect && naming_is_null(edit->rec.naming) &&
         naming_is_null(put_versioned_naming(put)))

@@ -42,8 +42,8 @@ static bool is_current(struct version_id id)
 START_TEST(only_s3_marks_a_missing_key)
 {
     world.settings.versioning = VERSIONING_ENABLED;
-    ck_assert_int_eq(run(&delete_flow, (struct edit_operation){.exclusive = true}), ST_NOT_FOUND);
-    ck_assert_int_eq(run(&unlink_flow, (struct edit_operation){.exclusive = true}), ST_NOT_FOUND);
+    ck_assert_int_eq(run(&delete_flow, (struct edit_operation){.must_exist = true}), ST_NOT_FOUND);
+    ck_assert_int_eq(run(&unlink_flow, (struct edit_operation){.must_exist = true}), ST_NOT_FOUND);
     ck_assert(in_history(add(&delete_flow, VERSIONING_ENABLED)));
 }
 END_TEST
