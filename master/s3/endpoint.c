@@ -34,6 +34,7 @@
 #include "master/s3/host.h"
 #include "master/s3/operations.h"
 #include "master/s3/probe.h"
+#include "master/s3/properties.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
 #include "master/shards/map/shards.h"
@@ -293,12 +294,13 @@ void s3_handle_buckets(struct worker *worker, struct http_request *req)
         return;
     void (*start)(struct s3 *) = s3->operation->start;
     if (start != s3_list_buckets && start != s3_create_bucket && start != s3_delete_bucket &&
-        start != s3_get_setting && start != s3_get_bucket_acl)
+        start != s3_get_setting && start != s3_get_bucket_acl && start != s3_get_object_tagging &&
+        start != s3_get_retention && start != s3_get_legal_hold)
         s3_refuse(s3, S3_NotImplemented,
-                  "This route only lists, creates and deletes buckets, and reads their settings. "
-                  "Use the S3 port (--s3)");
+                  "This route only lists, creates and deletes buckets, and reads their settings "
+                  "and the tags and locks of objects. Use the S3 port (--s3)");
     else if (!s3_may_be_allowed(s3))
         s3_fail(s3, ST_DENIED, NULL);
-    else
+    else if (s3_check_version(s3))
         serve_or_forward(s3);
 }
