@@ -114,8 +114,9 @@ class Version:
                 yield "the %s is %s, not in %s: %r" % (name, getattr(found, name), self.possible(name), self)
 
 
-def check(versions, state):
-    """Returns complaints. `state` is a list of Found, with each key's newest version first."""
+def check(versions, nulls, state):
+    """Returns complaints. `nulls` has a NullVersion for each key whose null version can be replaced.
+    `state` is a list of Found, with each key's newest version first."""
     complaints = [text for version in versions for text in version.complaints]
     listed = {(found.key, found.id): found for found in state}
     known = {(version.key, version.id): version for version in versions if version.id}
@@ -123,6 +124,8 @@ def check(versions, state):
         complaints.append("two versions have the same ID")
     for name, version in known.items():
         complaints += version.compare(listed.get(name))
+    for key, null in nulls.items():
+        complaints += null.check(listed.get((key, "null")))
 
     unacknowledged = collections.defaultdict(list)
     for version in versions:
@@ -133,11 +136,17 @@ def check(versions, state):
         version = known.get((found.key, found.id))
         if found.latest == (found.key in first_end):
             complaints.append("IsLatest is wrong: %s" % (found,))
-        if version and version.start > first_end.get(found.key, math.inf):
-            complaints.append("a version is listed as older than one that preceded it: %r" % version)
-        first_end[found.key] = min(first_end.get(found.key, math.inf), version.end if version else math.inf)
-        if not version and unacknowledged[found.key, found.value]:
+        replaceable = found.id == "null" and found.key in nulls
+        start, end = (version.start, version.end) if version else (0, math.inf)
+        if replaceable:
+            start, end = nulls[found.key].span(found.value)
+        if start > first_end.get(found.key, math.inf):
+            complaints.append("a version is listed as older than one that preceded it: %s" % (found,))
+        first_end[found.key] = min(first_end.get(found.key, math.inf), end)
+        if version or replaceable:
+            continue
+        if unacknowledged[found.key, found.value]:
             complaints += unacknowledged[found.key, found.value].pop().compare(found)
-        elif not version:
+        else:
             complaints.append("no request created this version: %s" % (found,))
     return complaints

@@ -107,7 +107,7 @@ class VersionsTest(MovesTest):
         with store.workload(self.seed):
             poll("there are versions to lose", 60, lambda: min(map(len, map(candidates, (True, False)))) > 8)
         plain, (locked, bypassed, *_) = candidates(False)[0], candidates(True)
-        self.assertEqual(ledger.check(store.ledger, store.contents()[0]), [])
+        self.assertEqual(ledger.check(store.ledger, store.nulls, store.contents()[0]), [])
 
         store.ask("DELETE", plain.key, statuses=(204,), versionId=plain.id)
         bypassed.delete_ended("a route that ignores locks", ledger.DONE)

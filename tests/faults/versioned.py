@@ -1,4 +1,5 @@
-"""Stores with a bucket that has versioning, object lock and a lifecycle rule, and their final check."""
+"""Stores with versioning, and their final check. One bucket also has object lock and a lifecycle rule. In
+the other, versioning is suspended from time to time."""
 import collections
 import os
 import shutil
@@ -14,15 +15,17 @@ from s3 import text
 import copies
 import ledger
 import table
+from null_versions import NullVersion, Request
 from several import Several
 from sharded import META, PADDING_BYTES, Sharded
 from store import Store
 from values import judge, make_value
-from versioned_workload import BUCKET, EXPIRING, KEYS, VersionWorkload, lock_of, s3_request
+from versioned_workload import (BUCKET, EXPIRING, KEYS, NULL_KEYS, SUSPENDING, VERSIONING, VersionWorkload,
+                                lock_of, s3_request)
 
 OPTIONS = ["--lifecycle-day", "200ms"]
 SETTINGS = {
-    "versioning": "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+    "versioning": VERSIONING % "Enabled",
     "object-lock": "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
                    "</ObjectLockConfiguration>",
     "lifecycle": "<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status>"
@@ -43,17 +46,23 @@ class Versioned:
 
     def begin(self):
         """Starts the store. Every second key gets a null version before versioning is enabled."""
-        self.ledger = []
+        self.ledger, self.nulls = [], {key: NullVersion(key) for key in NULL_KEYS}
         for master in self.masters:
             master.argv += ["--s3", str(free_port())]
         start_together(self.volumes)
         self.start_master()
         self.settle()
         self.ask("PUT", BUCKET)
+        self.ask("PUT", SUSPENDING)
         for key in KEYS[::2]:
-            self.ledger.append(ledger.Version(key, "null", expires=key.startswith(EXPIRING)))
+            version = ledger.Version(key, "null", expires=key.startswith(EXPIRING))
             self.ask("PUT", key, make_value(key, "null", 200))
-            self.ledger[-1].created("null")
+            version.created("null")
+            if key in self.nulls:
+                self.nulls[key].writes.append(Request(version.value, version.start, version.end))
+            else:
+                self.ledger.append(version)
+        self.ask("PUT", SUSPENDING, (VERSIONING % "Suspended").encode(), versioning="")
         for name, document in SETTINGS.items():
             self.ask("PUT", BUCKET, document.encode(), **{name: ""})
 
@@ -71,14 +80,15 @@ class Versioned:
             raise AssertionError("%.200r %s got %r" % (request, query, answer))
         return answer
 
-    def listed(self, prefix=""):
+    def listed(self, prefix):
         """Yields the key and ID of each version, whether it is the latest, and whether it is a marker."""
-        query = {"prefix": prefix[len(BUCKET) + 1:], "max-keys": 97}
+        _, bucket, name = prefix.split("/", 2)
+        query = {"prefix": name, "max-keys": 97}
         while True:
-            page = self.ask("GET", BUCKET, versions="", **query)
+            page = self.ask("GET", "/" + bucket, versions="", **query)
             for entry in ElementTree.fromstring(page.body):
                 if entry.tag.endswith(("}Version", "}DeleteMarker")):
-                    yield (BUCKET + "/" + entry.findtext("{*}Key"), entry.findtext("{*}VersionId"),
+                    yield ("/%s/%s" % (bucket, entry.findtext("{*}Key")), entry.findtext("{*}VersionId"),
                            entry.findtext("{*}IsLatest") == "true", entry.tag.endswith("Marker"))
             if text(page, "IsTruncated") != "true":
                 return
@@ -108,11 +118,12 @@ class Versioned:
         return True
 
     def contents(self):
-        """Waits until the store is idle, and returns its versions and the bucket's settings."""
+        """Waits until the store is idle, and returns its versions and the buckets' settings."""
         poll("the lifecycle rule has deleted what it may", 60, self.has_expired_all, every=0.1)
         self.settle()
-        return ([self.inspect(*row) for row in self.listed()],
-                [self.ask("GET", BUCKET, **{name: ""}).body for name in SETTINGS])
+        return ([self.inspect(*row) for bucket in (BUCKET, SUSPENDING) for row in self.listed(bucket + "/")],
+                [self.ask("GET", BUCKET, **{name: ""}).body for name in SETTINGS]
+                + [self.ask("GET", SUSPENDING, versioning="").body])
 
     def check_files(self, state):
         """Each version must have an intact file on --replicas volumes, and no other version may have one."""
@@ -120,7 +131,7 @@ class Versioned:
         for volume in self.volumes:
             for path in self.files(volume):
                 key, version = name_of(path)
-                if key.startswith(BUCKET + "/"):
+                if key.startswith((BUCKET + "/", SUSPENDING + "/")):
                     with open(os.path.join(volume.dir, path), "rb") as file:
                         data = file.read()
                     files[key, version].append(judge(key, data)[1] if data else None)
@@ -135,7 +146,8 @@ class Versioned:
             self.settle()
             state, settings = self.contents()
             self.survivors = state
-            complaints += ledger.check(self.ledger, state) + self.verify() + self.check_files(state)
+            complaints += ledger.check(self.ledger, self.nulls, state)
+            complaints += self.verify() + self.check_files(state)
             self.replace_index()
             rebuilt, rebuilt_settings = self.contents()
             if (rebuilt, rebuilt_settings) != (state, settings):

@@ -1,5 +1,7 @@
 """Clients that create, change and delete object versions, and record the outcomes in the ledger."""
 import concurrent.futures
+import math
+import time
 
 import means  # noqa: F401  first: it says where the harness is
 from harness import Raw, fetch
@@ -7,12 +9,20 @@ from s3 import door_of, text
 
 import secure
 from ledger import COMPLIANCE, DENIED, DONE, GOVERNANCE, MISSING, NOT_DONE, UNKNOWN, Version
-from values import make_value
+from null_versions import ABSENT, Request
+from values import judge, make_value
 from workload import Worker, Workload
 
 BUCKET = "/vault"
 EXPIRING = BUCKET + "/expiring/"  # A lifecycle rule deletes the noncurrent versions of these keys.
-KEYS = sorted(["%s/k%02d" % (BUCKET, n) for n in range(20)] + ["%sk%d" % (EXPIRING, n) for n in range(6)])
+SUSPENDING = "/work"  # This bucket has no object lock, and the clients suspend and enable its versioning.
+NULL_KEYS = ["%s/k%d" % (SUSPENDING, n) for n in range(6)]
+KEYS = sorted(["%s/k%02d" % (BUCKET, n) for n in range(14)] + ["%sk%d" % (EXPIRING, n) for n in range(6)]
+              + NULL_KEYS)
+VERSIONING = "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>"
+TAGGING = "<Tagging><TagSet><Tag><Key>t</Key><Value>%s</Value></Tag></TagSet></Tagging>"
+PART = "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>"
+PART_SIZE = 5 << 20
 MODE, UNTIL, HOLD = ("x-amz-object-lock-" + name for name in ("mode", "retain-until-date", "legal-hold"))
 DATE = "%d-01-01T00:00:00Z"
 
@@ -44,10 +54,11 @@ class VersionWorker(Worker):
         self.mine = [v for v in self.store.ledger if v.id and not v.deleted][number::load.size]
 
     def step(self):
-        actions = (self.put, self.add_marker, self.change, self.delete, self.race, self.read)
-        action = self.random.choices(actions, (30, 8, 25, 25, 6, 6))[0] if self.mine else self.put
+        actions = (self.put, self.add_marker, self.change, self.delete, self.race, self.read,
+                   self.switch_versioning, self.change_null, self.read_null)
+        action = self.random.choices(actions, (34, 9, 22, 22, 5, 5, 2, 6, 8))[0] if self.mine else self.put
         outcome = action()
-        self.history.count(outcome == DONE and action != self.read)
+        self.history.count(outcome == DONE and action not in (self.read, self.read_null))
         self.mine = [version for version in self.mine if not version.deleted]
         return 0 if outcome in (UNKNOWN, NOT_DONE) else 200
 
@@ -64,6 +75,8 @@ class VersionWorker(Worker):
             return DONE, answer
         if answer.status >= 500 and answer.status != 501:
             return UNKNOWN, answer
+        if answer.status == 405 and query.get("versionId") == "null":  # It is a delete marker.
+            return MISSING, answer
         if answer.status not in (403, 404, 408, 409):
             self.history.complain("failures", "%.120r %s got %d %s" % (
                 arguments, query, answer.status, answer.body))
@@ -90,11 +103,18 @@ class VersionWorker(Worker):
         # The native API responds with 404 to the delete of a key that has no current version.
         if outcome == DENIED or (outcome == MISSING and version.value):
             self.history.complain("failures", "%r was refused: %r" % (version, answer))
+        if outcome not in (DONE, UNKNOWN):
+            return outcome
         if outcome == DONE and answer:
-            version.created(answer.headers.get("x-amz-version-id") or answer.headers["larder-version"])
-            self.mine.append(version)
-        if outcome in (DONE, UNKNOWN):
+            headers = answer.headers
+            version.created(headers.get("x-amz-version-id") or headers.get("larder-version", "null"))
+        null = self.store.nulls.get(version.key)
+        if null and version.id in (None, "null"):
+            tag = version.acknowledged["tag"]
+            null.writes.append(Request(version.value, version.start, version.end, tag))
+        if not null or version.id != "null":
             self.store.ledger.append(version)
+            self.mine += [version] if version.id else []
         return outcome
 
     def retention(self):
@@ -108,12 +128,38 @@ class VersionWorker(Worker):
         body = make_value(key, value, rng.choices((200, 5000, 1200000), (50, 20, 1))[0])
         if rng.random() < 0.3:
             return self.create(Version(key, value, expires=expires), *self.native("PUT", key, body))
-        hold, retention = rng.random() < 0.2, self.retention()
-        fields = {"x-amz-tagging": "t=first", HOLD: "ON" if hold else "OFF"}
+        hold, retention, fields = False, None, {"x-amz-tagging": "t=first"}
+        if key not in NULL_KEYS:
+            hold, retention = rng.random() < 0.2, self.retention()
+            fields[HOLD] = "ON" if hold else "OFF"
         if retention:
             fields.update({MODE: retention[0], UNTIL: DATE % retention[1]})
         version = Version(key, value, "first", hold, retention, expires)
+        if rng.random() < 0.25:
+            return self.put_in_parts(version, fields)
         return self.create(version, *self.s3("PUT", key, body, fields))
+
+    def put_in_parts(self, version, fields):
+        """An upload that is interrupted stays open, and must not become a version."""
+        key, parts = version.key, ""
+        body = make_value(key, version.value, self.random.choices((5000, PART_SIZE + 200), (15, 1))[0])
+        outcome, answer = self.s3("POST", key, None, fields, uploads="")
+        upload = text(answer, "UploadId") if outcome == DONE else None
+        for number, at in enumerate(range(0, len(body), PART_SIZE), 1):
+            if outcome == DONE:
+                outcome, answer = self.s3("PUT", key, body[at:at + PART_SIZE], uploadId=upload,
+                                          partNumber=number)
+            if outcome == DONE:
+                parts += PART % (number, answer.headers["etag"])
+        if outcome != DONE:
+            return self.create(version, NOT_DONE if outcome == UNKNOWN else outcome, answer)
+        document = "<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % parts
+        version.start = time.monotonic()
+        outcome, answer = self.s3("POST", key, document.encode(), uploadId=upload)
+        # A slow request gets its status early, and then has an error or no version ID.
+        if outcome == DONE and not (text(answer, "ETag") and "x-amz-version-id" in answer.headers):
+            outcome = UNKNOWN
+        return self.create(version, outcome, answer)
 
     def add_marker(self):
         """A delete without an ID must destroy nothing, whichever route it takes."""
@@ -123,6 +169,34 @@ class VersionWorker(Worker):
                                     lambda: self.native("UNLINK", key),
                                     lambda: self.cli("rm", key)))
         return self.create(Version(key, None, expires=key.startswith(EXPIRING)), *route())
+
+    # These work on the null versions, which all clients share.
+
+    def switch_versioning(self):
+        status = self.random.choice(("Suspended", "Suspended", "Enabled"))
+        return self.s3("PUT", SUSPENDING, (VERSIONING % status).encode(), versioning="")[0]
+
+    def change_null(self):
+        """Deletes a null version by its ID, or changes its tag."""
+        null, start = self.store.nulls[self.random.choice(NULL_KEYS)], time.monotonic()
+        if self.random.random() < 0.4:
+            requests, value = null.writes, ABSENT
+            outcome, _ = self.s3("DELETE", null.key, versionId="null")
+        else:
+            requests, value = null.taggings, str(self.random.randrange(1000000))
+            outcome, _ = self.s3("PUT", null.key, (TAGGING % value).encode(), tagging="", versionId="null")
+        if outcome in (DONE, UNKNOWN):
+            requests.append(Request(value, start, time.monotonic() if outcome == DONE else math.inf))
+        return outcome
+
+    def read_null(self):
+        null, start = self.store.nulls[self.random.choice(NULL_KEYS)], time.monotonic()
+        outcome, answer = self.s3("GET", null.key, versionId="null")
+        if outcome == DONE:
+            null.reads.append(Request(judge(null.key, answer.body)[1], start, time.monotonic()))
+        elif outcome == MISSING:
+            null.reads.append(Request(None if answer.status == 405 else ABSENT, start, time.monotonic()))
+        return outcome
 
     # These work on one of this client's versions.
 
@@ -138,12 +212,14 @@ class VersionWorker(Worker):
         version, name, bypass = self.pick(), self.random.choice(("tag", "hold", "retention")), False
         if version.value is None:
             return self.put()
+        if version.key in NULL_KEYS:
+            name = "tag"
         if name == "hold":
             value = not version.acknowledged["hold"]
             outcome = self.set_hold(version, value)
         elif name == "tag":
             value = str(self.random.randrange(1000000))
-            document = "<Tagging><TagSet><Tag><Key>t</Key><Value>%s</Value></Tag></TagSet></Tagging>" % value
+            document = TAGGING % value
             outcome, _ = self.s3("PUT", version.key, document.encode(), tagging="", versionId=version.id)
         else:
             value, bypass = self.retention(), self.random.random() < 0.5
@@ -159,9 +235,10 @@ class VersionWorker(Worker):
         return self.s3("DELETE", version.key, None, bypassing(bypass), versionId=version.id)[0]
 
     def delete_objects(self, version, bypass):
+        _, bucket, name = version.key.split("/", 2)
         document = "<Delete><Object><Key>%s</Key><VersionId>%s</VersionId></Object></Delete>" % (
-            version.key[len(BUCKET) + 1:], version.id)
-        outcome, answer = self.s3("POST", BUCKET, document.encode(), bypassing(bypass), delete="")
+            name, version.id)
+        outcome, answer = self.s3("POST", "/" + bucket, document.encode(), bypassing(bypass), delete="")
         if outcome == DONE and text(answer, "Deleted/VersionId") != version.id:
             return DENIED if text(answer, "Error/Code") == "AccessDenied" else UNKNOWN
         return outcome
@@ -184,7 +261,7 @@ class VersionWorker(Worker):
     def race(self):
         """Sends a legal hold and a delete at the same time. At most one of them may succeed."""
         version = self.pick()
-        if version.value is None:
+        if version.value is None or version.key in NULL_KEYS:
             return self.put()
         with concurrent.futures.ThreadPoolExecutor(2) as pool:
             hold, delete = pool.submit(self.set_hold, version, True), pool.submit(self.delete_object, version)
@@ -214,10 +291,10 @@ class VersionWorker(Worker):
 class VersionWorkload(Workload):
     worker = VersionWorker
     size = 5
-    hot = ()  # These keys get half of the new versions.
+    hot = ()  # These keys get two fifths of the new versions.
 
     def __init__(self, store, seed):
         super().__init__(store, seed, workers=self.size)
 
     def key(self, rng):
-        return rng.choice(rng.choice((self.hot or KEYS[4:8], KEYS)))
+        return rng.choice(rng.choices((self.hot or KEYS[4:8], KEYS, NULL_KEYS), (2, 2, 1))[0])
