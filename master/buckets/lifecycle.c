@@ -9,13 +9,7 @@
 #include "common/format/tags.h"
 #include "common/format/xml.h"
 
-enum {
-    RULES_MAX = 1000,
-    ID_MAX = 255,
-    PREFIX_MAX = 1024,
-    NONCURRENT_KEPT_MAX = 100,
-    DAY_MS = 24 * 60 * 60 * 1000
-};
+enum { RULES_MAX = 1000, ID_MAX = 255, PREFIX_MAX = 1024, DAY_MS = 24 * 60 * 60 * 1000 };
 
 #define SIZES "ObjectSizeGreaterThan? ObjectSizeLessThan?"
 
@@ -159,7 +153,7 @@ static bool read_noncurrent(struct lifecycle_rule *rule, const struct xml *actio
         return setting_refuse(error, "InvalidRequest",
                               "A rule with <NewerNoncurrentVersions> must have a <Filter>");
     return read_days(action, "NoncurrentDays", &rule->noncurrent_days, error) &&
-           read_number(action, "NewerNoncurrentVersions", 1, NONCURRENT_KEPT_MAX,
+           read_number(action, "NewerNoncurrentVersions", 1, LIFECYCLE_KEPT_MAX,
                        &rule->noncurrent_kept, error);
 }
 

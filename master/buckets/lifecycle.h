@@ -10,6 +10,8 @@
 #define LIFECYCLE_ROOT  "LifecycleConfiguration"
 #define LIFECYCLE_NEVER UINT64_MAX
 
+enum { LIFECYCLE_KEPT_MAX = 100 }; /* The limit for <NewerNoncurrentVersions>. */
+
 /* A number of days is 0 if the rule does not give it. The pointers refer to the document. */
 struct lifecycle_rule {
     const char *id;

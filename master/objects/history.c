@@ -144,16 +144,58 @@ static enum status check_identity(const struct edit *edit, const struct key *key
     return st == ST_NOT_FOUND || (!st && meta.time_ms != seen->time_ms) ? ST_CONDITION : st;
 }
 
+/* Every change of a property gives the version's sidecar (sidecar.h) a higher generation. */
+enum status history_properties_stamp(struct index *index, const struct key *key,
+                                     uint64_t generation, uint64_t *stamp)
+{
+    struct edit_version sidecar;
+    *stamp = 1;
+    if (version_sidecar_key(&sidecar.key, key, generation))
+        return ST_OK;
+    enum status st = index_get(index, &sidecar.key, &sidecar.rec);
+    if (!st)
+        *stamp = sidecar.rec.generation + 2;
+    record_free(&sidecar.rec);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+static enum status check_properties(const struct edit *edit)
+{
+    const struct version_seen *seen = edit->op.seen;
+    uint64_t stamp;
+    if (!seen->properties_stamp)
+        return ST_OK;
+    enum status st =
+        history_properties_stamp(edit->worker->master->index, &edit->key, seen->generation, &stamp);
+    return st || stamp == seen->properties_stamp ? st : ST_CONDITION;
+}
+
+/* An object under a version key is noncurrent. The null version may have been replaced since. */
+static enum status check_newer(const struct edit *edit)
+{
+    const struct version_seen *seen = edit->op.seen;
+    enum status st = ST_OK;
+    for (size_t i = 0; i < seen->newer_count && !st; i++) {
+        struct edit_version newer;
+        st = read_version(edit, seen->newer[i], &newer);
+        if (st == ST_NOT_FOUND || (!st && naming_is_marker(newer.rec.naming)))
+            st = ST_CONDITION;
+        record_free(&newer.rec);
+    }
+    return st;
+}
+
 static enum status check_seen(const struct edit *edit)
 {
     const struct version_seen *seen = edit->op.seen;
     const struct edit_version *named = edit->named;
     uint64_t older;
     bool newest;
-    if (!named)
-        return check_identity(edit, &edit->key, &edit->rec);
-    enum status st = check_identity(edit, &named->key, &named->rec);
-    if (st || (st = history_is_newest(edit, &newest)))
+    enum status st = named ? check_identity(edit, &named->key, &named->rec)
+                           : check_identity(edit, &edit->key, &edit->rec);
+    if (st || (st = check_properties(edit)) || !named)
+        return st;
+    if ((st = check_newer(edit)) || (st = history_is_newest(edit, &newest)))
         return st;
     if (newest ? seen->noncurrent : seen->alone)
         return ST_CONDITION;

@@ -26,6 +26,11 @@ enum status history_mode(struct edit *edit, struct history_mode *mode) MUST_CHEC
  * unlink needs another flow because of versioning. */
 enum status history_prepare(struct edit *edit, const struct edit_flow **flow) MUST_CHECK;
 
+/* Gets a number that is never 0, and that changes whenever the version with this generation gets
+ * other tags, another lock or another ACL. The key need not be locked. */
+enum status history_properties_stamp(struct index *index, const struct key *key,
+                                     uint64_t generation, uint64_t *stamp) MUST_CHECK;
+
 /* Gets the key's newest version that is older than `generation` and is stored under a version key.
  * The caller must free found->rec. Returns ST_NOT_FOUND if there is none. */
 enum status history_before(const struct edit *edit, uint64_t generation,

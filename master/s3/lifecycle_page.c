@@ -6,8 +6,9 @@
  * 1. examine() decides whether a version has expired. It always uses the bucket's present rules.
  * 2. If the decision needs tags, or metadata that the listing lacks, the version is looked up, and
  *    looked_up() decides again.
- * 3. expire() submits an ordinary edit, which fails if the version is no longer what was seen. The
- *    edit also enforces object lock and --protect.
+ * 3. expire() submits an ordinary edit, which fails if the version is no longer what was seen, if
+ *    its tags have changed, or if a version that the rule keeps is gone. The edit also enforces
+ *    object lock and --protect.
  *
  * Whatever fails is tried again in the next pass.
  */
@@ -20,7 +21,7 @@
 #include "common/base/log.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/objects/edit.h"
+#include "master/objects/history.h"
 #include "master/s3/expiry.h"
 #include "master/s3/names.h"
 #include "master/shards/map/shards.h"
@@ -34,6 +35,7 @@ struct walk {
     struct lifecycle_history history;
     enum lifecycle_role role;
     struct stored object;
+    uint64_t properties_stamp; /* This is read before `object`, so it misses no change. */
     struct version_seen seen;
     struct loop_message message;
 };
@@ -86,23 +88,27 @@ static struct catalog_entry *entry_of(const struct walk *walk)
 }
 
 /* If an entry's time is unknown, the older versions age from a later time, which is safe. */
-static void pass_entry(struct walk *walk)
+static void pass_entry(struct walk *walk, bool removed)
 {
     const struct catalog_entry *entry = entry_of(walk);
+    struct lifecycle_history *history = &walk->history;
     if (entry->kind == CATALOG_OBJECT) {
-        walk->history.successor_ms = entry->time_ms;
-        walk->history.newer += !entry->latest && !entry->marker;
+        history->successor_ms = entry->time_ms;
+        if (!removed && !entry->latest && !entry->marker &&
+            history->newer_count < LIFECYCLE_KEPT_MAX)
+            history->newer[history->newer_count++] = entry->version;
     }
     walk->page->counts.checked++;
     walk->at++;
 }
 
-/* Continues with the next entry after a lookup or an edit. */
+/* Continues with the next entry after a lookup or an edit. ST_OK means that the entry was removed,
+ * and ST_CONDITION that it need not be. */
 static void resume(struct walk *walk, enum status st, const char *why)
 {
     if (st)
         count_refusal(walk->page, walk->history.key.bytes, walk->history.key.len, st, why);
-    pass_entry(walk);
+    pass_entry(walk, !st);
     walk->message = (struct loop_message){.fn = walk_on, .arg = walk};
     loop_post(walk->page->worker->loop, &walk->message);
 }
@@ -119,7 +125,7 @@ static void expired(void *arg, enum status st, const char *why, const char *md5 
 
 /* The edit is exclusive and starts at once. It thus gives way to a client that is changing the key,
  * for example to remove the tag that has made it expire. */
-static void expire(struct walk *walk)
+static void expire(struct walk *walk, const struct lifecycle_rule *rule)
 {
     const struct catalog_entry *entry = entry_of(walk);
     struct edit_operation op = {
@@ -127,7 +133,11 @@ static void expire(struct walk *walk)
     walk->seen = (struct version_seen){.generation = entry->generation,
                                        .time_ms = entry->generation ? 0 : entry->time_ms,
                                        .noncurrent = walk->role == LIFECYCLE_NONCURRENT,
-                                       .alone = walk->role == LIFECYCLE_LONE_MARKER};
+                                       .alone = walk->role == LIFECYCLE_LONE_MARKER,
+                                       .properties_stamp = rule->tags ? walk->properties_stamp : 0,
+                                       .newer = walk->history.newer};
+    if (walk->seen.noncurrent)
+        walk->seen.newer_count = rule->noncurrent_kept;
     if (walk->role != LIFECYCLE_UPLOAD)
         op.seen = &walk->seen;
     if (walk->seen.noncurrent || walk->seen.alone)
@@ -150,7 +160,7 @@ static const struct lifecycle_rule *expired_by(struct walk *walk, const struct l
                                         .len = entry->len - page->name_offset,
                                         .size = entry->size,
                                         .since_ms = entry->time_ms,
-                                        .newer = walk->history.newer,
+                                        .newer = walk->history.newer_count,
                                         .headers = entry->marker ? "" : headers};
     if (!page->catalog.versions) {
         if (subject.len < UPLOAD_TAIL)
@@ -185,10 +195,12 @@ static void looked_up(void *arg, enum status st)
         entry->size = meta->size;
         entry->time_ms = meta->time_ms;
     }
-    if (!st && rules && expired_by(walk, rules, meta->headers))
-        expire(walk);
+    const struct lifecycle_rule *rule =
+        !st && rules ? expired_by(walk, rules, meta->headers) : NULL;
+    if (rule)
+        expire(walk, rule);
     else
-        resume(walk, st, NULL);
+        resume(walk, st ? st : ST_CONDITION, NULL);
 }
 
 /* Returns true if it has started a lookup or an edit, which ends with resume(). */
@@ -201,13 +213,18 @@ static bool examine(struct walk *walk, const struct lifecycle *rules)
         if (!rule)
             return false;
         if (!rule->tags) {
-            expire(walk);
+            expire(walk, rule);
             return true;
         }
     }
     stored_free(&walk->object);
     walk->object = (struct stored){.key = walk->history.key, .version = entry->version};
-    stored_find_eager(page->worker, &walk->object, looked_up, walk);
+    enum status st = history_properties_stamp(page->worker->master->index, &walk->history.key,
+                                              entry->generation, &walk->properties_stamp);
+    if (st)
+        resume(walk, st, NULL);
+    else
+        stored_find_eager(page->worker, &walk->object, looked_up, walk);
     return true;
 }
 
@@ -218,7 +235,7 @@ static void walk_on(void *arg)
     struct walk *walk = arg;
     struct lifecycle_page *page = walk->page;
     const struct lifecycle *rules = lifecycle_page_rules(page);
-    for (; rules && walk->at < walk->end; pass_entry(walk))
+    for (; rules && walk->at < walk->end; pass_entry(walk, false))
         if (examine(walk, rules))
             return;
     if (walk->at == page->catalog.count)

@@ -17,7 +17,9 @@ struct lifecycle_counts {
 struct lifecycle_history {
     struct key key;
     uint64_t successor_ms; /* The time of the next newer version. */
-    uint64_t newer;        /* The number of newer noncurrent objects. */
+    /* The newest noncurrent objects that the pass has left, up to as many as a rule can keep. */
+    struct version_id newer[LIFECYCLE_KEPT_MAX];
+    size_t newer_count;
 };
 
 /* The caller owns this struct, which must start as zero. It sets the members up to `arg`. */

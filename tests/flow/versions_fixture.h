@@ -364,28 +364,33 @@ static inline void finish_commit(void)
     change->committed(change->arg, st);
 }
 
+/* Completes the one thing that an edit is waiting for. */
+static inline void advance_edit(void)
+{
+    if (world.pending) {
+        finish_commit();
+    } else if (purging.rec) {
+        if (!world.purges_fail)
+            purge(purging.key, purging.rec, loop_wall_ms());
+        if (purging.rec->garbage.count)
+            (void)!record_add_holder(purging.rec, "v1:1");
+        purging.rec = NULL;
+        purging.done(purging.arg);
+    } else if (uploads.rep && uploads.rep->ended && !uploads.rep->results) {
+        finish_upload();
+    } else if (questions.pending) {
+        volumes_all_answer("412");
+    } else {
+        ck_assert_ptr_nonnull(first_due(UINT64_MAX));
+        time_passes(100);
+    }
+}
+
 /* Completes whatever the edit waits for, until it has ended. Returns its status. */
 static inline enum status finish(void)
 {
-    while (!world.ended) {
-        if (world.pending) {
-            finish_commit();
-        } else if (purging.rec) {
-            if (!world.purges_fail)
-                purge(purging.key, purging.rec, loop_wall_ms());
-            if (purging.rec->garbage.count)
-                (void)!record_add_holder(purging.rec, "v1:1");
-            purging.rec = NULL;
-            purging.done(purging.arg);
-        } else if (uploads.rep && uploads.rep->ended && !uploads.rep->results) {
-            finish_upload();
-        } else if (questions.pending) {
-            volumes_all_answer("412");
-        } else {
-            ck_assert_ptr_nonnull(first_due(UINT64_MAX));
-            time_passes(100);
-        }
-    }
+    while (!world.ended)
+        advance_edit();
     return world.status;
 }
 
