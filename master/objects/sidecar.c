@@ -52,7 +52,9 @@ static enum status apply_from_index(const struct master *master, struct stored *
     struct record rec;
     struct meta meta;
     /* A sidecar that has not arrived may hold a stricter ACL or a longer retention. */
-    if (shards_awaits_history(master->shards, &object->key))
+    if (shards_awaits_history(master->shards, &object->key) &&
+        (version_sidecar_key(&key, &object->key, object->rec.generation) ||
+         !shards_is_here(master->shards, &key)))
         return ST_SHARD_UNAVAILABLE;
     if (!index_may_have_history(master->index, &object->key) ||
         key_is_internal(object->key.bytes, object->key.len) ||
