@@ -70,6 +70,10 @@ class CommandTest(VersionCommandTest):
             self.assertIn(f"key:        {key}\n", shown)
             self.assertIn(f"there, {len(body)} bytes", shown)
             self.assertIn(f"{version} ({state})", shown)
+        self.assertEqual(self.larder("du", "-b", self.b).split(), ["6", "1", "key", self.b + "/"])
+        self.assertEqual(self.larder("du", "-b", "--versions", self.b).split(),
+                         ["13", "3", "versions", self.b + "/"])
+        self.assertTrue(json.loads(self.larder("stat", "-j", key, "--version-id", marker))["marker"])
         self.assertIn("(delete marker)", self.larder("stat", key, "--version-id", marker))
         self.assertIn("delete marker", self.larder("get", key, "--version-id", marker, status=1))
         for _ in range(2):
@@ -199,12 +203,37 @@ class CommandTest(VersionCommandTest):
         self.assertEqual(self.states(key), [(version, "current")])
         self.assertIn("Object lock:\n  ObjectLockEnabled: Enabled\n", self.larder("bucket", self.b))
 
+    def test_stat_shows_the_tags_and_lock_of_each_version(self):
+        self.b += "-locked"
+        self.ok(self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}))
+        key, until = self.b + "/a", "2099-01-01T00:00:00"
+        old = self.write(key, b"one", {"x-amz-tagging": "team=a%20b&empty="})
+        self.document(key, "<LegalHold><Status>ON</Status></LegalHold>", legal_hold="")
+        self.document(key, f"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>{until}Z</RetainUntilDate>"
+                           "</Retention>", retention="")
+        lines = (f"\nretention:  GOVERNANCE until {until}.000Z\nlegal hold: ON\n"
+                 "tag:        empty=\ntag:        team=a b\ncopies:")
+        self.assertIn(lines, self.larder("stat", key))
+        self.write(key, b"two")
+        self.assertIn("(current)\ncopies:", self.larder("stat", key))
+        self.assertIn(lines, self.larder("stat", key, "--version-id", old))
+        shown = json.loads(self.larder("stat", "--json", key, "--version-id", old))
+        self.assertEqual({(replica["state"], replica["size"]) for replica in shown.pop("replicas")},
+                         {("there", 3)})
+        self.assertEqual(shown, {
+            "key": key, "state": "live", "generation": int(old[:-1]), "md5": hashlib.md5(b"one").hexdigest(),
+            "version": old, "marker": False, "retention": {"mode": "GOVERNANCE", "until": until + ".000Z"},
+            "legal_hold": "ON", "tags": {"empty": "", "team": "a b"}})
+
     def test_bucket_settings(self):
         self.assertIn("Versioning: not configured\n", self.larder("bucket", self.b[1:]))
         self.versioning()
         self.document(self.b, "<Tagging><TagSet><Tag><Key>team</Key><Value>a b</Value></Tag>"
                               "</TagSet></Tagging>", tagging="")
         shown = self.larder("bucket", "s3:/" + self.b)
+        for key in (self.b + "/", self.b + "/plain", self.b + "-No_Bucket/a"):
+            self.expect(self.cluster.put(key, "x"), 201)
+            self.assertRegex(self.larder("stat", key), r"md5: +\w+\n(version:.*\n)?copies:")
         self.assertIn("ACL:\n  private\n", shown)
         self.assertIn("Versioning:\n  Status: Enabled\n", shown)
         self.assertIn("Tags:\n  TagSet\n    Tag\n      Key: team\n      Value: a b\n", shown)
@@ -270,6 +299,11 @@ class PermissionTest(VersionCommandTest):
         self.assertIn("403", self.larder(*reader, "undo", key, status=1))
         self.larder(*root, "undo", key)
         self.assertEqual(self.content(key), b"one")
+        self.expect(fetch("GET", f"{self.cluster.url}/admin/buckets{key}?tagging"), 403)
+        statement.update(Effect="Deny", Action="s3:GetObjectTagging", Resource=f"arn:aws:s3:::{key[1:]}")
+        self.document(self.b, json.dumps({"Version": "2012-10-17", "Statement": [statement]}), policy="")
+        self.assertRegex(self.larder(*root, "stat", key), "tags, lock: not known: .*policy")
+        self.assertIn("policy", json.loads(self.larder(*root, "stat", "-j", key))["not_known"])
 
 
 class ShardTest(VersionCommandTest, ShardsTest):
@@ -280,10 +314,11 @@ class ShardTest(VersionCommandTest, ShardsTest):
         self.versioning()
         for shard in self.cluster.shards:
             key = self.cluster.key_of(shard, self.b + "/key")
-            one = self.write(key, b"one")
+            one = self.write(key, b"one", {"x-amz-tagging": "n=1"})
             self.write(key, b"two")
             self.assertEqual(self.larder("get", key, "--version-id", one), "one")
-            self.assertIn("there, 3 bytes", self.larder("stat", key, "--version-id", one))
+            self.assertRegex(self.larder("stat", key, "--version-id", one),
+                             r"tag: +n=1\n.*\n.*there, 3 bytes")
             self.larder("undo", key)
             self.larder("rm", key)
             self.larder("undo", key)

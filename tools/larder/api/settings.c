@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "common/format/xml.h"
-#include "common/http/http_client.h"
+#include "tools/larder/api/bucket_route.h"
 #include "tools/larder/api/client.h"
 
-enum { TIMEOUT_MS = 10 * 1000, XML_DEPTH_MAX = 8 };
+enum { XML_DEPTH_MAX = 8 };
 
 static const char *const names[BUCKET_SETTINGS][2] = {
     {"versioning", "Versioning"},
@@ -29,32 +29,10 @@ bool settings_bucket_of(const char *path, char bucket[KEY_BUCKET_MAX + 1])
     return len && len <= KEY_BUCKET_MAX && path[len + 1] == '/' && *bucket != '.';
 }
 
-/* Requests one setting. Sets *root to the body of the response if that is XML, or else to NULL. */
-static enum status request(struct client *client, const char *bucket, const char *name,
-                           struct xml **root)
-{
-    const struct http_call_spec spec = {.method = "GET", .timeout_ms = TIMEOUT_MS};
-    struct buf path = BUF_INIT;
-    size_t len = 0;
-    buf_adds(&path, "/admin/buckets/");
-    key_encode(&path, bucket, strlen(bucket));
-    buf_addf(&path, "?%s", name);
-    enum status st = buf_ok(&path) ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
-    buf_free(&path);
-    const char *body = st ? "" : client_body(client, &len);
-    return xml_parse(root, body, len) == ST_NO_MEMORY ? ST_NO_MEMORY : st;
-}
-
 static bool has_text(const struct xml *parent, const char *name, const char *text)
 {
     const char *found = xml_text(parent, name);
     return found && strcmp(found, text) == 0;
-}
-
-/* An older master either lacks the route, or refuses to read settings on it. */
-static bool is_too_old(int http, const struct xml *root)
-{
-    return http == 501 || (http == 404 && !root);
 }
 
 enum bucket_versioning settings_versioning(struct client *client, const char *path)
@@ -63,9 +41,9 @@ enum bucket_versioning settings_versioning(struct client *client, const char *pa
     struct xml *root;
     if (!settings_bucket_of(path, bucket))
         return BUCKET_ABSENT;
-    int http = request(client, bucket, "versioning", &root) ? 0 : client_status(client);
+    int http = bucket_route_get(client, bucket, "versioning", &root) ? 0 : client_status(client);
     enum bucket_versioning state = BUCKET_UNKNOWN;
-    if (http == 400 || http == 404 || is_too_old(http, root))
+    if (http == 400 || http == 404 || bucket_route_is_too_old(http, root))
         state = BUCKET_ABSENT;
     else if (http == 200 && root)
         state = has_text(root, "Status", "Enabled")     ? BUCKET_VERSIONED
@@ -103,18 +81,6 @@ static void add_lines(struct buf *out, const char *text)
     }
 }
 
-static void explain(const struct client *client, enum status st, const struct xml *error,
-                    struct buf *why)
-{
-    buf_clear(why);
-    if (!st && is_too_old(client_status(client), error))
-        buf_adds(why, ": the master is too old for bucket settings. Upgrade it");
-    else if (xml_text(error, "Message"))
-        buf_addf(why, ": %s", xml_text(error, "Message"));
-    else
-        client_why(client, st, why);
-}
-
 /* S3 describes a bucket without an ACL as having one grant, which gives its owner full control. */
 static bool is_default_acl(const struct xml *root)
 {
@@ -130,7 +96,7 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
 {
     struct xml *root;
     size_t len;
-    enum status st = request(client, bucket, setting->name, &root);
+    enum status st = bucket_route_get(client, bucket, setting->name, &root);
     int http = st ? 0 : client_status(client);
     bool unset = http == 404 ? root && !has_text(root, "Code", "NoSuchBucket")
                              : http == 200 && root && !root->first;
@@ -148,7 +114,7 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
             add_lines(&setting->text, buf_text(&setting->document));
     } else {
         buf_adds(&setting->text, "this access key may not read it\n");
-        explain(client, st, root, why);
+        bucket_route_why(client, st, root, why);
     }
     xml_free(root);
     return (http == 200 || unset || setting->denied) && buf_ok(&setting->text) &&

@@ -14,12 +14,12 @@
 
 struct du {
     char *master;
-    bool raw, in_bytes;
+    bool raw, in_bytes, versions;
 };
 
 struct sum {
     struct buf prefix;
-    uint64_t bytes, keys;
+    uint64_t bytes, keys; /* With --versions, `keys` counts versions. */
 };
 
 static void print_sum(const struct du *du, const struct sum *sum)
@@ -31,21 +31,26 @@ static void print_sum(const struct du *du, const struct sum *sum)
     else
         progress_bytes(&size, sum->bytes);
     key_encode(&name, sum->prefix.data, sum->prefix.len);
-    say("%5s %10" PRIu64 " %-4s %s\n", buf_text(&size), sum->keys, sum->keys == 1 ? "key" : "keys",
-        buf_text(du->raw ? &sum->prefix : &name));
+    say("%5s %10" PRIu64 " %s%c %s\n", buf_text(&size), sum->keys, du->versions ? "version" : "key",
+        sum->keys == 1 ? ' ' : 's', buf_text(du->raw ? &sum->prefix : &name));
     buf_free(&size);
     buf_free(&name);
 }
 
 static bool sum_folders(const struct du *du, struct client *client, struct sum *total)
 {
-    struct object_list list = {.client = client, .prefix = &total->prefix};
+    struct object_list list = {
+        .client = client, .prefix = &total->prefix, .versions = du->versions};
     struct progress_share share = {
-        .progress = output_is_terminal() ? progress_new("counting", "keys", 0) : NULL};
+        .progress = output_is_terminal()
+                        ? progress_new("counting", du->versions ? "versions" : "keys", 0)
+                        : NULL};
     struct sum folder = {0};
     struct listed_object object;
     enum status st;
     while (!(st = object_list_next(&list, &object))) {
+        if (du->versions && object.marker)
+            continue;
         const char *key = object.key.bytes;
         const char *slash = strchr(key + total->prefix.len, '/');
         if (folder.keys && strncmp(key, buf_text(&folder.prefix), folder.prefix.len) != 0) {
@@ -98,12 +103,15 @@ int du_run(int argc, char **argv)
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &du.master, 0, 0, NULL, "URL", "address of the master"},
         {"bytes", 'b', OPTION_FLAG, &du.in_bytes, 0, 0, NULL, NULL, "print sizes in bytes"},
+        {"versions", 0, OPTION_FLAG, &du.versions, 0, 0, NULL, NULL,
+         "count noncurrent versions too"},
         {"raw", 0, OPTION_FLAG, &du.raw, 0, 0, NULL, NULL, "do not percent-encode keys"},
     };
     const struct option_program program = {
         "larder du", "[PREFIX/]",
         "Prints the size and number of objects in each folder under PREFIX/, and then the\n"
-        "total. Each object is counted once, however many replicas it has.\n"
+        "total. Each object is counted once, however many replicas it has. In a bucket with\n"
+        "versioning, old and deleted objects are counted only with --versions.\n"
         "Exit status: 0 success, 1 the listing is incomplete, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 1, resolve_url, &du);

@@ -1,8 +1,8 @@
 /*
- * Implements `larder stat`, which prints a key's record and the state of each replica. It fetches
- * the record from the master, and then sends a HEAD request for each replica in turn. No content is
- * read, so a replica is shown as DAMAGED only if the index marks it as corrupt, or if its size or
- * recorded MD5 is wrong.
+ * Implements `larder stat`, which prints a key's record, the object's tags and lock, and the state
+ * of each replica. It fetches the record from the master, and then sends a HEAD request for each
+ * replica in turn. No content is read, so a replica is shown as DAMAGED only if the index marks it
+ * as corrupt, or if its size or recorded MD5 is wrong.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -12,12 +12,14 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/api/object_properties.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/versions.h"
 #include "tools/larder/api/volume.h"
@@ -82,8 +84,8 @@ static const char *replica_state(const struct replica *replica, const char *md5,
     return "there";
 }
 
-/* Prints the line for one replica, and returns whether its state is "there". */
-static bool print_replica(const struct replica *replica, const char *location, const char *md5,
+/* Prints the line for one replica. */
+static void print_replica(const struct replica *replica, const char *location, const char *md5,
                           int64_t size)
 {
     say("  %-40s %s", location, replica_state(replica, md5, size));
@@ -96,7 +98,17 @@ static bool print_replica(const struct replica *replica, const char *location, c
     if (!replica->responded)
         say(" (%s)", replica->why);
     say("\n");
-    return strcmp(replica_state(replica, md5, size), "there") == 0;
+}
+
+static void add_replica_json(const struct replica *replica, const char *location, const char *state,
+                             struct buf *out)
+{
+    buf_adds(out, "{\"location\":");
+    json_add_string(out, location, strlen(location));
+    buf_addf(out, ",\"state\":\"%s\"", state);
+    if (replica->copy.exists)
+        buf_addf(out, ",\"size\":%" PRIu64, replica->copy.size);
+    buf_addc(out, '}');
 }
 
 static bool sizes_differ(const struct replica *replicas, size_t count)
@@ -112,10 +124,10 @@ static bool sizes_differ(const struct replica *replicas, size_t count)
     return false;
 }
 
-/* Probes and prints all replicas, in the order of the record. Returns whether no problem was
- * found. */
+/* Probes all replicas, in the order of the record. Prints them, or appends them to `json` if that
+ * is not NULL. Returns whether no problem was found. */
 static bool print_replicas(struct http_fetcher *fetcher, const struct inventory *volumes,
-                           const struct info *info, int64_t size)
+                           const struct info *info, int64_t size, struct buf *json)
 {
     const struct record *record = &info->record;
     struct replica *replicas = calloc(record->place_count + 1, sizeof *replicas);
@@ -123,8 +135,9 @@ static bool print_replicas(struct http_fetcher *fetcher, const struct inventory 
         output_error("%s", status_text(ST_NO_MEMORY));
         return false;
     }
-    say("copies:     %zu%s\n", info->record.place_count,
-        info->record.under_replicated ? " (fewer than wanted)" : "");
+    if (!json)
+        say("copies:     %zu%s\n", info->record.place_count,
+            info->record.under_replicated ? " (fewer than wanted)" : "");
     (void)fflush(stdout); /* A volume server may take seconds to respond. */
     for (size_t i = 0; i < record->place_count; i++)
         probe_replica(fetcher, volumes, info, record->places[i], &replicas[i]);
@@ -133,9 +146,18 @@ static bool print_replicas(struct http_fetcher *fetcher, const struct inventory 
      * the corrupt one. */
     bool differ = sizes_differ(replicas, record->place_count);
     bool ok = !differ;
-    for (size_t i = 0; i < record->place_count; i++)
-        ok = print_replica(&replicas[i], record->places[i], record->md5, differ ? -1 : size) && ok;
-    if (differ)
+    size = differ ? -1 : size;
+    for (size_t i = 0; i < record->place_count; i++) {
+        const char *state = replica_state(&replicas[i], record->md5, size);
+        ok = ok && strcmp(state, "there") == 0;
+        if (json) {
+            buf_adds(json, i ? "," : "");
+            add_replica_json(&replicas[i], record->places[i], state, json);
+        } else {
+            print_replica(&replicas[i], record->places[i], record->md5, size);
+        }
+    }
+    if (differ && !json)
         say("  The sizes differ; run 'larder verify --deep' to find the corrupt replica.\n");
     free(replicas);
     return ok;
@@ -176,6 +198,39 @@ static void print_record(const struct info *info)
     }
 }
 
+/* Appends what print_record() prints, as the start of a JSON object. */
+static void add_record_json(const struct info *info, struct buf *out)
+{
+    const struct record *record = &info->record;
+    struct version_parts parts;
+    char id[VERSION_ID_TEXT];
+    bool in_history = version_key_split(info->key.bytes, info->key.len, &parts);
+    buf_adds(out, "{\"key\":\"");
+    key_encode(out, parts.key, parts.len);
+    buf_addf(out, "\",\"state\":\"%s\"", key_state_text(record->state));
+    if (!info_is_visible(record))
+        return;
+    buf_addf(out, ",\"generation\":%" PRIu64 ",\"md5\":\"%s\"", record->generation, record->md5);
+    if (in_history || record->naming == NAMING_VERSION)
+        buf_addf(out, ",\"version\":\"%s\",\"marker\":%s",
+                 version_id_text(version_id_of(record->generation, record->naming), id),
+                 naming_is_marker(record->naming) ? "true" : "false");
+}
+
+/* Fetches the object's tags and lock, and appends them. Delete markers and hidden objects have
+ * none. */
+static void add_properties(struct client *client, const struct info *info, bool json,
+                           struct buf *out)
+{
+    struct object_properties properties = {0};
+    struct key key;
+    struct version_id version = version_key_object(&key, &info->key);
+    if (info->record.state == KEY_LIVE && !naming_is_marker(info->record.naming))
+        object_properties_fetch(client, &key, version, &properties);
+    (json ? object_properties_json : object_properties_text)(&properties, out);
+    object_properties_free(&properties);
+}
+
 /* Prints the work that remains for the key: moving replicas, handling its tombstone, and removing
  * old replicas. */
 static void print_pending_work(const struct info *info)
@@ -191,6 +246,33 @@ static void print_pending_work(const struct info *info)
     for (size_t i = 0; i < record->garbage.count; i++)
         say("  %s generation %" PRIu64 "\n", record->garbage.list[i].place,
             record->garbage.list[i].generation);
+}
+
+/* Prints all that is known about the key. Returns whether no problem was found. */
+static bool print_key(struct client *client, struct http_fetcher *fetcher,
+                      const struct inventory *volumes, const struct info *info, bool json)
+{
+    struct buf out = BUF_INIT;
+    bool ok;
+    if (json) {
+        add_record_json(info, &out);
+        add_properties(client, info, true, &out);
+        buf_adds(&out, ",\"replicas\":[");
+        ok = print_replicas(fetcher, volumes, info, find_size(client, info), &out);
+        say("%s]}\n", buf_text(&out));
+    } else {
+        print_record(info);
+        add_properties(client, info, false, &out);
+        say("%s", buf_text(&out));
+        ok = print_replicas(fetcher, volumes, info, find_size(client, info), NULL);
+        print_pending_work(info);
+    }
+    if (!buf_ok(&out)) {
+        output_error("%s", status_text(ST_NO_MEMORY));
+        ok = false;
+    }
+    buf_free(&out);
+    return ok && info_is_visible(&info->record);
 }
 
 /* Prints the error for a key that has no record. If the index was restored from a backup, the key
@@ -229,7 +311,7 @@ static enum status fetch_version(struct client *client, const struct key *key,
 
 struct stat_options {
     char *master, *version;
-    bool raw;
+    bool raw, json;
 };
 
 static int stat_key(void *arg, char *const *args, int count UNUSED)
@@ -253,12 +335,9 @@ static int stat_key(void *arg, char *const *args, int count UNUSED)
         result = EXIT_FAILED;
         if (st == ST_NOT_FOUND && !version.kind) {
             explain_missing(client, options->master, &key);
-        } else if (!st && !inventory_fetch(&volumes, client, NULL)) {
-            print_record(&info);
-            if (print_replicas(fetcher, volumes, &info, find_size(client, &info)) &&
-                info_is_visible(&info.record))
-                result = EXIT_OK;
-            print_pending_work(&info);
+        } else if (!st && !inventory_fetch(&volumes, client, NULL) &&
+                   print_key(client, fetcher, volumes, &info, options->json)) {
+            result = EXIT_OK;
         }
     }
     inventory_free(volumes);
@@ -280,7 +359,13 @@ static const char summary[] =
     "Prints the index's record of KEY as 'NAME: VALUE' lines, and then each replica's\n"
     "location and state: 'there', 'MISSING', 'DAMAGED' (wrong size or MD5, or reported as\n"
     "corrupt) or 'unreachable'. The replicas' contents are not read. The last lines show any\n"
-    "replicas that are still to be created or removed. This command needs admin permission.\n"
+    "replicas that are still to be created or removed. This command needs admin permission.\n\n"
+    "The lines 'retention', 'legal hold' and 'tag' appear if the object has them.\n\n"
+    "--json prints {\"key\":encoded, \"state\":S, \"generation\":N, \"md5\":hex or \"\",\n"
+    "\"replicas\":[{\"location\":L, \"state\":S, \"size\":N}, ...]}. If they apply, it adds\n"
+    "\"version\":ID, \"marker\":true|false, \"retention\":{\"mode\":M, \"until\":TIME},\n"
+    "\"legal_hold\":\"ON\"|\"OFF\" and \"tags\":{KEY:VALUE, ...}. If the tags or the lock could\n"
+    "not be read, \"not_known\" gives the reason.\n\n"
     "Exit status: 0 all replicas are 'there', 1 some are not or the key does not exist,\n"
     "2 usage error.";
 
@@ -291,6 +376,7 @@ int stat_run(int argc, char **argv)
         {"master", 'm', OPTION_TEXT, &stat_options.master, 0, 0, NULL, "URL",
          "address of the master"},
         {"raw", 0, OPTION_FLAG, &stat_options.raw, 0, 0, NULL, NULL, "do not percent-decode KEY"},
+        {"json", 'j', OPTION_FLAG, &stat_options.json, 0, 0, NULL, NULL, "print one JSON document"},
         VERSION_OPTION(stat_options.version, "show this version of KEY"),
     };
     const struct option_program program = {"larder stat", "KEY", summary, options,

@@ -1,0 +1,25 @@
+/* Sends S3's read requests to /admin/buckets, where a master serves some of them on the native
+ * API's port. These functions print nothing. */
+#ifndef LARDER_TOOLS_BUCKET_ROUTE_H
+#define LARDER_TOOLS_BUCKET_ROUTE_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct buf;
+struct client;
+struct xml;
+
+/* Sends a GET for `name`, which is "BUCKET" or "BUCKET/KEY". `query` has no '?'. Sets *root to the
+ * body of the response if that is XML, or else to NULL. */
+enum status bucket_route_get(struct client *client, const char *name, const char *query,
+                             struct xml **root) MUST_CHECK;
+/* Returns whether a response means that the master does not serve the request on this route. */
+bool bucket_route_is_too_old(int http, const struct xml *root) MUST_CHECK;
+/* Sets `why` to the reason why the last request failed, in the form that client_why() uses. */
+void bucket_route_why(const struct client *client, enum status st, const struct xml *error,
+                      struct buf *why);
+
+#endif

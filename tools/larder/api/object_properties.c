@@ -1,0 +1,111 @@
+/* Reads an object's tags and lock, and describes them; see object_properties.h. */
+#include "tools/larder/api/object_properties.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/format/xml.h"
+#include "tools/larder/api/bucket_route.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/settings.h"
+
+static const char *text_of(const struct xml *parent, const char *name)
+{
+    const char *text = xml_text(parent, name);
+    return text ? text : "";
+}
+
+/* S3 responds with InvalidRequest if the bucket has no object lock. */
+static bool is_unset(int http, const struct xml *error)
+{
+    const char *code = text_of(error, "Code");
+    return http == 404 || bucket_route_is_too_old(http, error) || !strcmp(code, "InvalidRequest") ||
+           !strcmp(code, "InvalidBucketName");
+}
+
+static bool fetch_one(struct client *client, const struct key *key, struct version_id version,
+                      const char *name, struct xml **document, struct buf *why)
+{
+    char query[32 + VERSION_ID_TEXT], id[VERSION_ID_TEXT];
+    struct xml *root;
+    (void)snprintf(query, sizeof query, "%s%s%s", name, version.kind ? "&versionId=" : "",
+                   version.kind ? version_id_text(version, id) : "");
+    enum status st = bucket_route_get(client, key->bytes + 1, query, &root);
+    int http = st ? 0 : client_status(client);
+    if (http == 200 && root) {
+        *document = root;
+        return true;
+    }
+    bool unset = is_unset(http, root);
+    if (!unset)
+        bucket_route_why(client, st, root, why);
+    xml_free(root);
+    return unset;
+}
+
+void object_properties_fetch(struct client *client, const struct key *key,
+                             struct version_id version, struct object_properties *properties)
+{
+    char bucket[KEY_BUCKET_MAX + 1];
+    /* For the key "/BUCKET/", S3 would return the tags of the bucket. */
+    if (key_is_internal(key->bytes, key->len) || !settings_bucket_of(key->bytes, bucket) ||
+        key->len == strlen(bucket) + 2)
+        return;
+    if (fetch_one(client, key, version, "retention", &properties->retention, &properties->why) &&
+        fetch_one(client, key, version, "legal-hold", &properties->legal_hold, &properties->why))
+        (void)fetch_one(client, key, version, "tagging", &properties->tagging, &properties->why);
+}
+
+void object_properties_free(struct object_properties *properties)
+{
+    xml_free(properties->retention);
+    xml_free(properties->legal_hold);
+    xml_free(properties->tagging);
+    buf_free(&properties->why);
+}
+
+static const struct xml *first_tag(const struct object_properties *properties)
+{
+    return xml_child(xml_child(properties->tagging, "TagSet"), "Tag");
+}
+
+void object_properties_text(const struct object_properties *properties, struct buf *out)
+{
+    if (properties->retention)
+        buf_addf(out, "retention:  %s until %s\n", text_of(properties->retention, "Mode"),
+                 text_of(properties->retention, "RetainUntilDate"));
+    if (properties->legal_hold)
+        buf_addf(out, "legal hold: %s\n", text_of(properties->legal_hold, "Status"));
+    for (const struct xml *tag = first_tag(properties); tag; tag = tag->next)
+        buf_addf(out, "tag:        %s=%s\n", text_of(tag, "Key"), text_of(tag, "Value"));
+    if (properties->why.len)
+        buf_addf(out, "tags, lock: not known%s\n", buf_text(&properties->why));
+}
+
+static void add_string(struct buf *out, const char *before, const char *text)
+{
+    buf_adds(out, before);
+    json_add_string(out, text, strlen(text));
+}
+
+void object_properties_json(const struct object_properties *properties, struct buf *out)
+{
+    const struct xml *first = first_tag(properties);
+    if (properties->retention) {
+        add_string(out, ",\"retention\":{\"mode\":", text_of(properties->retention, "Mode"));
+        add_string(out, ",\"until\":", text_of(properties->retention, "RetainUntilDate"));
+        buf_addc(out, '}');
+    }
+    if (properties->legal_hold)
+        add_string(out, ",\"legal_hold\":", text_of(properties->legal_hold, "Status"));
+    for (const struct xml *tag = first; tag; tag = tag->next) {
+        add_string(out, tag == first ? ",\"tags\":{" : ",", text_of(tag, "Key"));
+        add_string(out, ":", text_of(tag, "Value"));
+    }
+    buf_adds(out, first ? "}" : "");
+    if (properties->why.len) {
+        const char *why = buf_text(&properties->why);
+        add_string(out, ",\"not_known\":", why + strspn(why, ": "));
+    }
+}
