@@ -166,11 +166,32 @@ static struct subvolume *add(struct subvolumes *disks, unsigned index, const cha
     return sub;
 }
 
+/* Marks the subvolumes that have a record. Returns false, with errno set, if the records cannot be
+ * listed. Trying each of the 4096 possible names would take most of the time of a start. */
+static bool list_records(const struct subvolumes *disks, bool recorded[PATH_SUBVOLUMES])
+{
+    DIR *dir = disk_list(disks->home.records_fd, ".", 0);
+    if (!dir)
+        return false;
+    for (const struct dirent *entry; (errno = 0, entry = readdir(dir));)
+        recorded[path_subvolume(entry->d_name, strlen(entry->d_name))] = true;
+    int err = errno;
+    (void)closedir(dir);
+    errno = err;
+    return err == 0;
+}
+
 /* Adds the recorded subvolumes to the table, so that an unmounted one is noticed. An unreadable
  * record is an error, because without it an empty mount point would pass for an empty disk. */
 static enum status read_records(struct subvolumes *disks, char **error)
 {
+    bool recorded[PATH_SUBVOLUMES] = {false};
+    if (!list_records(disks, recorded))
+        return refuse(error, ST_IO, "cannot list %s/.larder/subvolumes: %s", disks->dir,
+                      strerror(errno));
     for (unsigned i = 1; i < PATH_SUBVOLUMES; i++) {
+        if (!recorded[i])
+            continue;
         char name[PATH_SUBVOLUME_NAME], id[IDENTITY_SIZE + 1];
         path_subvolume_name(i, name);
         enum status st = identity_read(disks->home.records_fd, name, id);
