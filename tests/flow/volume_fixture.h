@@ -102,6 +102,15 @@ static inline void volume_stop(void)
 
 /* --- The client --- */
 
+/* Fills `data` with a pattern that shifts every `step` bytes. A sanitizer that checked each byte
+ * here would take a third of a test's time. */
+__attribute__((no_sanitize("address", "thread", "undefined"))) static inline void
+fill_pattern(char *data, size_t len, size_t step)
+{
+    for (size_t i = 0; i < len; i++)
+        data[i] = (char)(i * 7 + i / step);
+}
+
 static bool in_chunks; /* bodies are sent without saying how long they are */
 
 struct sending {

@@ -26,8 +26,7 @@ static char value[LONG]; /* of which the first bytes are put */
 
 static void begin(const char *at, size_t len)
 {
-    for (size_t i = 0; i < len || i < LARGE; i++)
-        value[i] = (char)(i * 7 + (i >> 11));
+    fill_pattern(value, len > LARGE ? len : LARGE, 2048);
     volume_make_dir();
     faults_reset();
     volume_start(&twin);

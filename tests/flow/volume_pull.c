@@ -35,8 +35,7 @@ static char value_md5[MD5_HEX + 1];
 static void setup_as(const struct disk *disk, char *master)
 {
     unsigned char digest[MD5_SIZE];
-    for (size_t i = 0; i < SIZE; i++)
-        value[i] = (char)(i * 7 + i / 4099);
+    fill_pattern(value, SIZE, 4099);
     ck_assert_int_eq(md5_pair(value, SIZE, "", 0, digest), ST_OK);
     md5_hex(digest, value_md5);
     volume_make_dir();

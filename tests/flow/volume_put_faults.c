@@ -121,8 +121,7 @@ static char *make_big(void)
 {
     char *big = malloc(BIG);
     ck_assert_ptr_nonnull(big);
-    for (size_t i = 0; i < BIG; i++)
-        big[i] = (char)(i * 7 + (i >> 13));
+    fill_pattern(big, BIG, 8192);
     return big;
 }
 
