@@ -77,9 +77,30 @@ tell()
 $(grep -nE "$errors" "$log" | cut -c 1-300 | head -n 20)
 ...
 $(tail -n 60 "$log")"
-        { echo "failed: $2"; grep -E "$errors" "$log" | cut -c 1-200 | head -n 4; } >>"$failures"
+        { echo "failed: $2"; summarize "$log" | cut -c 1-200; } >>"$failures"
     fi
     printf '%s\n' "$said"
+}
+
+# summarize LOG: prints a few lines that say what failed. For Python, these are the first failed test, the
+# first line of its exception and the last three, which often name the cause, and two more failed tests.
+summarize()
+{
+    if ! grep -qE '^(FAIL|ERROR): ' "$1"; then
+        grep -E "$errors" "$1" | head -n 4
+        return
+    fi
+    # In unittest's report, a rule precedes each traceback, and another follows the message.
+    awk '/^(FAIL|ERROR): / && ++tests <= 3 { print; next }
+        tests != 1 || finished || !NF { next }
+        /^Traceback / { traced = 1; lines = 0; next }
+        /^(==========|----------)/ && lines {
+            for (i = 1; i <= lines; i++)
+                if (i == 1 || i > lines - 3)
+                    print (i == 1 ? "" : "    ") message[i]
+            finished = 1
+        }
+        lines || (traced && /^[A-Za-z_]/) { message[++lines] = $0 }' "$1"
 }
 
 finish()
@@ -120,6 +141,9 @@ computing()
     step one tsan-unit "${threads[@]}" unit-threads
     step one tidy make -k -j2 tidy TIDY_NODES=22500
     step counted fuzz make -j2 fuzz FUZZ_SECONDS=2
+    # These files have the most concurrency. `make tsan` runs all of them.
+    with san-thread step one tsan-cluster "${plain_addresses[@]}" tools/run-cluster.sh test_06_overwrite test_07_crash \
+        test_shard_lists
 }
 
 # with MODE COMMAND...: tests with the programs of build/MODE. Not by way of make: two of them at a time
@@ -142,14 +166,11 @@ waiting()
     with release step counted clients python3 -B tests/clients/run.py
     until [ -e "$logs/built" ]; do sleep 1; done
     with san-address,undefined step counted cluster "${plain_addresses[@]}" tools/run-cluster.sh together
-    # Those in which most goes on at the same time; `make tsan` runs all of them.
-    with san-thread step one tsan-cluster "${plain_addresses[@]}" tools/run-cluster.sh test_06_overwrite test_07_crash \
-        test_shard_lists
 }
 
 step needed deps tools/deps.sh test
 step needed build make -j2 programs
-step needed planted make -j2 PLANTED=1 "OPT=-O1 -g1" all
+step needed planted make -j2 PLANTED=1 all
 rm -f "$logs/built"
 if [ $# -eq 0 ]; then
     computing &
