@@ -26,7 +26,7 @@ bool bucket_settings_trusted(const struct master *master UNUSED)
     return true;
 }
 
-void expiry_upload_ended(struct expiry *expiry UNUSED, const struct key *key UNUSED)
+void expiry_upload_ended(struct expiry *expiry UNUSED, const struct key *upload UNUSED)
 {
 }
 
