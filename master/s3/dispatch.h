@@ -31,8 +31,8 @@ struct s3_operation {
     enum http_method method; /* HTTP_GET includes HEAD. */
     const char *selector;    /* The query parameter that selects the operation, or NULL. */
     unsigned needs;
-    void (*start)(struct s3 *s3);
     enum action action; /* What the sender must be allowed, unless the request names a version. */
+    void (*start)(struct s3 *s3);
     /* Allow lists (allow_list.h) of the parameters and headers that the operation understands or
      * may safely ignore. */
     const char *parameters, *headers;
