@@ -56,6 +56,9 @@ class VersionsTest(MovesTest):
     def test_volume_away(self):
         """The index is lost before the volume returns, so only the volumes know what it has missed."""
         store = VersionedStore(replicas=2)
+        # The killed volume may have stored a replica without confirming it, so that another volume took its
+        # place. Only the lost index knew that the file was garbage, and a rebuild keeps every intact replica.
+        store.surplus = 1
         rounds = self.begin(store, 1, 10)
         for number in range(rounds):
             with store.workload(self.seed + number) as load:

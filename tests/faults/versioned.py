@@ -43,6 +43,7 @@ def name_of(path):
 
 class Versioned:
     """A mixin for a kind of store, which must not have been started yet."""
+    surplus = 0  # A version may have this many replicas more than --replicas.
 
     def begin(self):
         """Starts the store. Every second key gets a null version before versioning is enabled."""
@@ -136,6 +137,9 @@ class Versioned:
                         data = file.read()
                     files[key, version].append(judge(key, data)[1] if data else None)
         wanted = {(found.key, found.id): [found.value] * self.replicas for found in state}
+        for values in files.values():
+            if len(values) <= self.replicas + self.surplus and len(set(values)) == 1:
+                del values[self.replicas:]
         return ["the files of %s hold %s, not %s" % (name, files.get(name), wanted.get(name))
                 for name in {*files, *wanted} if files.get(name) != wanted.get(name)] + copies.left_over(self)
 
