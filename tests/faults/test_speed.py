@@ -93,18 +93,24 @@ class SpeedTest(FaultTest):
     def drain_seconds(self, store, volume):
         """What it takes until no key has a copy there any more."""
         sync(volume.dir)
-        began = time.monotonic()
-        self.assertEqual(fetch("POST", store.url + "/admin/drain", volume.url.encode()).status, 200)
-        first = left = self.keys_of(store, volume)
-        while left:
-            # Each count goes through the whole index: the nearer the end is, the more often, or it
-            # is this that is measured.
-            took = time.monotonic() - began
-            self.assertLess(took, 300, "%d keys are left" % left)
-            # The estimate is far too long until keys have moved, so no pause exceeds the time so far.
-            time.sleep(max(min(took * left / (first - left + 1) / 2, took, 0.5), 0.02))
-            left = self.keys_of(store, volume)
-        return time.monotonic() - began
+        keys = self.keys_of(store, volume)
+        with open(store.master.log, "rb") as log:
+            log.seek(0, os.SEEK_END)
+            began = time.monotonic()
+            self.assertEqual(fetch("POST", store.url + "/admin/drain", volume.url.encode()).status, 200)
+            # A count of the keys reads the whole index, so frequent counts would slow the drain, and rare
+            # ones would notice its end late. The log shows at no cost when the end is near.
+            copied, counted = 0, began
+            while True:
+                time.sleep(0.01)
+                copied += sum(b"event=copied" in line for line in log)
+                # The master drops log lines if it cannot write them fast enough.
+                if copied >= keys or time.monotonic() - counted > 1:
+                    left = self.keys_of(store, volume)
+                    counted = time.monotonic()
+                    if not left:
+                        return counted - began
+                    self.assertLess(counted - began, 300, "%d keys are left" % left)
 
     def keys_of(self, store, volume):
         return store.admin("/admin/volume-keys?volume=" + volume.address)["keys"]
