@@ -134,6 +134,20 @@ START_TEST(what_was_moved_is_waited_for)
 }
 END_TEST
 
+START_TEST(a_moved_empty_object_is_waited_for)
+{
+    add_key("/empty", "live", "[\"a:1\"]", "[\"c:1\"]");
+    (void)fake_method("REBALANCE", "http://m:1/empty", 204, "Larder-Moved: 0");
+    (void)fake_answer("http://m:1/empty?record", 200,
+                      "{\"key\":\"/empty\",\"state\":\"live\",\"generation\":0,\"md5\":\"\","
+                      "\"naming\":\"larder\",\"volumes\":[\"c:1\"],\"wanted\":[\"c:1\"],"
+                      "\"garbage\":[{\"volume\":\"a:1\",\"generation\":0,\"naming\":\"larder\"}]}");
+    fake_before = work_shrinks;
+    ck_assert_int_eq(rebalance("--wait"), EXIT_OK);
+    ck_assert_uint_ge(fake_find(NULL, "http://m:1/admin/status")->requests, 5);
+}
+END_TEST
+
 /* The first two times a client is at work on it. */
 static void free_it_later(const char *method, const char *url)
 {
@@ -207,17 +221,13 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_what_stands_wrong_is_moved,
-                                  a_dry_run_moves_nothing,
-                                  all_hands_over_every_visible_key,
-                                  what_was_moved_is_waited_for,
-                                  a_key_that_is_gone_is_fine,
-                                  a_key_in_use_is_tried_again,
-                                  what_fails_is_told_and_the_others_are_moved,
-                                  what_cannot_be_moved_now_is_told,
-                                  many_keys,
-                                  a_master_that_goes_away_ends_it,
-                                  NULL};
+    const TTest *const tests[] = {
+        only_what_stands_wrong_is_moved,  a_dry_run_moves_nothing,
+        all_hands_over_every_visible_key, a_moved_empty_object_is_waited_for,
+        what_was_moved_is_waited_for,     a_key_that_is_gone_is_fine,
+        a_key_in_use_is_tried_again,      what_fails_is_told_and_the_others_are_moved,
+        what_cannot_be_moved_now_is_told, many_keys,
+        a_master_that_goes_away_ends_it,  NULL};
     Suite *suite = suite_create("tool/rebalance");
     tcase_add_checked_fixture(suite_case(suite, "rebalance", tests), setup, teardown);
     return suite_run(suite);

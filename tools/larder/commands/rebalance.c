@@ -66,6 +66,7 @@ struct rebalance {
     atomic_bool unreachable; /* Set when no master responds, which stops the work. */
     _Atomic uint64_t bytes;  /* The number of bytes moved. */
     _Atomic uint64_t counts[OUTCOMES];
+    atomic_bool moved_empty; /* Whether a move of no bytes has left an old replica to delete. */
 };
 
 /* The state of one worker thread. */
@@ -109,6 +110,9 @@ static enum outcome why_not_moved(struct mover *mover, const struct key *key)
                            : st                       ? OUTCOME_FAILED
                            : info_is_elsewhere(&info) ? OUTCOME_LEFT
                                                       : OUTCOME_IN_PLACE;
+    for (size_t i = 0; outcome == OUTCOME_IN_PLACE && i < info.record.garbage.count; i++)
+        if (info.record.garbage.list[i].generation == info.record.generation)
+            mover->rebalance->moved_empty = true;
     info_free(&info);
     return outcome;
 }
@@ -357,7 +361,7 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
         print_summary(rebalance);
     /* Wait until the old replicas are deleted. The master keeps them for a while, because readers
      * may have been redirected to them. */
-    if (rebalance->bytes && rebalance->waits && !must_stop(rebalance))
+    if ((rebalance->bytes || rebalance->moved_empty) && rebalance->waits && !must_stop(rebalance))
         (void)!wait_until_idle(client, SETTLE_MS);
     int result = counted ? rebalance_result(rebalance, st) : EXIT_TROUBLE;
     if (!output_flush())
