@@ -23,24 +23,9 @@ static const struct {
     {"bucket-owner-full-control", ACL_ACCOUNT, {ACL_FULL_CONTROL}},
 };
 
-static bool refuse_canned(const char *code, struct setting_error *error)
-{
-    return setting_refuse(error, code,
-                          "x-amz-acl must be private, public-read, public-read-write, "
-                          "authenticated-read, bucket-owner-read or bucket-owner-full-control");
-}
-
 bool acl_is_for_aws_service(const char *name)
 {
     return !strcasecmp(name, "aws-exec-read") || !strcasecmp(name, "log-delivery-write");
-}
-
-bool acl_check_canned(const char *name, struct setting_error *error)
-{
-    for (size_t i = 0; i < sizeof canned / sizeof canned[0]; i++)
-        if (!strcasecmp(name, canned[i].name))
-            return true;
-    return acl_is_for_aws_service(name) || refuse_canned("InvalidArgument", error);
 }
 
 bool acl_add_canned(struct buf *out, const char *name, const char *owner, const char *bucket_owner,
@@ -55,8 +40,10 @@ bool acl_add_canned(struct buf *out, const char *name, const char *owner, const 
         acl_add(out, ACL_FULL_CONTROL, ACL_ACCOUNT, owner);
         return true;
     }
-    return refuse_canned(acl_is_for_aws_service(name) ? "NotImplemented" : "InvalidArgument",
-                         error);
+    const char *code = acl_is_for_aws_service(name) ? "NotImplemented" : "InvalidArgument";
+    return setting_refuse(error, code,
+                          "x-amz-acl must be private, public-read, public-read-write, "
+                          "authenticated-read, bucket-owner-read or bucket-owner-full-control");
 }
 
 /* `kind` is "id", "uri" or "emailAddress". */

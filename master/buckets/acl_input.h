@@ -14,8 +14,6 @@ struct xml;
 #define ACL_URI_EVERYONE      "http://acs.amazonaws.com/groups/global/AllUsers"
 #define ACL_URI_AUTHENTICATED "http://acs.amazonaws.com/groups/global/AuthenticatedUsers"
 
-/* Checks that S3 has a canned ACL of this name, even if larder does not implement it. */
-bool acl_check_canned(const char *name, struct setting_error *error) MUST_CHECK;
 /* Returns whether a canned ACL grants access only to a service of AWS, which larder lacks. */
 bool acl_is_for_aws_service(const char *name) MUST_CHECK;
 /* Adds the grants of a canned ACL, such as "public-read". */

@@ -202,18 +202,6 @@ static bool is_default(struct acl acl)
            grant.permission == ACL_FULL_CONTROL && at == acl.len;
 }
 
-/* Checks the value of an x-amz-acl header that will have no effect. Returns false if it has refused
- * the request. */
-static bool check_ignored(struct s3 *s3)
-{
-    const char *canned = header(s3, "x-amz-acl");
-    struct setting_error error;
-    if (!canned || acl_check_canned(canned, &error))
-        return true;
-    s3_refuse_setting(s3, &error);
-    return false;
-}
-
 bool s3_collect_acl(struct s3 *s3, struct buf *lines)
 {
     if (!has_acl_header(s3))
@@ -223,7 +211,7 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
     bool ignored = use == ACLS_UNDECIDED && !has_grant_header(s3), collected = false;
     struct buf acl = BUF_INIT;
     if (ignored && !public_access_has(settings, BLOCK_PUBLIC_ACLS))
-        return check_ignored(s3);
+        return true;
     if (read_acl(s3, NULL, (struct acl){0}, &acl)) {
         if (ignored || is_default(acl_in(&acl)))
             collected = true;
@@ -271,8 +259,6 @@ bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, str
             return s3_check(s3, ST_DENIED,
                             "creating a bucket with grants, or with ACLs turned on, needs the "
                             "admin permission");
-        if (!check_ignored(s3))
-            return false;
         warn_of_ignored_acl(s3);
         return true;
     }

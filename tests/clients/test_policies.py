@@ -245,17 +245,12 @@ class AccessTest(ClientTest):
         self.s3.create_bucket(Bucket=self.bucket + "-new", ACL="public-read")
         self.anyone.list_objects(Bucket=self.bucket + "-new")
 
-    def test_canned_acls_without_effect_must_still_be_valid(self):
+    def test_canned_acls_without_effect_are_accepted_as_in_earlier_releases(self):
         writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
-        for acl in ("public-read", "Private", "aws-exec-read"):
+        for acl in ("public-read", "Private", "aws-exec-read", "publicRead"):
             writer.put_object(**self.b, Key="a", Body=b"v", ACL=acl)
             self.expect_public("a", False)
-        for call, more in ((writer.put_object, {}), (writer.create_multipart_upload, {}),
-                           (writer.copy_object, {"CopySource": self.bucket + "/a"})):
-            self.refused("InvalidArgument", call, Key="new", ACL="zzz", **more)
-        self.refused("NoSuchKey", writer.get_object, Key="new")
         for client, acl in ((writer, "public-read"), (self.s3, "log-delivery-write")):
-            self.refused("InvalidArgument", client.create_bucket, **other, ACL="zzz")
             client.create_bucket(**other, ACL=acl)
             self.denied(self.anyone.list_objects, **other)
             client.delete_bucket(**other)

@@ -96,7 +96,6 @@ class Forms(FormTest):
 
     def test_acls_and_bucket_policies(self):
         anonymous = door_of(self.cluster.master)
-        self.refused(self.submit(self.signed(acl="zzz")), 400, "InvalidArgument")
         self.b += "-open"
         self.ok(self.s3.put(self.b, None, {"x-amz-acl": "public-read-write",
                                            "x-amz-object-ownership": "ObjectWriter"}))
