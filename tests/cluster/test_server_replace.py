@@ -80,26 +80,38 @@ class ReplaceTest(ServerTest):
         self.assertIn("1 disk and 1 replica", store.start("c", "--forget", "b", "--replicas", "1"))
         self.assert_recovered(store, "c")
 
-    def test_a_second_loss_before_the_volumes_know_of_the_first(self):
-        """The volumes' member lists lose a forgotten disk only after the master has removed it."""
+    def store_with_outdated_member_lists(self):
+        """Returns a running store that has forgotten the disk c, whose other volumes still list it. That
+        state usually lasts for a fraction of a second."""
         store = self.local_machine()
         store.start(*"abc")
-        stored = self.fill(store, objects(3))
-        self.await_replicas(store, "abc", stored)
-        member_list, forgotten = store / "b/volume/.larder/members", f"{store.host}:{store.port + 3}"
-        store.until("b has a member list", lambda: forgotten in member_list.read_text())
+        self.stored = self.fill(store, objects(3))
+        self.await_replicas(store, "abc", self.stored)
+        member_list, self.forgotten = store / "b/volume/.larder/members", f"{store.host}:{store.port + 3}"
+        store.until("b has a member list", lambda: self.forgotten in member_list.read_text())
         store.stop()
         shutil.rmtree(store / "c")
         for disk in "ab":  # This keeps the volumes from replacing their lists.
             (store / disk / "volume/.larder/members.new").mkdir()
         store.start(*"ab", "--forget", "c", "--replicas", "2")
+        self.assertIn(self.forgotten, member_list.read_text())
+        return store
+
+    def test_a_second_loss_before_the_volumes_know_of_the_first(self):
+        store = self.store_with_outdated_member_lists()
         store.stop()
-        self.assertIn(forgotten, member_list.read_text())
         (store / "b/volume/.larder/members.new").rmdir()
         shutil.rmtree(store / "a")
         store.start("b", "--forget", "a", "--replicas", "1")
-        self.assert_readable(store, stored)
+        self.assert_readable(store, self.stored)
         store.until("the record has one volume", lambda: len(store.record()["volumes"]) == 1)
+
+    def test_a_volume_that_is_added_again_is_not_removed(self):
+        store = self.store_with_outdated_member_lists()
+        self.expect(store.request("POST", "/admin/add-volume", self.forgotten.encode()), 200)
+        entry = {"name": self.forgotten, "address": self.forgotten}
+        store.until("the record has it as a member", lambda: entry in store.record()["volumes"])
+        self.assertIn(self.forgotten, [volume["name"] for volume in store.volumes()])
 
     def test_a_corrupt_index(self):
         store = self.stopped_store("a")

@@ -37,7 +37,9 @@ static void random_volumes(struct member_volumes *volumes)
     for (unsigned count = below(5); count; count--) {
         (void)snprintf(name, sizeof name, "store%u:3001", count);
         (void)snprintf(address, sizeof address, "[fd00::%u]:%u", 1 + below(9), 3000 + below(99));
-        ck_assert(member_volumes_add(volumes, name, address, below(2)));
+        struct member_volume *volume = member_volumes_add(volumes, name, address, below(2));
+        ck_assert_ptr_nonnull(volume);
+        volume->removed = volume->lost && below(2);
     }
 }
 
@@ -47,7 +49,7 @@ static void assert_same_volumes(const struct member_volumes *a, const struct mem
     for (size_t i = 0; i < a->count; i++)
         ck_assert(!strcmp(a->items[i].name, b->items[i].name) &&
                   !strcmp(a->items[i].address, b->items[i].address) &&
-                  a->items[i].lost == b->items[i].lost);
+                  a->items[i].lost == b->items[i].lost && a->items[i].removed == b->items[i].removed);
 }
 
 static struct membership *random_record(void)

@@ -40,7 +40,9 @@ struct disk {
 /* A volume of the store, on any machine. */
 struct member_volume {
     char name[VOLUME_NAME_MAX + 1], address[VOLUME_NAME_MAX + 1];
-    bool lost; /* The operator has given up its data, but the store still lists it. */
+    bool lost; /* The operator has given up its data, so a rebuild must skip it. */
+    /* The master has removed this lost volume, but the member list on the volumes still has it. */
+    bool removed;
 };
 
 struct member_volumes {
@@ -90,10 +92,10 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
 void membership_format(const struct membership *membership, const char *self, struct buf *out);
 void membership_free(struct membership *membership); /* Accepts NULL. */
 
-/* Adds a volume, or updates the one with this name. Returns false if the name or the address is
- * invalid, or if memory runs out. */
-bool member_volumes_add(struct member_volumes *list, const char *name, const char *address,
-                        bool lost) MUST_CHECK;
+/* Adds a volume, or updates the one with this name, and returns its entry. Returns NULL if the name
+ * or the address is invalid, or if memory runs out. */
+struct member_volume *member_volumes_add(struct member_volumes *list, const char *name,
+                                         const char *address, bool lost) MUST_CHECK;
 /* Adds the volumes of a JSON array, in the form that records, tokens and the master use. */
 bool member_volumes_parse(struct member_volumes *list, const struct json *array) MUST_CHECK;
 void member_volumes_format(const struct member_volumes *list, struct buf *out);

@@ -104,7 +104,7 @@ static bool remove_lost(struct machine *machine, const struct json *entries)
     bool none = true;
     for (size_t i = 0; i < machine->members->volumes.count; i++) {
         const struct member_volume *volume = &machine->members->volumes.items[i];
-        const struct json *entry = volume->lost ? find_entry(entries, "name", volume->name) : NULL;
+        const struct json *entry = volume->lost && !volume->removed ? find_entry(entries, "name", volume->name) : NULL;
         if (!entry || disk_at(machine, string_member(entry, "address")))
             continue;
         none = false;
@@ -169,14 +169,17 @@ static bool is_in_member_list(const struct membership *members, const char *name
 }
 
 /* The master updates the member lists on the volumes shortly after it has removed a volume. Until
- * then, `larder rebuild` insists on that volume, so the record must still be able to name it. */
+ * then, `larder rebuild` insists on that volume, so the record must still be able to exclude it. */
 static bool keep_removed(const struct membership *members, struct member_volumes *now)
 {
     for (size_t i = 0; i < members->volumes.count; i++) {
         const struct member_volume *old = &members->volumes.items[i];
-        if (!member_volumes_find(now, old->name) && is_in_member_list(members, old->name) &&
-            !member_volumes_add(now, old->name, old->address, old->lost))
+        if (member_volumes_find(now, old->name) || !is_in_member_list(members, old->name))
+            continue;
+        struct member_volume *kept = member_volumes_add(now, old->name, old->address, true);
+        if (!kept)
             return false;
+        kept->removed = true;
     }
     return true;
 }
@@ -190,8 +193,10 @@ static bool learn_volumes(struct membership *members, const struct json *entries
         member_volumes_free(&now);
         return false;
     }
-    for (size_t i = 0; i < now.count; i++)
-        has_grown = has_grown || !member_volumes_find(&members->volumes, now.items[i].name);
+    for (size_t i = 0; i < now.count; i++) {
+        const struct member_volume *old = member_volumes_find(&members->volumes, now.items[i].name);
+        has_grown = has_grown || (!now.items[i].removed && (!old || old->removed));
+    }
     member_volumes_free(&members->volumes);
     members->volumes = now;
     return has_grown;

@@ -112,6 +112,9 @@ static bool rebuild_index(struct supervisor *supervisor)
         return false;
     }
     machine->members->needs_rebuild = false;
+    /* The new index has all volumes of the record, so the lost ones must be removed again. */
+    for (size_t i = 0; i < machine->members->volumes.count; i++)
+        machine->members->volumes.items[i].removed = false;
     directories_save(machine);
     return true;
 }
