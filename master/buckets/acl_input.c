@@ -23,9 +23,12 @@ static const struct {
     {"bucket-owner-full-control", ACL_ACCOUNT, {ACL_FULL_CONTROL}},
 };
 
-bool acl_is_for_aws_service(const char *name)
+bool acl_is_canned(const char *name)
 {
-    return !strcasecmp(name, "aws-exec-read") || !strcasecmp(name, "log-delivery-write");
+    for (size_t i = 0; i < sizeof canned / sizeof canned[0]; i++)
+        if (!strcasecmp(name, canned[i].name))
+            return true;
+    return false;
 }
 
 bool acl_add_canned(struct buf *out, const char *name, const char *owner, const char *bucket_owner,
@@ -40,8 +43,8 @@ bool acl_add_canned(struct buf *out, const char *name, const char *owner, const 
         acl_add(out, ACL_FULL_CONTROL, ACL_ACCOUNT, owner);
         return true;
     }
-    const char *code = acl_is_for_aws_service(name) ? "NotImplemented" : "InvalidArgument";
-    return setting_refuse(error, code,
+    bool in_s3 = !strcasecmp(name, "aws-exec-read") || !strcasecmp(name, "log-delivery-write");
+    return setting_refuse(error, in_s3 ? "NotImplemented" : "InvalidArgument",
                           "x-amz-acl must be private, public-read, public-read-write, "
                           "authenticated-read, bucket-owner-read or bucket-owner-full-control");
 }

@@ -14,8 +14,8 @@ struct xml;
 #define ACL_URI_EVERYONE      "http://acs.amazonaws.com/groups/global/AllUsers"
 #define ACL_URI_AUTHENTICATED "http://acs.amazonaws.com/groups/global/AuthenticatedUsers"
 
-/* Returns whether a canned ACL grants access only to a service of AWS, which larder lacks. */
-bool acl_is_for_aws_service(const char *name) MUST_CHECK;
+/* Returns whether larder implements a canned ACL of this name. */
+bool acl_is_canned(const char *name) MUST_CHECK;
 /* Adds the grants of a canned ACL, such as "public-read". */
 bool acl_add_canned(struct buf *out, const char *name, const char *owner, const char *bucket_owner,
                     struct setting_error *error) MUST_CHECK;

@@ -263,7 +263,8 @@ bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, str
         return true;
     }
     const char *canned = header(s3, "x-amz-acl");
-    if (!has_grant_header(s3) && (!canned || acl_is_for_aws_service(canned)))
+    /* Earlier releases accepted any value, so an unknown one leaves the bucket private. */
+    if (!has_grant_header(s3) && !(canned && acl_is_canned(canned)))
         return true;
     if (!read_acl(s3, NULL, (struct acl){0}, acl))
         return false;
