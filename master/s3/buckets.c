@@ -406,7 +406,7 @@ void s3_create_bucket(struct s3 *s3)
  *
  * Writes are not stopped meanwhile. The bucket is therefore searched again once its settings are
  * gone, and gets them back unless it is still empty. A PUT that began with versioning and ends
- * after that point fails (objects/put.c). */
+ * after that point fails (objects/put_publish.c). */
 struct deletion {
     struct s3 *s3;
     const struct bucket_settings *settings; /* The settings before they were cleared, or NULL. */

@@ -365,7 +365,8 @@ static const char summary[] =
     "\"replicas\":[{\"location\":L, \"state\":S, \"size\":N}, ...]}. If they apply, it adds\n"
     "\"version\":ID, \"marker\":true|false, \"retention\":{\"mode\":M, \"until\":TIME},\n"
     "\"legal_hold\":\"ON\"|\"OFF\" and \"tags\":{KEY:VALUE, ...}. If the tags or the lock could\n"
-    "not be read, \"not_known\" gives the reason.\n\n"
+    "not be read, \"not_known\" gives the reason. A key that is neither live nor unlinked has no\n"
+    "\"generation\" or \"md5\".\n\n"
     "Exit status: 0 all replicas are 'there', 1 some are not or the key does not exist,\n"
     "2 usage error.";
 
