@@ -49,7 +49,8 @@ static void assert_same_volumes(const struct member_volumes *a, const struct mem
     for (size_t i = 0; i < a->count; i++)
         ck_assert(!strcmp(a->items[i].name, b->items[i].name) &&
                   !strcmp(a->items[i].address, b->items[i].address) &&
-                  a->items[i].lost == b->items[i].lost && a->items[i].removed == b->items[i].removed);
+                  a->items[i].lost == b->items[i].lost &&
+                  a->items[i].removed == b->items[i].removed);
 }
 
 static struct membership *random_record(void)

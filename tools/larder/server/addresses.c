@@ -195,7 +195,8 @@ static bool check_name(const struct machine *machine, const struct disk *disk)
     char address[VOLUME_NAME_MAX + 1];
     addresses_of_disk(machine, disk, address);
     const struct member_volume *volume = member_volumes_find(&members->volumes, address);
-    if (!volume || volume->removed || !(disk->name[0] ? volume->lost : addresses_is_local(members, volume)))
+    if (!volume || volume->removed ||
+        !(disk->name[0] ? volume->lost : addresses_is_local(members, volume)))
         return true;
     output_error("%s would get the address %s, by which the store knows another disk. Give the "
                  "previous --volume-port, or one whose ports the store has never used",

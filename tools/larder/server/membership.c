@@ -31,8 +31,8 @@ struct member_volume *member_volumes_find(const struct member_volumes *list, con
     return NULL;
 }
 
-struct member_volume *member_volumes_add(struct member_volumes *list, const char *name, const char *address,
-                        bool lost)
+struct member_volume *member_volumes_add(struct member_volumes *list, const char *name,
+                                         const char *address, bool lost)
 {
     struct member_volume volume = {.lost = lost};
     if (!name || !address || address_volume_name(name, strlen(name), volume.name) ||
@@ -57,9 +57,9 @@ bool member_volumes_parse(struct member_volumes *list, const struct json *array)
     bool ok = json_is_list(array);
     for (size_t i = 0; i < json_count(array) && ok; i++) {
         const struct json *item = json_item(array, i);
-        struct member_volume *volume = member_volumes_add(list, json_text(json_member(item, "name")),
-                                json_text(json_member(item, "address")),
-                                json_bool(json_member(item, "lost"), false));
+        struct member_volume *volume = member_volumes_add(
+            list, json_text(json_member(item, "name")), json_text(json_member(item, "address")),
+            json_bool(json_member(item, "lost"), false));
         ok = volume != NULL;
         if (ok)
             volume->removed = json_bool(json_member(item, "removed"), false);
@@ -74,7 +74,8 @@ void member_volumes_format(const struct member_volumes *list, struct buf *out)
     for (size_t i = 0; i < list->count; i++)
         buf_addf(out, "%s\n  {\"name\":\"%s\",\"address\":\"%s\"%s%s}", i ? "," : "",
                  list->items[i].name, list->items[i].address,
-                 list->items[i].lost ? ",\"lost\":true" : "", list->items[i].removed ? ",\"removed\":true" : "");
+                 list->items[i].lost ? ",\"lost\":true" : "",
+                 list->items[i].removed ? ",\"removed\":true" : "");
     buf_addc(out, ']');
 }
 

@@ -104,7 +104,8 @@ static bool remove_lost(struct machine *machine, const struct json *entries)
     bool none = true;
     for (size_t i = 0; i < machine->members->volumes.count; i++) {
         const struct member_volume *volume = &machine->members->volumes.items[i];
-        const struct json *entry = volume->lost && !volume->removed ? find_entry(entries, "name", volume->name) : NULL;
+        const struct json *entry =
+            volume->lost && !volume->removed ? find_entry(entries, "name", volume->name) : NULL;
         if (!entry || disk_at(machine, string_member(entry, "address")))
             continue;
         none = false;
