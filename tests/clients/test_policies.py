@@ -250,7 +250,8 @@ class AccessTest(ClientTest):
         for acl in ("public-read", "Private", "aws-exec-read", "publicRead"):
             writer.put_object(**self.b, Key="a", Body=b"v", ACL=acl)
             self.expect_public("a", False)
-        for client, acl in ((writer, "public-read"), (self.s3, "log-delivery-write"), (self.s3, "publicRead")):
+        for client, acl in ((writer, "public-read"), (self.s3, "log-delivery-write"),
+                            (self.s3, "publicRead")):
             client.create_bucket(**other, ACL=acl)
             self.denied(self.anyone.list_objects, **other)
             client.delete_bucket(**other)
