@@ -34,9 +34,13 @@ class VersionsTest(S3Test, BackupTest):
     def write(self, path, body, fields=None):
         return self.ok(self.s3.put(path, body, fields)).headers.get("x-amz-version-id")
 
+    def read_back(self, path, **query):
+        """A master that has just started refuses requests until it has reached the volumes and shards."""
+        return self.patiently(lambda: self.s3.get(path, **query), 200)
+
     def versions(self, bucket):
         """Returns (path, version ID, kind, whether it is the latest, ETag) in the order of the listing."""
-        page = self.patiently(lambda: self.s3.get(bucket, versions="", encoding_type="url"), 200)
+        page = self.read_back(bucket, versions="", encoding_type="url")
         rows = []
         for entry in ElementTree.fromstring(page.body):
             kind = entry.tag.rpartition("}")[2]
@@ -49,16 +53,16 @@ class VersionsTest(S3Test, BackupTest):
     def state(self):
         """Returns all that a client can find out about the versions in the store."""
         found = []
-        for bucket in ("/" + name for name in texts(self.s3.get("/"), "Buckets/Bucket/Name")):
-            found.append(self.patiently(lambda bucket=bucket: self.s3.get(bucket, versioning=""), 200).body)
+        for bucket in ("/" + name for name in texts(self.read_back("/"), "Buckets/Bucket/Name")):
+            found.append(self.read_back(bucket, versioning="").body)
             for row in self.versions(bucket):
                 found.append(row)
                 if row[2] == "Version":
-                    answer = self.ok(self.s3.get(row[0], versionId=row[1]))
-                    tags = self.ok(self.s3.get(row[0], tagging="", versionId=row[1]))
+                    answer = self.read_back(row[0], versionId=row[1])
+                    tags = self.read_back(row[0], tagging="", versionId=row[1])
                     found.append((answer.body, texts(tags, "TagSet/Tag/Value"),
                                   {name: value for name, value in answer.headers.items() if "lock" in name}))
-            found.append(texts(self.ok(self.s3.get(bucket, encoding_type="url")), "Contents/Key"))
+            found.append(texts(self.read_back(bucket, encoding_type="url"), "Contents/Key"))
         return found
 
     def change_randomly(self, rng, steps):
