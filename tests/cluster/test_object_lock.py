@@ -6,7 +6,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from access import Secret, basic, file_with
-from harness import SLOW, Cluster, poll
+from harness import SLOW, Cluster, patience, poll
 from masters import have_etcd
 from s3 import S3Test, door_of, text, texts, with_door
 from shards import Joining, ShardsTest
@@ -31,7 +31,8 @@ class LockTest(S3Test):
     def enter(self, master, **options):
         self.s3, self.b = door_of(master, **options), "/bucket-%03d" % next(self._buckets)
         self.k = self.b + "/k"
-        self.ok(self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}))
+        # A master that has just started refuses this until it knows the releases of the other servers.
+        self.patiently(lambda: self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}), 200)
 
     def put(self, fields=None):
         return self.ok(self.s3.put(self.k, b"value", fields)).headers["x-amz-version-id"]
@@ -155,7 +156,7 @@ class Requests(LockTest):
         self.is_locked(version, BYPASS)
 
     def test_a_retention_ends_but_a_hold_stays(self):
-        until = time.time() + 0.5 * SLOW
+        until = time.time() + 0.5 * SLOW * patience()
         date = datetime.datetime.fromtimestamp(until, datetime.timezone.utc).isoformat()
         version = self.put({MODE: "COMPLIANCE", UNTIL: date, HOLD: "ON"})
         poll("the retention has ended", 10 * SLOW, lambda: time.time() > until)

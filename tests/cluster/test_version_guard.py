@@ -39,6 +39,11 @@ class GuardTest(HistoryTest, ShardsTest):
         poll("the refusal says '%s'" % cause, 20 * SLOW, refused, every=0.1)
         self.assertIsNone(text(self.ok(self.s3.get(self.b, versioning="")), "Status"))
 
+    def enable_after_upgrade(self):
+        """The master goes on refusing until it has heard from the upgraded server."""
+        poll("versioning can be enabled", 20 * SLOW, every=0.1,
+             condition=lambda: self.expect(versioning(self.s3, self.b), 200, 409, 503).status == 200)
+
     def test_volumes(self):
         store = self.open_store(volumes=1)
         old = self.run_from(store.new_volume(start=False), self.earlier)
@@ -75,7 +80,7 @@ class GuardTest(HistoryTest, ShardsTest):
         store.wait_settled()
         self.assert_refused(shard, "too old")
         self.run_from(shard, BIN)
-        self.set_versioning()
+        self.enable_after_upgrade()
         another = store.new_shard([])
         store.joined.remove(another)
         ended = subprocess.run([self.earlier + "/larder-master", *another.argv[1:]], capture_output=True,
@@ -94,8 +99,7 @@ class GuardTest(HistoryTest, ShardsTest):
         old.stop()
         self.assert_refused(old, "too old")
         self.run_from(old, BIN)
-        poll("versioning can be enabled", 20 * SLOW, every=0.1,
-             condition=lambda: versioning(self.s3, self.b).status == 200)
+        self.enable_after_upgrade()
 
 
 if __name__ == "__main__":

@@ -17,7 +17,8 @@ NAMES = ["a", "a\x01", "a\x01b", "a\x01z/x", "a b", "a/", "a/b", "a/b/c", "a0", 
 class VersionTest(S3Test, ShardsTest):
     def versioning(self, status="Enabled"):
         body = "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>" % status
-        self.ok(self.s3.put(self.b, body.encode(), versioning=""))
+        # A master that has just started refuses this until it knows the releases of the other servers.
+        self.patiently(lambda: self.s3.put(self.b, body.encode(), versioning=""), 200)
 
     def put(self, key, body):
         return self.ok(self.s3.put(key, body)).headers.get("x-amz-version-id", "null")
