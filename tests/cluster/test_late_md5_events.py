@@ -8,6 +8,9 @@ from s3 import door_of, files_of, with_door
 from shards import ShardsTest, owner
 from test_late_md5 import MD5, LateTest
 
+# The first scrub of a new disk would add the MD5 to the files that must still lack it.
+NO_SCRUB = ["--scrub-days", "0"]
+
 
 class EventTest(LateTest):
     def stored_md5s(self, c, key):
@@ -31,7 +34,7 @@ class EventTest(LateTest):
 
 class ShardMoveTest(EventTest, ShardsTest):
     def test_a_shard_joins_and_leaves(self):
-        c = self.new_store(**with_door(volumes=2))
+        c = self.new_store(**with_door(volumes=2, volume_options=NO_SCRUB))
         self.enter(c.master)
         second = c.new_shard([])
         busy = [self.keep_busy(master) for master in (c.master, second)]
@@ -65,7 +68,7 @@ class LeaderChangeTest(EventTest, MastersTest):
     cluster_class = MastersWithS3
 
     def test_the_leader_is_killed(self):
-        c = self.new_masters(masters=2, volumes=2, subvolumes=2)
+        c = self.new_masters(masters=2, volumes=2, subvolumes=2, volume_options=NO_SCRUB)
         old, new = c.writer(), c.followers()[0]
         self.enter(old)
         self.keep_busy(old)
@@ -87,7 +90,7 @@ class LeaderChangeTest(EventTest, MastersTest):
 
 class DrainTest(EventTest):
     def test_a_volume_with_a_replica_is_drained(self):
-        c = self.store(volumes=3, replicas=2)
+        c = self.store(volumes=3, replicas=2, volume_options=NO_SCRUB)
         self.keep_busy(c.master)
         key = self.pending(c)
         volume = c.volume_of(self.work(c, key)["volumes"][0])
