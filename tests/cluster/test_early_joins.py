@@ -4,6 +4,7 @@ import glob
 import os
 import random
 import shutil
+import subprocess
 import tempfile
 
 from harness import SLOW, file_path, md5, poll
@@ -121,9 +122,15 @@ class EarlyJoinTest(VolumeTest):
         self.assertEqual(left, [])
 
     def test_nothing_is_joined_early_if_space_is_short(self):
-        # A disk needs a sixteenth more than the reserve to leave the state `full`.
-        reserve = (shutil.disk_usage(self.volume.dir).free - 500 * MIB) * 16 // 17
-        self.volume = self.cluster.new_volume(options=["--reserve", str(reserve)])
+        # The volume gets its own file system, because other tests change the free space of the shared one.
+        disk = self.cluster.path("small")
+        os.mkdir(disk)
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=500m", "larder-test", disk],
+                          check=False).returncode:
+            self.skipTest("mounts are not allowed here")
+        self.addCleanup(subprocess.run, ["umount", "-l", disk], check=True)
+        self.volume = self.cluster.new_volume(directory=disk, options=["--reserve", "1M"])
+        self.addCleanup(self.volume.stop)
         parts = []
         for number, data in enumerate(PARTS, 1):
             parts.append(self.put_part(number, data))
