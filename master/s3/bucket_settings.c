@@ -136,20 +136,6 @@ static size_t body_received(void *arg, const char *data, size_t len)
     return len;
 }
 
-static enum status check_md5(const struct reading *reading)
-{
-    const char *header = s3_header(reading->s3, "Content-MD5");
-    unsigned char digest[MD5_SIZE];
-    char actual[MD5_HEX + 1], expected[MD5_HEX + 1];
-    if (!header)
-        return ST_OK;
-    enum status st = md5_pair(buf_text(&reading->body), reading->body.len, NULL, 0, digest);
-    if (st)
-        return st;
-    md5_hex(digest, actual);
-    return md5_parse(header, expected) || strcmp(actual, expected) != 0 ? ST_DIGEST : ST_OK;
-}
-
 static bool is_utf8_text(const struct buf *text)
 {
     size_t at = 0;
@@ -180,7 +166,10 @@ static void body_ended(void *arg, enum status st)
     const struct reading *reading = arg;
     struct s3 *s3 = reading->s3;
     struct buf text = BUF_INIT;
-    if (!s3_check(s3, st ? st : check_md5(reading), NULL))
+    unsigned char digest[MD5_SIZE];
+    if (!st)
+        st = md5_pair(buf_text(&reading->body), reading->body.len, NULL, 0, digest);
+    if (!s3_check(s3, st, NULL) || !s3_verify_md5(s3, digest))
         return;
     st = normalize(reading, &text);
     if (st == ST_BAD_REQUEST && reading->setting == SETTING_POLICY)

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "common/access/checksum.h"
+#include "common/base/md5.h"
 
 struct reader_spec;
 struct s3;
@@ -28,6 +29,12 @@ struct s3;
  */
 bool s3_read_checksum(struct s3 *s3, struct checksum_request *request) MUST_CHECK;
 bool s3_open_payload(struct s3 *s3, bool of_body) MUST_CHECK;
+
+/* s3_read_md5() converts the Content-MD5 header to hex, and s3_verify_md5() compares it with the
+ * digest of the body. Both do nothing if there is no such header, and return false if they have
+ * refused the request. */
+bool s3_read_md5(struct s3 *s3, char hex[MD5_HEX + 1]) MUST_CHECK;
+bool s3_verify_md5(struct s3 *s3, const unsigned char digest[MD5_SIZE]) MUST_CHECK;
 
 /* Add a checksum to the response, as headers or as XML. They add nothing if `value` is empty. */
 void s3_checksum_headers(const struct s3 *s3, const struct checksum_value *value);

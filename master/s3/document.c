@@ -52,21 +52,6 @@ static bool element_ended(void *arg, const char *name, const char *text)
     return doc->kind->element(doc->s3->state, name, text);
 }
 
-/* Returns ST_DIGEST if the request has a Content-MD5 header that does not match the body. */
-static enum status check_md5(struct document *doc)
-{
-    const char *header = s3_header(doc->s3, "Content-MD5");
-    unsigned char digest[MD5_SIZE];
-    char actual[MD5_HEX + 1], expected[MD5_HEX + 1];
-    if (!header)
-        return ST_OK;
-    enum status st = md5_finish(doc->md5, digest);
-    if (st)
-        return st;
-    md5_hex(digest, actual);
-    return md5_parse(header, expected) || strcmp(actual, expected) != 0 ? ST_DIGEST : ST_OK;
-}
-
 static void document_free(struct document *doc)
 {
     if (!doc)
@@ -80,12 +65,13 @@ static void document_free(struct document *doc)
 static void body_ended(void *arg, enum status st)
 {
     struct document *doc = arg;
+    unsigned char digest[MD5_SIZE];
     bool absent = !doc->bytes && doc->kind->may_be_empty;
     if (!st && (doc->malformed || (!absent && !xml_stream_add_eager(doc->stream, "", 0, true))))
         s3_refuse(doc->s3, S3_MalformedXML, doc->kind->expected);
-    else if (st || (st = check_md5(doc)))
+    else if (st || (st = md5_finish(doc->md5, digest)))
         s3_fail(doc->s3, st, NULL);
-    else
+    else if (s3_verify_md5(doc->s3, digest))
         doc->kind->done(doc->s3->state);
     document_free(doc);
 }

@@ -299,10 +299,9 @@ static void add_index_checksum(void *arg, struct buf *lines)
 static void store_body(struct writing *writing)
 {
     struct s3 *s3 = writing->s3;
-    const char *md5 = s3_header(s3, "Content-MD5");
-    if (md5 && md5_parse(md5, writing->put.md5)) {
-        s3_refuse(s3, S3_InvalidDigest, NULL);
-    } else if (http_request_no_length(s3->req)) {
+    if (!s3_read_md5(s3, writing->put.md5))
+        return;
+    if (http_request_no_length(s3->req)) {
         s3_fail(s3, ST_LENGTH_REQUIRED, NULL);
     } else if ((writing->kind == PART ||
                 s3_collect_properties(s3, NULL, &writing->headers, &writing->tags)) &&
