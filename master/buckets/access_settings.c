@@ -38,15 +38,17 @@ static void free_policy(void *parsed)
     policy_free(parsed);
 }
 
+bool public_access_blocks_policy(const struct bucket_settings *settings)
+{
+    return public_access_has(settings, BLOCK_PUBLIC_POLICY) &&
+           policy_is_public(settings->parsed[SETTING_POLICY]);
+}
+
 static bool check_policy(const struct bucket_settings *before, const struct bucket_settings *after,
                          struct setting_error *error)
 {
-    if (has_changed(before, after, SETTING_POLICY) &&
-        public_access_has(after, BLOCK_PUBLIC_POLICY) &&
-        policy_is_public(after->parsed[SETTING_POLICY]))
-        return setting_refuse(
-            error, "AccessDenied",
-            "the bucket's public access block (BlockPublicPolicy) forbids public policies");
+    if (has_changed(before, after, SETTING_POLICY) && public_access_blocks_policy(after))
+        return setting_refuse(error, "AccessDenied", BLOCKED_POLICY);
     return true;
 }
 

@@ -19,8 +19,12 @@ enum public_access {
 extern const char *const public_access_names[PUBLIC_ACCESS_SWITCHES]; /* The XML elements. */
 
 #define BLOCKED_ACL "the bucket's public access block (BlockPublicAcls) forbids public ACLs"
+#define BLOCKED_POLICY                                                                             \
+    "the bucket's public access block (BlockPublicPolicy) forbids public policies"
 
 bool public_access_has(const struct bucket_settings *settings, enum public_access which);
+/* Returns whether the policy in `settings` is one that their BlockPublicPolicy forbids. */
+bool public_access_blocks_policy(const struct bucket_settings *settings);
 
 enum acl_use {
     /* Nobody has chosen. The x-amz-acl header of an upload is ignored, because clients have always

@@ -165,6 +165,13 @@ void s3_delete_setting(struct s3 *s3)
 }
 
 /* A Deny must not appear to protect a store that lets everyone do everything. */
+/* A change that has no effect is not validated, so BlockPublicPolicy would miss this case. */
+static bool repeats_blocked_policy(const struct s3 *s3, const char *text)
+{
+    const struct bucket_settings *bucket = s3_settings(s3);
+    return public_access_blocks_policy(bucket) && !strcmp(text, bucket->text[SETTING_POLICY]);
+}
+
 static void policy_read(struct s3 *s3, const char *text)
 {
     char bucket[KEY_BUCKET_MAX + 1], why[POLICY_WHY];
@@ -175,6 +182,8 @@ static void policy_read(struct s3 *s3, const char *text)
         s3_refuse(s3, S3_NotImplemented,
                   "A Deny would have no effect, because this store is open to everyone. Start the "
                   "master with --credentials");
+    else if (repeats_blocked_policy(s3, text))
+        s3_refuse(s3, S3_AccessDenied, BLOCKED_POLICY);
     else
         s3_change_settings(s3, &(struct settings_change){.text[SETTING_POLICY] = text}, 204);
     policy_free(policy);

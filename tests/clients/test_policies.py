@@ -320,6 +320,7 @@ class AccessTest(ClientTest):
         self.denied(self.s3.put_bucket_acl, ACL="authenticated-read")
         self.denied(self.s3.put_object_acl, Key="a", ACL="public-read")
         self.denied(self.s3.put_object, Key="c", ACL="public-read")
+        self.denied(self.s3.put_bucket_policy, Policy=self.s3.get_bucket_policy(**self.b)["Policy"])
         self.denied(self.s3.put_bucket_policy, Policy=self.document(self.statement("s3:PutObject")))
         for switch, hidden in (("BlockPublicAcls", None), ("IgnorePublicAcls", "a"),
                                ("RestrictPublicBuckets", "pub/b")):
