@@ -499,6 +499,8 @@ static void report_availability(const struct volume_summary *summary, unsigned r
     static const char first[] =
         ADD_VOLUME_ADVICE ". If the store had volumes before, this is the wrong index: is --db "
                           "right? See larder-recovery(7)";
+    static const char more[] =
+        ADD_VOLUME_ADVICE ", or lower --replicas (and --min-replicas, if you have set it)";
     phrase text = "";
     bool too_few = summary->writable < min_replicas;
     const char *advice = append_reasons(summary, too_few, text);
@@ -506,7 +508,7 @@ static void report_availability(const struct volume_summary *summary, unsigned r
         health_add(health, HEALTH_WRITES, "Wait a moment",
                    "the master is still checking the volumes and claiming their disks");
     else if (summary->members < min_replicas)
-        health_add(health, HEALTH_WRITES, summary->members ? ADD_VOLUME_ADVICE : first,
+        health_add(health, HEALTH_WRITES, summary->members ? more : first,
                    "a write needs %u volume%s, but the store has %zu", min_replicas,
                    min_replicas == 1 ? "" : "s", summary->members);
     else if (too_few)
@@ -520,9 +522,9 @@ static void report_availability(const struct volume_summary *summary, unsigned r
     else if (*text)
         health_add(health, HEALTH_WARNING, advice, "%s", text);
     if (summary->members >= min_replicas && summary->members < replicas)
-        health_add(health, HEALTH_WARNING, ADD_VOLUME_ADVICE,
-                   "--replicas is %u, but the store has only %zu volume%s", replicas,
-                   summary->members, summary->members == 1 ? "" : "s");
+        health_add(health, HEALTH_WARNING, ADD_VOLUME_ADVICE ", or lower --replicas",
+                   "--replicas %u requires %u volumes, and the store has only %zu", replicas,
+                   replicas, summary->members);
 }
 
 #define REPAIR_ADVICE                                                                              \

@@ -109,6 +109,21 @@ START_TEST(not_asked_yet)
 }
 END_TEST
 
+START_TEST(too_few_volumes)
+{
+    volumes_free(volumes);
+    volumes = volumes_new(3, 600000);
+    add("a:1", NULL);
+    (void)checked(0, "");
+    ck_sentence("writes are refused: a write needs 2 volumes, but the store has 1");
+    ck_assert(strstr(verdict.list[0].advice, "or lower --replicas") != NULL);
+    add("b:1", NULL);
+    (void)checked(1, "");
+    ck_sentence("ready, but --replicas 3 requires 3 volumes, and the store has only 2");
+    ck_assert(strstr(verdict.list[0].advice, "or lower --replicas") != NULL);
+}
+END_TEST
+
 START_TEST(down)
 {
     all_are_up();
@@ -213,9 +228,14 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {not_asked_yet, 1},         {down, 1},    {full_disks, 1},
-        {full_volumes, 1},          {drained, 1}, {disks_that_need_a_look, 1},
-        {the_worst_comes_first, 1}, {NULL, 0}};
+    const struct played tests[] = {{not_asked_yet, 1},
+                                   {down, 1},
+                                   {full_disks, 1},
+                                   {full_volumes, 1},
+                                   {drained, 1},
+                                   {disks_that_need_a_look, 1},
+                                   {the_worst_comes_first, 1},
+                                   {too_few_volumes, 1},
+                                   {NULL, 0}};
     return play_all("master_health", tests, setup, no_volumes);
 }
