@@ -204,6 +204,8 @@ class ToolTest(ClusterTest):
         for command in (["stat", "/app/a b+%25"], ["verify"], ["scrub"]):
             self.assertIn("--secret", tool(c, "root", *command, status=None))
             tool(c, None, *SECRET.options, *command)
+        self.assertRegex(tool(c, "root", "stat", "--json", "/app/a b+%25", status=1),
+                         '"state":"unreachable","reason":"[^"]*--secret')
         tool(c, "app", "rm", "/app/a b+%25")
         tool(c, "root", "bench", "--op", "cycle", "--count", "5", c.url)
 

@@ -224,6 +224,12 @@ class CommandTest(VersionCommandTest):
             "key": key, "state": "live", "generation": int(old[:-1]), "md5": hashlib.md5(b"one").hexdigest(),
             "version": old, "marker": False, "retention": {"mode": "GOVERNANCE", "until": until + ".000Z"},
             "legal_hold": "ON", "tags": {"empty": "", "team": "a b"}})
+        self.write(key, b"three", {"x-amz-tagging": "a=b%3Dc&a%3Db=c&z=%C2%85%C2%9B%E2%80%AE"})
+        self.assertIn("tag:        a=b=c\ntag:        a%3Db=c\ntag:        z=%C2%85%C2%9B%E2%80%AE\n",
+                      self.larder("stat", key))
+        self.remove(key)
+        self.assertIn("a delete marker hides", self.larder("stat", key, status=1))
+        self.assertNotIn("delete marker", self.larder("stat", key + "-absent", status=1))
 
     def test_bucket_settings(self):
         self.assertIn("Versioning: not configured\n", self.larder("bucket", self.b[1:]))
@@ -280,10 +286,11 @@ class CommandTest(VersionCommandTest):
 
 class PermissionTest(VersionCommandTest):
     def test_a_reader_sees_versions_but_not_the_policy(self):
-        accounts = file_with("root secret admin\nreader secret read\nother secret read /other/\n")
+        accounts = file_with("root secret admin\nreader secret read\nother secret read /other/\n"
+                             "cdn secret download\n")
         self.cluster = self.store("--credentials", accounts, account=("root", "secret"), volumes=1)
-        root, reader, other = (["--credentials", file_with(name + " secret\n")]
-                               for name in ("root", "reader", "other"))
+        root, reader, other, cdn = (["--credentials", file_with(name + " secret\n")]
+                                    for name in ("root", "reader", "other", "cdn"))
         self.versioning()
         key = self.b + "/a"
         one = self.write(key, b"one")
@@ -296,6 +303,10 @@ class PermissionTest(VersionCommandTest):
         self.assertNotIn("policy", json.loads(self.larder(*reader, "bucket", "-j", self.b))["settings"])
         self.larder(*other, "bucket", self.b, status=1)
         self.assertEqual(self.larder(*reader, "get", key, "--version-id", one), "one")
+        for account in (reader, cdn):
+            refusal = self.larder(*account, "stat", key, "--version-id", one, status=1)
+            self.assertIn("admin permission", refusal)
+            self.assertNotIn("/admin/", refusal)
         self.assertIn("403", self.larder(*reader, "undo", key, status=1))
         self.larder(*root, "undo", key)
         self.assertEqual(self.content(key), b"one")

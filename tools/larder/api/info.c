@@ -5,12 +5,14 @@
  */
 #include "tools/larder/api/info.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/md5.h"
+#include "common/format/version.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/output.h"
 
@@ -158,8 +160,14 @@ enum status info_fetch(struct client *client, const struct key *key, struct info
         return ST_OK;
     if (!st && client_status(client) == 404)
         return ST_NOT_FOUND;
-    client_explain(client, st, st == ST_CORRUPT ? "parse the record of" : "read the record of",
-                   key);
+    /* Users know an old version by its object's key and its ID, not by its internal key. */
+    struct key object;
+    char id[VERSION_ID_TEXT], action[48 + VERSION_ID_TEXT];
+    struct version_id version = version_key_object(&object, key);
+    (void)snprintf(action, sizeof action, "%s the record of%s%s%s",
+                   st == ST_CORRUPT ? "parse" : "read", version.kind ? " version " : "",
+                   version.kind ? version_id_text(version, id) : "", version.kind ? " of" : "");
+    client_explain(client, st, action, &object);
     return st ? st : ST_PEER;
 }
 

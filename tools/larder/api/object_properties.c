@@ -70,6 +70,18 @@ static const struct xml *first_tag(const struct object_properties *properties)
     return xml_child(xml_child(properties->tagging, "TagSet"), "Tag");
 }
 
+/* Appends a tag's key or value. Bytes beyond ASCII are percent-encoded as in an object's key,
+ * because they may be controls or change the direction of the text. So is `separator`. A tag cannot
+ * contain '%'. */
+static void add_tag_text(struct buf *out, const char *text, char separator)
+{
+    for (; *text; text++)
+        if ((unsigned char)*text >= 0x80 || *text == separator)
+            key_encode(out, text, 1);
+        else
+            buf_addc(out, *text);
+}
+
 void object_properties_text(const struct object_properties *properties, struct buf *out)
 {
     if (properties->retention)
@@ -77,8 +89,13 @@ void object_properties_text(const struct object_properties *properties, struct b
                  text_of(properties->retention, "RetainUntilDate"));
     if (properties->legal_hold)
         buf_addf(out, "legal hold: %s\n", text_of(properties->legal_hold, "Status"));
-    for (const struct xml *tag = first_tag(properties); tag; tag = tag->next)
-        buf_addf(out, "tag:        %s=%s\n", text_of(tag, "Key"), text_of(tag, "Value"));
+    for (const struct xml *tag = first_tag(properties); tag; tag = tag->next) {
+        buf_adds(out, "tag:        ");
+        add_tag_text(out, text_of(tag, "Key"), '=');
+        buf_addc(out, '=');
+        add_tag_text(out, text_of(tag, "Value"), 0);
+        buf_addc(out, '\n');
+    }
     if (properties->why.len)
         buf_addf(out, "tags, lock: not known%s\n", buf_text(&properties->why));
 }

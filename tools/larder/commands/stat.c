@@ -108,6 +108,10 @@ static void add_replica_json(const struct replica *replica, const char *location
     buf_addf(out, ",\"state\":\"%s\"", state);
     if (replica->copy.exists)
         buf_addf(out, ",\"size\":%" PRIu64, replica->copy.size);
+    if (!replica->responded) {
+        buf_adds(out, ",\"reason\":");
+        json_add_string(out, replica->why, strlen(replica->why));
+    }
     buf_addc(out, '}');
 }
 
@@ -275,6 +279,21 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
     return ok && info_is_visible(&info->record);
 }
 
+/* Returns whether the key's newest version is known to be a delete marker. */
+static bool newest_is_marker(struct client *client, const struct key *key)
+{
+    struct buf prefix = BUF_INIT;
+    struct object_list list = {
+        .client = client, .prefix = &prefix, .quiet = true, .versions = true};
+    struct listed_object newest;
+    buf_add(&prefix, key->bytes, key->len);
+    bool found = buf_ok(&prefix) && !object_list_next(&list, &newest) &&
+                 newest.key.len == key->len && newest.marker;
+    object_list_free(&list);
+    buf_free(&prefix);
+    return found;
+}
+
 /* Prints the error for a key that has no record. If the index was restored from a backup, the key
  * may still exist on the volumes. The request for the record returns 404 either way, so this
  * function also sends an ordinary GET. That GET returns 503 if the master cannot be sure that the
@@ -285,6 +304,9 @@ static void explain_missing(struct client *client, const char *master, const str
     bool unknown = reader && !client_key_request(reader, "GET", key, "?redirect") &&
                    client_status(reader) == 503;
     client_explain(unknown ? reader : client, ST_OK, "find", key);
+    if (!unknown && newest_is_marker(client, key))
+        output_error(
+            "a delete marker hides this key; see 'larder ls --versions' and 'larder undo'");
     client_free(reader);
 }
 
@@ -328,17 +350,16 @@ static int stat_key(void *arg, char *const *args, int count UNUSED)
     struct client *client = client_new(options->master);
     struct http_fetcher *fetcher = http_fetcher_new();
     struct inventory *volumes = NULL;
-    int result = EXIT_TROUBLE;
-    if (client && fetcher) {
+    int result = client && fetcher ? EXIT_FAILED : EXIT_TROUBLE;
+    /* The volumes come first, so that an account without the admin permission is told about that
+     * permission, and not about a lesser one that the record needs. */
+    if (client && fetcher && !inventory_fetch(&volumes, client, NULL)) {
         enum status st = version.kind ? fetch_version(client, &key, version, &info)
                                       : info_fetch(client, &key, &info);
-        result = EXIT_FAILED;
-        if (st == ST_NOT_FOUND && !version.kind) {
+        if (st == ST_NOT_FOUND && !version.kind)
             explain_missing(client, options->master, &key);
-        } else if (!st && !inventory_fetch(&volumes, client, NULL) &&
-                   print_key(client, fetcher, volumes, &info, options->json)) {
+        else if (!st && print_key(client, fetcher, volumes, &info, options->json))
             result = EXIT_OK;
-        }
     }
     inventory_free(volumes);
     http_fetcher_free(fetcher);
@@ -359,14 +380,17 @@ static const char summary[] =
     "Prints the index's record of KEY as 'NAME: VALUE' lines, and then each replica's\n"
     "location and state: 'there', 'MISSING', 'DAMAGED' (wrong size or MD5, or reported as\n"
     "corrupt) or 'unreachable'. The replicas' contents are not read. The last lines show any\n"
-    "replicas that are still to be created or removed. This command needs admin permission.\n\n"
-    "The lines 'retention', 'legal hold' and 'tag' appear if the object has them.\n\n"
+    "replicas that are still to be created or removed. This command needs admin permission.\n"
+    "If the store has a cluster secret, checking the replicas needs that too (--secret);\n"
+    "without it, they are shown as 'unreachable'.\n\n"
+    "The lines 'retention', 'legal hold' and 'tag' appear if the object has them. In a 'tag'\n"
+    "line, characters beyond ASCII and any '=' in the tag's key are percent-encoded.\n\n"
     "--json prints {\"key\":encoded, \"state\":S, \"generation\":N, \"md5\":hex or \"\",\n"
     "\"replicas\":[{\"location\":L, \"state\":S, \"size\":N}, ...]}. If they apply, it adds\n"
     "\"version\":ID, \"marker\":true|false, \"retention\":{\"mode\":M, \"until\":TIME},\n"
     "\"legal_hold\":\"ON\"|\"OFF\" and \"tags\":{KEY:VALUE, ...}. If the tags or the lock could\n"
     "not be read, \"not_known\" gives the reason. A key that is neither live nor unlinked has no\n"
-    "\"generation\" or \"md5\".\n\n"
+    "\"generation\" or \"md5\". An unreachable replica has a \"reason\" instead of a \"size\".\n\n"
     "Exit status: 0 all replicas are 'there', 1 some are not or the key does not exist,\n"
     "2 usage error.";
 
