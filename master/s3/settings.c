@@ -164,7 +164,6 @@ void s3_delete_setting(struct s3 *s3)
         s3_respond(s3, 204);
 }
 
-/* A Deny must not appear to protect a store that lets everyone do everything. */
 /* A change that has no effect is not validated, so BlockPublicPolicy would miss this case. */
 static bool repeats_blocked_policy(const struct s3 *s3, const char *text)
 {
@@ -172,6 +171,7 @@ static bool repeats_blocked_policy(const struct s3 *s3, const char *text)
     return public_access_blocks_policy(bucket) && !strcmp(text, bucket->text[SETTING_POLICY]);
 }
 
+/* A Deny must not appear to protect a store that lets everyone do everything. */
 static void policy_read(struct s3 *s3, const char *text)
 {
     char bucket[KEY_BUCKET_MAX + 1], why[POLICY_WHY];
