@@ -336,7 +336,9 @@ static enum status update_record(struct place_copies *job)
         if (complete ? !loc->wanted : !may_exist)
             continue;
         list[count++] = loc->place;
-        kept += volumes_keeps(job->volumes, loc->place);
+        /* A replica that did not count when the job began was not placed, so the key stays flagged
+         * even if that replica counts by now. */
+        kept += loc->keeps && volumes_keeps(job->volumes, loc->place);
         unconfirmed += !loc->seen && !loc->stored;
     }
     enum status st = move_places(rec, list, count, loop_wall_ms() + config->grace_ms);

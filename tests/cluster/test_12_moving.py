@@ -199,6 +199,7 @@ class RegisteringTest(MovingTest):
         for i in range(20):
             self.expect(c.put("/later/%d" % i, "x"), 201)
         self.assertEqual(c.files(fresh), [])
+        c.wait_idle()  # The janitor lists a foreign volume last, and restores the order when it is back.
         self.read_all_but(c, values, fresh)
         # At a port of its own it is welcome.
         self.move(fresh)

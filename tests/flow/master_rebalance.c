@@ -253,6 +253,21 @@ START_TEST(a_drained_volume_is_not_asked)
 }
 END_TEST
 
+/* The job has put the volume last, and only another round can restore the order. */
+START_TEST(a_volume_that_counts_again_meanwhile_leaves_work)
+{
+    volumes_are(3);
+    volume_at("v1:1")->state = VOLUME_FOREIGN;
+    volume_at("v1:1")->discounted = true;
+    start("HASH" MD5 "v1:1,v2:1,v3:1", "W1;few 3;since 1700000000;");
+    volume_at("v1:1")->state = VOLUME_UP;
+    volume_at("v1:1")->discounted = false;
+    volumes_all_answer("200");
+    index_commits();
+    ck_index("HASH" MD5 "v2:1,v3:1,v1:1", "W1;few 3;since 1700000000;");
+}
+END_TEST
+
 START_TEST(a_drained_volume_has_the_only_copy)
 {
     static const char *const answers[] = {"404", "-", "200=" OTHER};
@@ -465,6 +480,7 @@ int main(void)
                                    {unlinked_stays_unlinked, 1},
                                    {refuses_what_is_not_there, 4},
                                    {a_drained_volume_is_not_asked, 1},
+                                   {a_volume_that_counts_again_meanwhile_leaves_work, 1},
                                    {a_drained_volume_has_the_only_copy, 3},
                                    {a_key_with_only_drained_copies, 1},
                                    {a_suspect_on_a_drained_volume, 1},
