@@ -112,6 +112,10 @@ class ReplaceTest(ServerTest):
         entry = {"name": self.forgotten, "address": self.forgotten}
         store.until("the record has it as a member", lambda: entry in store.record()["volumes"])
         self.assertIn(self.forgotten, [volume["name"] for volume in store.volumes()])
+        # An older index would lack a volume in the same way, and a rebuild must not skip that one.
+        self.expect(store.request("POST", "/admin/remove-volume?lost", self.forgotten.encode()), 200)
+        store.until("the record has changed", lambda: entry not in store.record()["volumes"])
+        self.assertIn({**entry, "removed": True}, store.record()["volumes"])
 
     def test_a_corrupt_index(self):
         store = self.stopped_store("a")

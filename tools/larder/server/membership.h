@@ -41,7 +41,7 @@ struct disk {
 struct member_volume {
     char name[VOLUME_NAME_MAX + 1], address[VOLUME_NAME_MAX + 1];
     bool lost; /* The operator has given up its data, so a rebuild must skip it. */
-    /* The master has removed this lost volume, but the member list on the volumes still has it. */
+    /* The master no longer has this volume, but the member list on the volumes still does. */
     bool removed;
 };
 

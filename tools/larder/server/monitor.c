@@ -170,14 +170,15 @@ static bool is_in_member_list(const struct membership *members, const char *name
 }
 
 /* The master updates the member lists on the volumes shortly after it has removed a volume. Until
- * then, `larder rebuild` insists on that volume, so the record must still be able to exclude it. */
+ * then, `larder rebuild` insists on that volume, so the record must still be able to exclude it.
+ * It is not marked as lost here, because an older index lacks volumes that still hold objects. */
 static bool keep_removed(const struct membership *members, struct member_volumes *now)
 {
     for (size_t i = 0; i < members->volumes.count; i++) {
         const struct member_volume *old = &members->volumes.items[i];
         if (member_volumes_find(now, old->name) || !is_in_member_list(members, old->name))
             continue;
-        struct member_volume *kept = member_volumes_add(now, old->name, old->address, true);
+        struct member_volume *kept = member_volumes_add(now, old->name, old->address, old->lost);
         if (!kept)
             return false;
         kept->removed = true;
