@@ -295,7 +295,8 @@ void volumes_swept(struct volumes *volumes, uint64_t loss_count);
 /* Returns true if syncs on the location's disk have not completed for several seconds. */
 bool volumes_stalled(struct volumes *volumes, const char *place);
 /* Reports that a request to this location could not connect or timed out. The volume counts as down
- * until a health check succeeds. */
+ * until a health check succeeds, unless it has reported the location's disk as stalled. The stall
+ * then explains the timeout, and the volume's other disks remain usable. */
 void volumes_failed(struct volumes *volumes, const char *place);
 
 /* Returns true if the volume has missed two health checks in a row. Requests in progress to it may

@@ -408,12 +408,13 @@ void volumes_set_state(struct volume *volume, enum volume_state state, const cha
 
 void volumes_failed(struct volumes *volumes, const char *place)
 {
-    const char *rest;
+    const char *name;
     (void)pthread_rwlock_wrlock(&volumes->lock);
-    struct volume *volume = volumes_by_place(volumes, place, &rest);
+    struct volume *volume = volumes_by_place(volumes, place, &name);
     if (volume) {
+        const struct subvolume_report *disk = volumes_disk_report(volume, name);
         volume->errors++;
-        if (volume->state != VOLUME_FOREIGN)
+        if (volume->state != VOLUME_FOREIGN && !(disk && disk->stalled_ms))
             volumes_set_state(volume, VOLUME_DOWN, "a request got no response");
     }
     (void)pthread_rwlock_unlock(&volumes->lock);

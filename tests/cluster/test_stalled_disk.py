@@ -72,6 +72,7 @@ class StalledTest(ClusterTest):
                 self.assertLess(time.monotonic() - began, 15 * SLOW)
                 self.assertEqual({c.volume_of(place) for place in c.places_with(key)}, set(c.volumes[1:]))
                 self.assertEqual(states()[busy.address], "up")
+                self.assertNotIn("to=down", c.master.log_text(), "both servers responded throughout")
             finally:
                 resume()
         poll("the volume is used again", 20, lambda: states()[hung.address] == "up", every=0.1)

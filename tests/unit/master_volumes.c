@@ -107,6 +107,18 @@ START_TEST(a_failed_request_makes_it_down)
 }
 END_TEST
 
+START_TEST(a_timeout_on_a_stalled_disk_leaves_the_volume_up)
+{
+    checked_disk(
+        0, &(struct subvolume_report){.name = "sv01", .state = VOLUME_SLOW, .stalled_ms = 6000});
+    volumes_failed(volumes, "a:1/sv01");
+    ck_state("a:1/sv00", VOLUME_UP);
+    ck_state("a:1/sv01", VOLUME_SLOW);
+    volumes_failed(volumes, "a:1/sv00");
+    ck_state("a:1/sv01", VOLUME_DOWN);
+}
+END_TEST
+
 START_TEST(it_is_settled_after_a_while)
 {
     (void)checked(0, ID_A);
@@ -304,6 +316,7 @@ int main(void)
                                    {one_silence_makes_it_slow, 1},
                                    {one_that_never_answered_is_down_at_once, 1},
                                    {a_failed_request_makes_it_down, 1},
+                                   {a_timeout_on_a_stalled_disk_leaves_the_volume_up, 1},
                                    {it_is_settled_after_a_while, 1},
                                    {a_subvolume_may_be_worse_than_its_volume, 1},
                                    {a_subvolume_that_is_not_made_yet_is_as_its_volume, 1},

@@ -58,8 +58,8 @@ static inline bool checked(size_t i, const char *id)
     return first;
 }
 
-/* … and one subvolume in this state. */
-static inline void checked_subvolume(size_t i, const char *name, enum volume_state state)
+/* Records a health check in which volume `i` reports this one disk. */
+static inline void checked_disk(size_t i, const struct subvolume_report *disk)
 {
     struct volume_facts facts;
     (void)volumes_facts(volumes, volumes_name(volumes, i), &facts);
@@ -71,9 +71,15 @@ static inline void checked_subvolume(size_t i, const char *name, enum volume_sta
     memcpy(report.id, facts.id, sizeof report.id);
     report.subvolumes = __real_calloc(1, sizeof *report.subvolumes);
     ck_assert_ptr_nonnull(report.subvolumes);
-    (void)snprintf(report.subvolumes->name, sizeof report.subvolumes->name, "%s", name);
-    report.subvolumes->state = state;
+    *report.subvolumes = *disk;
     (void)volumes_checked(volumes, i, &report);
+}
+
+static inline void checked_subvolume(size_t i, const char *name, enum volume_state state)
+{
+    struct subvolume_report disk = {.state = state};
+    (void)snprintf(disk.name, sizeof disk.name, "%s", name);
+    checked_disk(i, &disk);
 }
 
 /* --- readers --- */
