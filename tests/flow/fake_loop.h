@@ -20,10 +20,12 @@ struct loop_timer {
 enum { WALL_MS = 1700000000 }; /* the wall clock at the start of each test */
 
 static uint64_t fake_now = 1000;
+static uint64_t fake_tick_ms; /* How far the clock advances each time it is read. */
 static struct loop_timer *fake_timers;
 
 uint64_t loop_now_ms(void)
 {
+    fake_now += fake_tick_ms;
     return fake_now;
 }
 

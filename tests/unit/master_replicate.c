@@ -289,6 +289,20 @@ START_TEST(a_volume_that_went_down_is_dropped_at_once)
 }
 END_TEST
 
+START_TEST(the_replacement_of_a_dropped_volume_is_kept)
+{
+    start();
+    give_value();
+    trace[0] = 0;
+    fake_volumes[0].lost = true;
+    fake_tick_ms = 1;
+    time_passes(300);
+    fake_tick_ms = 0;
+    ck_trace("cancel:v1:1 PUT:v4:1 ");
+    ck_assert_uint_eq(fake_volumes[3].failures, 0);
+}
+END_TEST
+
 START_TEST(a_volume_has_time_to_make_it_durable)
 {
     start();
@@ -325,6 +339,7 @@ int main(void)
                                    {who_can_try_again_does_not_wait, 1},
                                    {who_waits_for_the_client_is_not_to_blame, 1},
                                    {a_volume_that_went_down_is_dropped_at_once, 1},
+                                   {the_replacement_of_a_dropped_volume_is_kept, 1},
                                    {a_volume_has_time_to_make_it_durable, 1},
                                    {NULL, 0}};
     return play_all("master_replicate", tests, setup, teardown);
