@@ -212,7 +212,9 @@ bool cluster_has_epoch(struct cluster *cluster)
  * to be redirected to that address. */
 bool cluster_reaches_etcd(struct cluster *cluster)
 {
-    return cluster->polled_ms && loop_now_ms() - cluster->polled_ms < POLL_STALE_MS;
+    /* This is read before the clock, because another thread may set it to a later time. */
+    uint64_t polled_ms = cluster->polled_ms;
+    return polled_ms && loop_now_ms() - polled_ms < POLL_STALE_MS;
 }
 
 /*

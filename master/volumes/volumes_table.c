@@ -374,8 +374,9 @@ static bool becomes_lost(struct volumes *volumes, const struct volume *volume, c
 
 uint64_t volumes_loss_count(struct volumes *volumes)
 {
-    uint64_t now = loop_now_ms();
     (void)pthread_rwlock_wrlock(&volumes->lock);
+    /* The clock is read under the lock, so that no volume can have gone down after `now`. */
+    uint64_t now = loop_now_ms();
     for (size_t i = 0; i < volumes->count; i++) {
         struct volume *volume = volumes->list[i];
         for (size_t j = 0; j < volume->subvolume_count; j++) {

@@ -334,9 +334,10 @@ void access_list_note_check(struct access_list *masters, const char *peer, const
 bool access_list_live_master(struct access_list *masters, char address[ACCESS_LIST_ADDRESS])
 {
     const struct option_list *list = masters->list;
-    uint64_t now = loop_now_ms();
     const char *found = NULL;
     (void)pthread_mutex_lock(&masters->lock);
+    /* The clock is read under the lock, so that no master can have been seen after `now`. */
+    uint64_t now = loop_now_ms();
     for (size_t i = 0; i < list->count && !found; i++)
         if (masters->seen_ms[i] && now - masters->seen_ms[i] < ALIVE_MS)
             found = list->items[i];
