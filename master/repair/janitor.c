@@ -109,7 +109,7 @@ struct janitor {
     struct sweep *sweep;
     struct audit *audit;
     uint64_t requests;        /* master_requests() at the last watch_tick(). */
-    uint64_t requested_ms;    /* When `requests` last changed, from loop_now_ms(). */
+    uint64_t quiet_ticks;     /* The number of ticks since `requests` last changed. */
     uint64_t loss_count;      /* volumes_loss_count() at the last watch_tick(). */
     size_t writable;          /* The number of writable volumes at the last watch_tick(). */
     uint64_t settled_at_ms;   /* When to run an extra round after the volumes changed, or 0. */
@@ -324,7 +324,9 @@ static void begin_round(void *arg)
     bool repairs = now >= janitor->repair_due_ms;
     bool by_urgency = repairs && round->to_repair;
     *round = (struct round){.began_ms = now, .wall_ms = loop_wall_ms(), .repairs = repairs};
-    round->quiet = now - janitor->requested_ms >= MD5_QUIET_MS;
+    /* Ticks are counted because the clock also advances while the master is starting or stalled,
+     * when it cannot see the clients' requests. */
+    round->quiet = janitor->quiet_ticks >= MD5_QUIET_MS / WATCH_MS;
     round->repairs_reported = atomic_exchange(&janitor->repairs_reported, false);
     round->first = round->pass = by_urgency ? 1 : master->config->replicas;
     janitor->pausing = janitor->round_requested = false;
@@ -461,8 +463,7 @@ static void watch_tick(void *arg)
     janitor->writable = writable;
     uint64_t requests = master_requests(master);
     master->client_rate = (requests - janitor->requests) * 1000 / WATCH_MS;
-    if (requests != janitor->requests)
-        janitor->requested_ms = now;
+    janitor->quiet_ticks = requests == janitor->requests ? janitor->quiet_ticks + 1 : 0;
     janitor->requests = requests;
     janitor->busy = master->client_rate >= BUSY_RATE;
     set_concurrency(janitor);

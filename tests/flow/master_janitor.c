@@ -316,6 +316,23 @@ START_TEST(clients_are_busy)
 }
 END_TEST
 
+/* A master that has just started does not know yet whether the clients are quiet. */
+START_TEST(an_md5_waits_for_a_quiet_second)
+{
+    keys_are(1, "W1\nmd5-pending 1699999000\n"); /* This is a second before WALL_MS. */
+    time_passes(500);
+    pool_runs();
+    ck_assert_uint_eq(repairs.started, 0);
+    fake_worker.requests = 1;
+    time_passes(1000);
+    pool_runs();
+    ck_assert_uint_eq(repairs.started, 0);
+    time_passes(500);
+    round_ends(REPAIR_KEY_DONE); /* The fake starts no MD5 job, so the key's other work begins. */
+    ck_assert_uint_eq(repairs.started, 1);
+}
+END_TEST
+
 /* What cannot be settled now is asked for less and less often, up to every four seconds. */
 START_TEST(pauses_grow_while_nothing_can_be_settled)
 {
@@ -499,6 +516,7 @@ int main(void)
     const struct played tests[] = {{goes_through_all_keys_with_work, 1},
                                    {works_on_a_few_at_once, 1},
                                    {clients_are_busy, 1},
+                                   {an_md5_waits_for_a_quiet_second, 1},
                                    {pauses_grow_while_nothing_can_be_settled, 1},
                                    {repairs_have_a_pause_of_their_own, 1},
                                    {the_most_urgent_come_first, 1},
