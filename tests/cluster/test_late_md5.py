@@ -147,7 +147,7 @@ class FailureTest(LateTest):
     def test_corrupt_and_lost_replicas(self):
         c = self.store(volumes=3, replicas=2)
         busy = self.keep_busy(c.master)
-        lost, hopeless, corrupt = (self.pending(c, name) for name in ("lost", "hopeless", "corrupt"))
+        intact, hopeless, corrupt = (self.pending(c, name) for name in ("intact", "hopeless", "corrupt"))
         for path in files_of(c, hopeless) + files_of(c, corrupt)[:1]:
             with open(path, "r+b") as file:
                 file.seek(6 << 20)
@@ -157,7 +157,9 @@ class FailureTest(LateTest):
         self.assertEqual(c.record(corrupt)["md5"], MD5)
         self.tool(c, "scrub", "--wait")
         self.assert_finished(c, corrupt)
-        self.assert_pending(c, lost)
+        self.assertEqual(c.record(intact)["md5"], MD5)
+        # An MD5 stays pending for at most 15 seconds, and the scrub may have taken that long.
+        lost = self.pending(c, "lost")
         volume = c.volume_of(self.work(c, lost)["volumes"][0])
         volume.kill()
         poll("the volume is removed", 20 * SLOW,
