@@ -14,8 +14,10 @@ class ReasonsTest(ClusterTest):
         """At once, and when the master has noticed it by itself."""
         c = self.new_cluster(volumes=3)
         self.expect(c.put("/k", "1"), 201)
+        c.master.pause()  # Otherwise it might notice that one is down, and try only the other.
         for volume in c.volumes[1:]:
             volume.kill()
+        c.master.resume()
         self.names_the_dead(c, self.expect(c.put("/new", "2"), 503).body)
         body = poll("the master has noticed it", 10 * SLOW, lambda: next(
             (a.body for a in [c.put("/new", "2")] if b"are down" in a.body), None))
