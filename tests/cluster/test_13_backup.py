@@ -12,6 +12,7 @@ import time
 import unittest
 
 from harness import BIN, SLOW, SMALL, Client, fetch, poll
+from stalling_relay import StallingRelay
 from test_08_tools import ToolTest
 
 ENTRY = 6  # bytes of an entry's lengths
@@ -120,8 +121,9 @@ class TakingTest(BackupTest):
         [t.start() for t in threads]
         last = 0
         try:
-            for i in range(3 if SMALL else 6):
-                poll("more is written", 30 * SLOW, lambda: sum(done) > 40 * (i + 1))
+            for _ in range(3 if SMALL else 6):
+                goal = sum(done) + 40
+                poll("more is written", 30 * SLOW, lambda: sum(done) > goal)
                 before = list(done)
                 path, _ = self.backup(c)
                 after = [n + 1 for n in done]
@@ -152,7 +154,8 @@ class TakingTest(BackupTest):
 class LargeTest(BackupTest):
     """An index of many keys, without their values."""
 
-    COUNT = 20000 if SMALL else 200000
+    # A backup must not fit in the socket buffers, or the master could finish it during a stall.
+    COUNT = 120000 if SMALL else 200000
 
     def many(self, count=COUNT):
         c = self.new_cluster(volumes=0, replicas=1, start=False)
@@ -166,8 +169,14 @@ class LargeTest(BackupTest):
         return sorted("/many/%07d" % i for i in range(self.COUNT))
 
     def start_backup(self, c):
-        return subprocess.Popen([BIN + "/larder", "-m", c.url, "backup", c.path("backup")],
+        """Returns a backup that has saved its first block of 256 KiB, and the relay that stalls it."""
+        relay = StallingRelay(c.port, 300 * 1024)
+        self.addCleanup(relay.close)
+        tool = subprocess.Popen([BIN + "/larder", "-m", relay.url, "backup", c.path("backup")],
                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.addCleanup(tool.kill)
+        poll("something has come", 20 * SLOW, lambda: self.part_size(c) > 1000)
+        return tool, relay
 
     def part_size(self, c):
         try:
@@ -177,15 +186,11 @@ class LargeTest(BackupTest):
 
     def interrupted(self, c, how):
         """A backup that `how` ended in the middle; the size of what it left."""
-        for _ in range(20):
-            tool = self.start_backup(c)
-            poll("something has come", 20 * SLOW,
-                 lambda: self.part_size(c) > 1000 or tool.poll() is not None, every=0.001)
-            how(tool)
-            tool.communicate()
-            if tool.returncode != 0 and self.part_size(c) > 1000:
-                return self.part_size(c)
-        raise self.skipTest("every backup was whole before it could be interrupted")
+        tool, _ = self.start_backup(c)
+        how(tool)
+        tool.communicate(timeout=60 * SLOW)
+        self.assertNotEqual(tool.returncode, 0)
+        return self.part_size(c)
 
     @unittest.skipUnless("CLUSTER_MKVDB" in os.environ, "needs mkvdb")
     def test_resumes(self):
@@ -212,9 +217,9 @@ class LargeTest(BackupTest):
         def kill_master(tool):
             c.master.kill()
             c.start_master(ready=False)
-        tool = self.start_backup(c)
-        poll("something has come", 20 * SLOW, lambda: self.part_size(c) > 0, every=0.001)
+        tool, relay = self.start_backup(c)
         kill_master(tool)
+        relay.release()
         out, err = tool.communicate(timeout=60 * SLOW)
         self.assertEqual(tool.returncode, 0, err)
         self.assertEqual(Checkpoint(self.read(c.path("backup"))).keys(), self.paths())
@@ -222,9 +227,9 @@ class LargeTest(BackupTest):
     @unittest.skipUnless("CLUSTER_MKVDB" in os.environ, "needs mkvdb")
     def test_frozen_master(self):
         c = self.many()
-        tool = self.start_backup(c)
-        poll("something has come", 20 * SLOW, lambda: self.part_size(c) > 0, every=0.001)
+        tool, relay = self.start_backup(c)
         c.master.pause()
+        relay.release()
         time.sleep(1)
         c.master.process.send_signal(signal.SIGCONT)
         out, err = tool.communicate(timeout=60 * SLOW)
@@ -256,19 +261,19 @@ class LargeTest(BackupTest):
 
     @unittest.skipUnless("CLUSTER_MKVDB" in os.environ, "needs mkvdb")
     def test_restore(self):
-        c = self.many()
+        c = self.many(20000 if SMALL else 200000)
         path, _ = self.backup(c)
         c.master.stop()
         # Killed in the middle: nothing is there but what held the place; the next one does it.
-        tool = subprocess.Popen([BIN + "/larder", "restore", path, "--db", c.path("again")],
-                                stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        poll("it has begun", 20 * SLOW, lambda: tool.poll() is not None or
-             os.path.exists(c.path("again.checkpoint-new")), every=0.001)
+        tool = subprocess.Popen([BIN + "/larder", "restore", "-", "--db", c.path("again")],
+                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        tool.stdin.write(self.read(path)[:os.path.getsize(path) // 2])
+        tool.stdin.flush()
+        poll("it has begun", 20 * SLOW, lambda: os.path.exists(c.path("again.checkpoint-new")))
         tool.kill()
         tool.communicate()
-        if tool.returncode != 0:
-            self.assertEqual(os.listdir(c.path("again")), ["LOCK"])
-            self.restore(c, path, "again")
+        self.assertEqual(os.listdir(c.path("again")), ["LOCK"])
+        self.restore(c, path, "again")
         shutil.rmtree(c.path("index"))
         shutil.move(c.path("again"), c.path("index"))
         c.start_master(ready=False)
