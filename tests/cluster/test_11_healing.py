@@ -331,7 +331,7 @@ class ScrubTest(HealingTest):
             self.assertEqual(self.expect(c.get(key), 200).body, values[key])
 
     def test_orphans_go_and_what_is_older_than_the_index_stays(self):
-        c = self.new_cluster(volumes=3, master_options=["--orphan-after", "2s"])
+        c = self.new_cluster(volumes=3, master_options=["--orphan-after", "1h"])
         values = self.fill(c, 5)
         time.sleep(1.1)  # times in listings are whole seconds: not that of the index itself
 
@@ -346,12 +346,18 @@ class ScrubTest(HealingTest):
             return path
         gone = [plant("/orphan/1"), plant("/orphan/" + "long" * 100), plant("/heal/1", 77)]
         stays = [plant("/orphan/old", age=86400), plant("/orphan/other", store=False)]
-        time.sleep(2.1)  # their age is what is tested
-        young = plant("/orphan/young")
+        planted = time.monotonic()
+        done = self.run_tool(c, 0, "scrub", "--wait", "--master-only").stdout.decode()
+        self.assertEqual([p for p in gone if os.path.exists(p)], gone, done)  # They are too young.
+        c.master.stop()
+        c.master = c.new_master(options=["--orphan-after", "2s"])
+        c.start_master()
+        c.client.close()
+        time.sleep(max(0, planted + 2.1 - time.monotonic()))  # their age is what is tested
         done = self.run_tool(c, 0, "scrub", "--wait", "--master-only").stdout.decode()
         self.assertEqual([p for p in gone if os.path.exists(p)], [], done)
         self.assertIn("3 unreferenced and removed", done)
-        for path in stays + [young]:
+        for path in stays:
             os.remove(path)
         self.assertIsNone(self.wrong(c, values, 3))
 
