@@ -143,7 +143,8 @@ class OperationsTest(BenchTest):
         child = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         try:
             before = self.requests()
-            poll("it is under way", 20 * SLOW, lambda: self.requests() > before + 100)
+            # Each of its 16 clients may have a response that it has not counted yet.
+            poll("it is under way", 20 * SLOW, lambda: self.requests() > before + 100 + 16)
             child.send_signal(signal.SIGINT)
             out, err = child.communicate(timeout=20 * SLOW)
         finally:
@@ -154,10 +155,10 @@ class OperationsTest(BenchTest):
         self.assertGreater(found["operations"], 100)
 
     def requests(self):
-        """How many the master has answered."""
+        """How many the master has answered with a 4xx, which leaves out those for the metrics."""
         text = self.cluster.request("GET", "/admin/metrics", follow=False).body.decode()
         return sum(float(line.split()[-1]) for line in text.splitlines()
-                   if line.startswith("larder_requests_total"))
+                   if line.startswith('larder_requests_total{class="4xx"}'))
 
 
 class ShardedTest(BenchTest, ShardsTest):
