@@ -7,7 +7,7 @@ import subprocess
 import time
 import unittest
 
-from harness import BIN, SLOW, Raw, fetch, poll, to_bytes
+from harness import BIN, SLOW, Raw, fetch, placement, poll, to_bytes
 from test_13_backup import BackupTest
 
 
@@ -150,11 +150,14 @@ class WholeTest(BackupTest):
         """The backup has them elsewhere, and may have the new ones as garbage."""
         c = self.new_cluster(volumes=2, replicas=1)
         values = {"/m/%d" % i: "value %d" % i for i in range(12)}
+        new = c.new_volume()
+        moves = next(key for key in map("/moves/{}".format, range(1000))
+                     if placement(key, c.names(), 1)[0] == new.address)
+        values[moves] = "value"
         for key, value in values.items():
             self.expect(c.put(key, value), 201)
         c.wait_idle()
         path, _ = self.backup(c)
-        new = c.new_volume()
         self.run_tool(c, 0, "add-volume", new.address)
         self.run_tool(c, 0, "rebalance")
         c.wait_idle()
@@ -181,9 +184,7 @@ class WholeTest(BackupTest):
             self.expect(c.put(key, value), 201)
         c.wait_idle()
         path, _ = self.backup(c)
-        away = c.volumes[0]
-        there = [k for k in values if c.record(k)["volumes"][0].startswith(away.address)]
-        self.assertTrue(there)
+        away = c.volume_of(c.record("/l/0")["volumes"][0])
         away.kill()
         self.lose_index(c)
         self.restore(c, path)
