@@ -158,6 +158,10 @@ class RangeTest(ChecksumTest):
 
 
 class FileTest(ChecksumTest):
+    def expect_one_backfill(self, volume):
+        poll("the backfill is logged", 20 * SLOW, lambda: backfills(volume))
+        self.assertEqual(backfills(volume), 1)
+
     def test_concurrent_readers_verify_an_older_object_once(self):
         c = self.one_replica()
         written = read(checksum_files(c)[0])
@@ -165,7 +169,7 @@ class FileTest(ChecksumTest):
         with ThreadPoolExecutor(9) as pool:
             list(pool.map(lambda i: self.expect_range(i * MIB, i * MIB + 70000), range(9)))
         self.expect_range(3, 5)
-        self.assertEqual(backfills(c.volumes[0]), 1)
+        self.expect_one_backfill(c.volumes[0])
         self.assertEqual([read(path) for path in checksum_files(c)], [written])
 
     def test_corrupt_checksums_are_recreated(self):
@@ -186,7 +190,7 @@ class FileTest(ChecksumTest):
         open(folder, "w").close()
         for i in range(5):
             self.expect_range(i * MIB, i * MIB + 10)
-        self.assertEqual(backfills(c.volumes[0]), 1)
+        self.expect_one_backfill(c.volumes[0])
 
     def test_the_scrub_adds_missing_files_and_removes_stale_ones(self):
         c = self.one_replica()
