@@ -11,6 +11,7 @@ from certificates import Authority, openssl
 from harness import SLOW, ClusterTest, fetch, poll
 
 EXPIRY = "certificate_expiry_timestamp_seconds"
+UNCHANGED = 1  # A server never reloads a file that has been unchanged for fewer seconds than this.
 QUIET = 2  # A server notices a change and finds the file quiet within this many seconds.
 
 
@@ -38,20 +39,25 @@ class AutomaticReloadTest(ClusterTest):
         # The writer takes longer than QUIET, and each incomplete version would let "app" read any key.
         with path.open("w") as file:
             file.write("root pw admin\napp pw read")
-            deadline = time.monotonic() + QUIET
-            while time.monotonic() < deadline:
+            began = previous = time.monotonic()
+            while previous < began + QUIET:
+                now = time.monotonic()
                 print(end=" ", file=file, flush=True)
-                self.assertNotEqual(status("app", "/private"), 404)
+                found = status("app", "/private")
+                if time.monotonic() - previous >= UNCHANGED:
+                    break  # A busy machine has paused the writer, so the server may rightly load the file.
+                self.assertNotEqual(found, 404)
+                previous = now
                 time.sleep(0.02)
             file.write("/app/\n")
-        poll("the account exists", 10 * SLOW, lambda: status("app", "/app/a") == 404)
-        self.assertEqual(status("app", "/private"), 403)
+        poll("the account may read only its prefix", 10 * SLOW,
+             lambda: (status("app", "/app/a"), status("app", "/private")) == (404, 403))
 
         path.unlink()
         self.wait_metric([c.master], "credentials_reload_failed", 1)
         self.assertIn(b"credentials file could not be reloaded", fetch("GET", c.url + "/admin/ready").body)
         time.sleep(QUIET)  # A repeated attempt would be logged in this time.
-        self.assertEqual(c.master.log_text().count("event=bad-credentials"), 1)
+        self.assertEqual(c.master.log_text().count("No such file"), 1)
         self.assertEqual(status("app", "/app/a"), 404)
 
         new = path.with_name(path.name + ".new")
@@ -60,9 +66,12 @@ class AutomaticReloadTest(ClusterTest):
         self.wait_metric([c.master], "credentials_reload_failed", 0)
         self.assertEqual(status("app", "/app/a"), 403)
 
-        poll("both reloads are logged", 10 * SLOW, lambda: c.master.log_text().count("credentials-read") == 2)
+        def reloads():
+            return c.master.log_text().rpartition("event=bad-credentials")[2].count("credentials-read")
+
+        poll("the reload is logged", 10 * SLOW, lambda: reloads() == 1)
         os.chown(path, os.getuid(), os.getgid())  # This changes neither the contents nor the mode.
-        poll("chown causes a reload", 10 * SLOW, lambda: c.master.log_text().count("credentials-read") == 3)
+        poll("chown causes a reload", 10 * SLOW, lambda: reloads() == 2)
 
     def test_certificates(self):
         ca = Authority()
