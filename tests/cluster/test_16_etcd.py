@@ -112,8 +112,8 @@ class QuotaTest(MastersTest):
         self.assertEqual(c.etcd("kv/put", key=base64_of(b"/larder/positions/away:1"),
                                 value=base64_of(b"0"))[0], 200)
         for i in range(20):
-            self.expect(c.put_at(c.masters[0], "/before/%d" % i, "value"), 201)
-        self.expect(c.put_at(c.masters[0], "/before", "value"), 201)
+            c.put_soon(c.masters[0], "/before/%d" % i, "value")
+        c.put_soon(c.masters[0], "/before", "value")
         self.wait_told(c)
         self.fill(c)
         poll("writes get 507", 20 * SLOW,
