@@ -51,8 +51,11 @@ void edit_request_reply(struct worker *worker, struct http_request *req, const s
 static void edited(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct edit_request *request = arg;
-    if (request->rebalance.committed)
-        http_reply_headerf(request->req, "Larder-Moved", "%" PRIu64, request->rebalance.moved);
+    if (request->rebalance.committed) {
+        http_reply_headerf(request->req, "Larder-Moved", "%" PRIu64, request->rebalance.bytes);
+        http_reply_headerf(request->req, "Larder-Moved-Replicas", "%zu",
+                           request->rebalance.replicas);
+    }
     if (request->rebalance.under_replicated)
         http_reply_header(request->req, "Larder-Under-Replicated", "1");
     edit_request_add_version(request->req, request->version);

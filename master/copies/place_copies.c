@@ -63,11 +63,12 @@ struct place_copies {
     const char *last_source; /* The source to blame if the copy fails with ST_CORRUPT. */
     bool check_all;          /* Replicas that do not count are checked too. */
     uint64_t length;         /* The object's length, as reported by a replica. */
+    size_t copied;           /* The number of targets that have stored a replica. */
     uint64_t moved;          /* The total number of bytes written to all targets. */
     /* The replica that the copy is to confirm instead of a HEAD, or NULL. */
     struct location *presumed;
     struct index_change change;
-    void (*done)(void *arg, enum status st, uint64_t moved);
+    place_copies_done *done;
     void *arg;
 };
 
@@ -472,6 +473,7 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
         loc->stored = loc->target && *stored;
         stored += loc->target;
         loc->corrupt = loc->corrupt || (st == ST_CORRUPT && loc->place == job->last_source);
+        job->copied += loc->stored;
         job->moved += loc->stored ? bytes : 0;
         if (loc->stored && job->rec->state == KEY_UNLINKED)
             items[count++] =
@@ -509,13 +511,12 @@ static void place_copies_finish(struct place_copies *job, enum status st)
 {
     if (st)
         log_event(LOG_WARN, "spread", "request=%s error=\"%s\"", job->request, status_text(st));
-    job->done(job->arg, st, job->moved);
+    job->done(job->arg, st, job->copied, job->moved);
     place_copies_free(job);
 }
 
 enum status place_copies_start(struct worker *worker, const char *request, const struct key *key,
-                               struct record *rec,
-                               void (*done)(void *arg, enum status st, uint64_t moved), void *arg)
+                               struct record *rec, place_copies_done *done, void *arg)
 {
     struct place_copies *job = calloc(1, sizeof *job);
     if (!job)

@@ -6,6 +6,7 @@
 #define LARDER_MASTER_PLACE_COPIES_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"
@@ -14,6 +15,9 @@
 struct key;
 struct record;
 struct worker;
+
+/* Receives the number of replicas that were written, and their total size. */
+typedef void place_copies_done(void *arg, enum status st, size_t replicas, uint64_t bytes);
 
 /*
  * Checks which replicas exist, copies the object to the wanted locations that lack one, and updates
@@ -25,13 +29,10 @@ struct worker;
  *
  * `done` is called once. Its status is ST_OK on success, ST_NOT_FOUND if no available volume has a
  * replica, or the error that stopped the job. In every case, `rec->bad` is updated to match the
- * volumes' responses. `moved` is the number of bytes written. If this function returns an error,
- * `done` is not called.
+ * volumes' responses. If this function returns an error, `done` is not called.
  */
 enum status place_copies_start(struct worker *worker, const char *request, const struct key *key,
-                               struct record *rec,
-                               void (*done)(void *arg, enum status st, uint64_t moved),
-                               void *arg) MUST_CHECK;
+                               struct record *rec, place_copies_done *done, void *arg) MUST_CHECK;
 
 /*
  * Returns true if place_copies_start() is worth calling for a key that is flagged as

@@ -36,7 +36,8 @@ typedef void edit_done(void *arg, enum status st, const char *why, const char *m
 struct rebalance_result {
     bool committed;        /* The replicas have been placed, and the new record is durable. */
     bool under_replicated; /* Fewer than --replicas are available after the edit. */
-    uint64_t moved;        /* the number of bytes copied */
+    size_t replicas;       /* the number of replicas written */
+    uint64_t bytes;        /* their total size */
 };
 
 /* The version that a successful put, delete or unlink has created or destroyed. */

@@ -14,7 +14,7 @@
 #include "master/objects/stored.h"
 #include "master/volumes/volumes.h"
 
-static void rebalance_placed(void *arg, enum status st, uint64_t moved);
+static void rebalance_placed(void *arg, enum status st, size_t replicas, uint64_t bytes);
 static void rebalance_committed(void *arg, enum status st);
 
 static enum status rebalance_check(void *arg)
@@ -40,10 +40,11 @@ const struct edit_flow rebalance_flow = {.size = sizeof(struct edit),
 
 /* After a failure, any files that were written are covered by the intent, so the janitor removes
  * them. */
-static void rebalance_placed(void *arg, enum status st, uint64_t moved)
+static void rebalance_placed(void *arg, enum status st, size_t replicas, uint64_t bytes)
 {
     struct edit *edit = arg;
-    edit->op.rebalance->moved = moved;
+    edit->op.rebalance->replicas = replicas;
+    edit->op.rebalance->bytes = bytes;
     /* If no replica could be copied from, report ST_UNAVAILABLE rather than a 404, because the key
      * exists. A corrupt replica causes ST_NOT_FOUND if its own volume detects the corruption, and
      * ST_CORRUPT if the destination does. Both are reported as ST_UNAVAILABLE. */

@@ -46,7 +46,7 @@ struct repair {
 };
 
 static void cleared(void *arg);
-static void placed(void *arg, enum status st, uint64_t moved);
+static void placed(void *arg, enum status st, size_t replicas, uint64_t moved);
 static void committed(void *arg, enum status st);
 
 /* The request ID in log lines, since there is no client request. */
@@ -154,7 +154,7 @@ static void cleared(void *arg)
     if (repair->checked_replicas)
         st = place_copies_start(worker, request, &repair->entry.key, rec, placed, repair);
     if (!repair->checked_replicas || st)
-        placed(repair, st, 0);
+        placed(repair, st, 0, 0);
 }
 
 /* Returns true if the record differs from the one that was read. Also returns true if out of
@@ -171,7 +171,7 @@ static bool has_changed(const struct repair *repair)
 
 /* Commits the record after all work on it has ended. A record that has nothing left in it becomes
  * KEY_ABSENT, which removes it from the index. */
-static void placed(void *arg, enum status st, uint64_t moved)
+static void placed(void *arg, enum status st, size_t replicas UNUSED, uint64_t moved)
 {
     struct repair *repair = arg;
     struct record *rec = &repair->entry.rec;

@@ -296,6 +296,19 @@ class RebalanceTest(ToolTest):
         self.assertTrue(self.verify(c)["ok"])
         self.run_tool(c, 0, "rebalance")  # nothing left to do
 
+    def test_an_empty_object_counts_as_moved(self):
+        c = self.new_cluster(volumes=1, replicas=1)
+        added = c.new_volume()
+        prefix = next("/%d/" % i for i in range(1000)
+                      if placement("/%d/empty" % i, c.names())[0].startswith(added.address + "/"))
+        with open(c.path("empty"), "wb") as file:
+            self.run_tool(c, 0, "put", file.name, prefix)
+        self.run_tool(c, 0, "add-volume", added.address)
+        poll("both volumes are up", 20 * SLOW,
+             lambda: [v["state"] for v in c.admin("/admin/volumes")["volumes"]] == ["up", "up"])
+        self.assertIn(b"  1 moved (0 bytes)\n  0 did not need moving\n",
+                      self.run_tool(c, 0, "rebalance", "--no-wait").stdout)
+
     def test_one_key(self):
         c = self.new_cluster(volumes=1, replicas=1)
         added = c.new_volume()

@@ -117,6 +117,7 @@ START_TEST(copies_go_where_placement_wants_them)
              "W1;due 1700003000;garbage 0 mkv v4:1;garbage 0 mkv v5:1;");
     ck_trace("unlock reply:204 ");
     ck_assert(answer_has("Larder-Moved: 200"));
+    ck_assert(answer_has("Larder-Moved-Replicas: 2"));
 }
 END_TEST
 
@@ -128,6 +129,7 @@ START_TEST(what_stands_right_stays)
     ck_trace("lock ask:HEAD(v1:1@0mkv,v2:1@0mkv,v3:1@0mkv) commit unlock reply:204 ");
     ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
     ck_assert(answer_has("Larder-Moved: 0"));
+    ck_assert(answer_has("Larder-Moved-Replicas: 0"));
 }
 END_TEST
 
@@ -425,7 +427,8 @@ END_TEST
 static unsigned spreads;
 static enum status place_copies_status;
 
-static void has_spread(void *arg UNUSED, enum status st, uint64_t moved UNUSED)
+static void has_spread(void *arg UNUSED, enum status st, size_t replicas UNUSED,
+                       uint64_t bytes UNUSED)
 {
     spreads++;
     place_copies_status = st;

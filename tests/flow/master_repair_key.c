@@ -24,7 +24,7 @@ bool place_copies_is_hopeless(struct worker *worker UNUSED, const struct record 
 static struct {
     bool cannot_start, would_not_help;
     struct record *rec;
-    void (*spread)(void *arg, enum status st, uint64_t moved);
+    place_copies_done *spread;
     void *arg;
 } spreading;
 
@@ -36,7 +36,7 @@ static void burial_ends(void)
 
 enum status place_copies_start(struct worker *worker UNUSED, const char *request UNUSED,
                                const struct key *key UNUSED, struct record *rec,
-                               void (*done)(void *arg, enum status st, uint64_t moved), void *arg)
+                               place_copies_done *done, void *arg)
 {
     if (spreading.cannot_start || memory_is_short())
         return ST_NO_MEMORY;
@@ -56,7 +56,7 @@ bool place_copies_would_help(struct worker *worker UNUSED, const struct key *key
 static void spreading_ends(enum status st, uint64_t moved)
 {
     spreading.rec = NULL;
-    spreading.spread(spreading.arg, st, moved);
+    spreading.spread(spreading.arg, st, moved != 0, moved);
 }
 
 /* --- one key --- */

@@ -4,12 +4,14 @@
 
 static struct buf page = BUF_INIT;
 static size_t records;
+static unsigned looks; /* The number of requests for the master's status. */
 
 static void setup(void)
 {
     fake_server("m:1");
     buf_clear(&page);
     records = 0;
+    looks = 0;
 }
 
 static void teardown(void)
@@ -110,7 +112,6 @@ END_TEST
 /* The master has work left for a while: old copies that are to be removed. */
 static void work_shrinks(const char *method UNUSED, const char *url)
 {
-    static unsigned looks;
     char text[80];
     if (strcmp(url, "http://m:1/admin/status") != 0)
         return;
@@ -135,6 +136,17 @@ START_TEST(what_was_moved_is_waited_for)
 END_TEST
 
 START_TEST(a_moved_empty_object_is_waited_for)
+{
+    add_key("/empty", "live", "[\"a:1\"]", "[\"c:1\"]");
+    fake_method("REBALANCE", "http://m:1/empty", 204, "Larder-Moved: 0")->fields[1] =
+        "Larder-Moved-Replicas: 1";
+    fake_before = work_shrinks;
+    ck_assert_int_eq(rebalance("--wait --all"), EXIT_OK);
+    ck_assert_uint_ge(fake_find(NULL, "http://m:1/admin/status")->requests, 5);
+}
+END_TEST
+
+START_TEST(an_older_master_is_waited_for_too)
 {
     add_key("/empty", "live", "[\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/empty", 204, "Larder-Moved: 0");
@@ -221,13 +233,19 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        only_what_stands_wrong_is_moved,  a_dry_run_moves_nothing,
-        all_hands_over_every_visible_key, a_moved_empty_object_is_waited_for,
-        what_was_moved_is_waited_for,     a_key_that_is_gone_is_fine,
-        a_key_in_use_is_tried_again,      what_fails_is_told_and_the_others_are_moved,
-        what_cannot_be_moved_now_is_told, many_keys,
-        a_master_that_goes_away_ends_it,  NULL};
+    const TTest *const tests[] = {only_what_stands_wrong_is_moved,
+                                  a_dry_run_moves_nothing,
+                                  all_hands_over_every_visible_key,
+                                  a_moved_empty_object_is_waited_for,
+                                  what_was_moved_is_waited_for,
+                                  a_key_that_is_gone_is_fine,
+                                  a_key_in_use_is_tried_again,
+                                  what_fails_is_told_and_the_others_are_moved,
+                                  what_cannot_be_moved_now_is_told,
+                                  many_keys,
+                                  a_master_that_goes_away_ends_it,
+                                  an_older_master_is_waited_for_too,
+                                  NULL};
     Suite *suite = suite_create("tool/rebalance");
     tcase_add_checked_fixture(suite_case(suite, "rebalance", tests), setup, teardown);
     return suite_run(suite);

@@ -66,7 +66,6 @@ struct rebalance {
     atomic_bool unreachable; /* Set when no master responds, which stops the work. */
     _Atomic uint64_t bytes;  /* The number of bytes moved. */
     _Atomic uint64_t counts[OUTCOMES];
-    atomic_bool moved_empty; /* Whether a move of no bytes has left an old replica to delete. */
 };
 
 /* The state of one worker thread. */
@@ -99,7 +98,7 @@ static void *mover_begin(void *arg)
     return NULL;
 }
 
-/* Finds out why the master moved no bytes. The key's record shows whether the object is already in
+/* Finds out why the master moved nothing. The key's record shows whether the object is already in
  * place or cannot be moved now. */
 static enum outcome why_not_moved(struct mover *mover, const struct key *key)
 {
@@ -110,9 +109,6 @@ static enum outcome why_not_moved(struct mover *mover, const struct key *key)
                            : st                       ? OUTCOME_FAILED
                            : info_is_elsewhere(&info) ? OUTCOME_LEFT
                                                       : OUTCOME_IN_PLACE;
-    for (size_t i = 0; outcome == OUTCOME_IN_PLACE && i < info.record.garbage.count; i++)
-        if (info.record.garbage.list[i].generation == info.record.generation)
-            mover->rebalance->moved_empty = true;
     info_free(&info);
     return outcome;
 }
@@ -127,6 +123,13 @@ static enum outcome fail(struct mover *mover, const struct key *key, enum status
     if (!was_unreachable && rebalance->counts[OUTCOME_FAILED] < FAILURES_SHOWN)
         client_explain(mover->client, st, "move", key);
     return OUTCOME_FAILED;
+}
+
+/* Returns the number in a header of the last response, or 0 if there is no such header. */
+static uint64_t header_number(struct client *client, const char *name)
+{
+    const char *value = client_header(client, name);
+    return value ? strtoull(value, NULL, 10) : 0;
 }
 
 /* Sends one REBALANCE request, and sets `*bytes` to the number of bytes moved. Unless `is_last` is
@@ -148,11 +151,12 @@ static enum outcome request_move(struct mover *mover, const struct key *key, boo
         return OUTCOME_RETRY;
     if (http != 204)
         return fail(mover, key, st);
-    const char *moved = client_header(mover->client, "Larder-Moved");
-    *bytes = moved ? strtoull(moved, NULL, 10) : 0;
+    *bytes = header_number(mover->client, "Larder-Moved");
     if (client_header(mover->client, "Larder-Under-Replicated"))
         return OUTCOME_LEFT;
-    return *bytes ? OUTCOME_MOVED : why_not_moved(mover, key);
+    /* An older master reports only the bytes. */
+    bool moved = *bytes || header_number(mover->client, "Larder-Moved-Replicas");
+    return moved ? OUTCOME_MOVED : why_not_moved(mover, key);
 }
 
 /* Returns whether to stop. This is checked before each request. */
@@ -342,6 +346,15 @@ static int rebalance_result(const struct rebalance *rebalance, enum status st)
     return st || incomplete || interrupt_seen() ? EXIT_FAILED : EXIT_OK;
 }
 
+/* Returns whether the master may have old replicas to delete. Without --all, every selected key
+ * needed work, so one that is now in place may have lost a surplus replica. It may also be an empty
+ * object whose move an older master did not report. */
+static bool may_have_old_replicas(const struct rebalance *rebalance)
+{
+    return rebalance->bytes || rebalance->counts[OUTCOME_MOVED] ||
+           (!rebalance->all && rebalance->counts[OUTCOME_IN_PLACE]);
+}
+
 /* Runs the command. Worker threads exist only during move_keys(). */
 static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
 {
@@ -361,7 +374,7 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
         print_summary(rebalance);
     /* Wait until the old replicas are deleted. The master keeps them for a while, because readers
      * may have been redirected to them. */
-    if ((rebalance->bytes || rebalance->moved_empty) && rebalance->waits && !must_stop(rebalance))
+    if (may_have_old_replicas(rebalance) && rebalance->waits && !must_stop(rebalance))
         (void)!wait_until_idle(client, SETTLE_MS);
     int result = counted ? rebalance_result(rebalance, st) : EXIT_TROUBLE;
     if (!output_flush())
