@@ -40,3 +40,13 @@ class TerminalControlsTest(ClusterTest):
     def test_raw_keys(self):
         self.expect(self.cluster.put("/raw/\033]0;title\a", "x"), 201)
         self.assertEqual(self.screen("ls", "--raw", "raw/"), b"/raw/^[]0;title^G\n")
+
+    def test_bidirectional_controls(self):
+        controls = [*range(0x202a, 0x202f), *range(0x2066, 0x206a)]
+        harmless = "\u2029\u202f\u2065\u206a\u302a\u05d0"  # Their neighbours, and a Hebrew letter.
+        name = "".join(map(chr, controls)) + harmless
+        shown = "".join("<U+%04X>" % code for code in controls) + harmless
+        self.expect(self.cluster.put("/bidi/" + name, name.encode()), 201)
+        for args, form in ((("ls", "--raw", "bidi/"), "/bidi/%s\n"), (("get", "bidi/" + name), "%s")):
+            self.assertEqual(self.screen(*args).decode(), form % shown)
+            self.assertEqual(self.cluster.larder(*args).stdout.decode(), form % name)

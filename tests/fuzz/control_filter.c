@@ -31,6 +31,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         else if (*at < ' ')
             check(*at == '\t' || *at == '\n' || (*at == '\r' && at[1] == '\n'), "white space");
         check(*at != 0x7f && (n ? *at != 0xc2 || at[1] >= 0xa0 : *at >= 0xa0), "no DEL or C1");
+        if (n == 3 && *at == 0xe2) {
+            unsigned tail = (unsigned)at[1] << 8 | at[2];
+            check((tail < 0x80aa || tail > 0x80ae) && (tail < 0x81a6 || tail > 0x81a9),
+                  "no bidirectional control");
+        }
         i += n ? n : 1;
     }
     buf_free(&whole);

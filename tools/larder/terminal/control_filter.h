@@ -2,7 +2,8 @@
  * Makes stored text safe to show on a terminal. Colours (SGR sequences), tabs and line ends are
  * left unchanged, and "erase to the end of the line" (ESC [ K) is dropped. Every other control
  * character is replaced by visible text, such as "^[" or "<9B>", so that the terminal displays
- * escape sequences instead of executing them. The terminal is assumed to use UTF-8.
+ * escape sequences instead of executing them. So are the characters that override the direction of
+ * text, which appear as "<U+202E>", for example. The terminal is assumed to use UTF-8.
  */
 #ifndef LARDER_TOOLS_CONTROL_FILTER_H
 #define LARDER_TOOLS_CONTROL_FILTER_H
