@@ -30,11 +30,21 @@
 
 /* The result of probing one replica. */
 struct replica {
+    const char *location;          /* The location in the record. */
     char address[INVENTORY_PLACE]; /* The address to which the request was sent. */
     struct volume_copy copy;
     bool responded;
     bool corrupt; /* Whether the index marks the replica as corrupt. */
     char why[VOLUME_WHY];
+    const char *state; /* The result of replica_state(). */
+};
+
+/* The result of probing all replicas of a key. */
+struct probes {
+    struct replica *replicas; /* In the order of the record. */
+    size_t count;
+    bool sizes_differ;
+    int64_t size; /* The size that each replica should have, or -1 if it is not known. */
 };
 
 /* Sends a HEAD request for one replica, and fills in `replica`, which must be zeroed. If the
@@ -43,6 +53,7 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
                           const struct info *info, const char *location, struct replica *replica)
 {
     const struct record *record = &info->record;
+    replica->location = location;
     replica->corrupt = record->bad.corrupt & record_place_bit(record, location);
     inventory_address(volumes, location, replica->address);
     replica->responded =
@@ -85,27 +96,25 @@ static const char *replica_state(const struct replica *replica, const char *md5,
 }
 
 /* Prints the line for one replica. */
-static void print_replica(const struct replica *replica, const char *location, const char *md5,
-                          int64_t size)
+static void print_replica(const struct replica *replica, int64_t size)
 {
-    say("  %-40s %s", location, replica_state(replica, md5, size));
+    say("  %-40s %s", replica->location, replica->state);
     if (replica->copy.exists)
         say(", %" PRIu64 " bytes", replica->copy.size);
     if (has_wrong_size(replica, size))
         say(" instead of %" PRId64, size);
-    if (strcmp(replica->address, location) != 0)
+    if (strcmp(replica->address, replica->location) != 0)
         say(", at %s", replica->address);
     if (!replica->responded)
         say(" (%s)", replica->why);
     say("\n");
 }
 
-static void add_replica_json(const struct replica *replica, const char *location, const char *state,
-                             struct buf *out)
+static void add_replica_json(const struct replica *replica, struct buf *out)
 {
     buf_adds(out, "{\"location\":");
-    json_add_string(out, location, strlen(location));
-    buf_addf(out, ",\"state\":\"%s\"", state);
+    json_add_string(out, replica->location, strlen(replica->location));
+    buf_addf(out, ",\"state\":\"%s\"", replica->state);
     if (replica->copy.exists)
         buf_addf(out, ",\"size\":%" PRIu64, replica->copy.size);
     if (!replica->responded) {
@@ -128,43 +137,49 @@ static bool sizes_differ(const struct replica *replicas, size_t count)
     return false;
 }
 
-/* Probes all replicas, in the order of the record. Prints them, or appends them to `json` if that
- * is not NULL. Returns whether no problem was found. */
-static bool print_replicas(struct http_fetcher *fetcher, const struct inventory *volumes,
-                           const struct info *info, int64_t size, struct buf *json)
+/* Probes all replicas. Returns whether no problem was found. The caller frees `probes->replicas`.
+ */
+static bool probe_replicas(struct http_fetcher *fetcher, const struct inventory *volumes,
+                           const struct info *info, int64_t size, struct probes *probes)
 {
     const struct record *record = &info->record;
     struct replica *replicas = calloc(record->place_count + 1, sizeof *replicas);
+    *probes = (struct probes){.replicas = replicas, .count = replicas ? record->place_count : 0};
     if (!replicas) {
         output_error("%s", status_text(ST_NO_MEMORY));
         return false;
     }
-    if (!json)
-        say("copies:     %zu%s\n", info->record.place_count,
-            info->record.under_replicated ? " (fewer than wanted)" : "");
-    (void)fflush(stdout); /* A volume server may take seconds to respond. */
-    for (size_t i = 0; i < record->place_count; i++)
+    for (size_t i = 0; i < probes->count; i++)
         probe_replica(fetcher, volumes, info, record->places[i], &replicas[i]);
     /* If the replicas differ in size, do not compare them with the size that the master lists. If
      * the index has no size for an object, the master gets the size from one replica, which may be
      * the corrupt one. */
-    bool differ = sizes_differ(replicas, record->place_count);
-    bool ok = !differ;
-    size = differ ? -1 : size;
-    for (size_t i = 0; i < record->place_count; i++) {
-        const char *state = replica_state(&replicas[i], record->md5, size);
-        ok = ok && strcmp(state, "there") == 0;
-        if (json) {
-            buf_adds(json, i ? "," : "");
-            add_replica_json(&replicas[i], record->places[i], state, json);
-        } else {
-            print_replica(&replicas[i], record->places[i], record->md5, size);
-        }
+    probes->sizes_differ = sizes_differ(replicas, probes->count);
+    probes->size = probes->sizes_differ ? -1 : size;
+    bool ok = !probes->sizes_differ;
+    for (size_t i = 0; i < probes->count; i++) {
+        replicas[i].state = replica_state(&replicas[i], record->md5, probes->size);
+        ok = ok && strcmp(replicas[i].state, "there") == 0;
     }
-    if (differ && !json)
-        say("  The sizes differ; run 'larder verify --deep' to find the corrupt replica.\n");
-    free(replicas);
     return ok;
+}
+
+static void print_replicas(const struct probes *probes)
+{
+    for (size_t i = 0; i < probes->count; i++)
+        print_replica(&probes->replicas[i], probes->size);
+    if (probes->sizes_differ)
+        say("  The sizes differ; run 'larder verify --deep' to find the corrupt replica.\n");
+}
+
+static void add_replicas_json(const struct probes *probes, struct buf *out)
+{
+    buf_adds(out, ",\"replicas\":[");
+    for (size_t i = 0; i < probes->count; i++) {
+        buf_adds(out, i ? "," : "");
+        add_replica_json(&probes->replicas[i], out);
+    }
+    buf_addc(out, ']');
 }
 
 /* Prints a title and a list, or nothing if the list is empty. */
@@ -257,24 +272,30 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
                       const struct inventory *volumes, const struct info *info, bool json)
 {
     struct buf out = BUF_INIT;
+    struct probes probes;
     bool ok;
     if (json) {
         add_record_json(info, &out);
         add_properties(client, info, true, &out);
-        buf_adds(&out, ",\"replicas\":[");
-        ok = print_replicas(fetcher, volumes, info, find_size(client, info), &out);
-        say("%s]}\n", buf_text(&out));
+        ok = probe_replicas(fetcher, volumes, info, find_size(client, info), &probes);
+        add_replicas_json(&probes, &out);
+        say("%s}\n", buf_text(&out));
     } else {
         print_record(info);
         add_properties(client, info, false, &out);
         say("%s", buf_text(&out));
-        ok = print_replicas(fetcher, volumes, info, find_size(client, info), NULL);
+        say("copies:     %zu%s\n", info->record.place_count,
+            info->record.under_replicated ? " (fewer than wanted)" : "");
+        (void)fflush(stdout); /* A volume server may take seconds to respond. */
+        ok = probe_replicas(fetcher, volumes, info, find_size(client, info), &probes);
+        print_replicas(&probes);
         print_pending_work(info);
     }
     if (!buf_ok(&out)) {
         output_error("%s", status_text(ST_NO_MEMORY));
         ok = false;
     }
+    free(probes.replicas);
     buf_free(&out);
     return ok && info_is_visible(&info->record);
 }
