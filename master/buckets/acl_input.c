@@ -10,7 +10,7 @@
 
 /* The grants that each canned ACL has in addition to the owner's FULL_CONTROL. An account as the
  * grantee stands for the bucket's owner. */
-static const struct {
+static const struct canned_acl {
     const char *name;
     enum acl_grantee grantee;
     enum acl_permission permissions[2];
@@ -23,30 +23,34 @@ static const struct {
     {"bucket-owner-full-control", ACL_ACCOUNT, {ACL_FULL_CONTROL}},
 };
 
-bool acl_is_canned(const char *name)
+static const struct canned_acl *find_canned(const char *name)
 {
     for (size_t i = 0; i < sizeof canned / sizeof canned[0]; i++)
         if (!strcasecmp(name, canned[i].name))
-            return true;
-    return false;
+            return &canned[i];
+    return NULL;
+}
+
+bool acl_is_canned(const char *name)
+{
+    return find_canned(name) != NULL;
 }
 
 bool acl_add_canned(struct buf *out, const char *name, const char *owner, const char *bucket_owner,
                     struct setting_error *error)
 {
-    for (size_t i = 0; i < sizeof canned / sizeof canned[0]; i++) {
-        if (strcasecmp(name, canned[i].name) != 0)
-            continue;
-        bool to_other = canned[i].grantee != ACL_ACCOUNT || strcmp(owner, bucket_owner) != 0;
-        for (size_t j = 0; to_other && j < 2 && canned[i].permissions[j]; j++)
-            acl_add(out, canned[i].permissions[j], canned[i].grantee, bucket_owner);
-        acl_add(out, ACL_FULL_CONTROL, ACL_ACCOUNT, owner);
-        return true;
+    const struct canned_acl *acl = find_canned(name);
+    if (!acl) {
+        bool in_s3 = !strcasecmp(name, "aws-exec-read") || !strcasecmp(name, "log-delivery-write");
+        return setting_refuse(error, in_s3 ? "NotImplemented" : "InvalidArgument",
+                              "x-amz-acl must be private, public-read, public-read-write, "
+                              "authenticated-read, bucket-owner-read or bucket-owner-full-control");
     }
-    bool in_s3 = !strcasecmp(name, "aws-exec-read") || !strcasecmp(name, "log-delivery-write");
-    return setting_refuse(error, in_s3 ? "NotImplemented" : "InvalidArgument",
-                          "x-amz-acl must be private, public-read, public-read-write, "
-                          "authenticated-read, bucket-owner-read or bucket-owner-full-control");
+    bool to_other = acl->grantee != ACL_ACCOUNT || strcmp(owner, bucket_owner) != 0;
+    for (size_t i = 0; to_other && i < 2 && acl->permissions[i]; i++)
+        acl_add(out, acl->permissions[i], acl->grantee, bucket_owner);
+    acl_add(out, ACL_FULL_CONTROL, ACL_ACCOUNT, owner);
+    return true;
 }
 
 /* `kind` is "id", "uri" or "emailAddress". */
