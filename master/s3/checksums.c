@@ -26,29 +26,22 @@ bool s3_read_checksum(struct s3 *s3, struct checksum_request *request)
     return s3_check(s3, st, why);
 }
 
-bool s3_read_md5(struct s3 *s3, char hex[MD5_HEX + 1])
-{
-    const char *header = s3_header(s3, "Content-MD5");
-    if (!header || !md5_parse(header, hex))
-        return true;
-    s3_refuse(s3, S3_InvalidDigest, NULL);
-    return false;
-}
-
 bool s3_verify_md5(struct s3 *s3, const unsigned char digest[MD5_SIZE])
 {
-    char actual[MD5_HEX + 1], expected[MD5_HEX + 1] = "";
+    char actual[MD5_HEX + 1];
     md5_hex(digest, actual);
-    return s3_read_md5(s3, expected) &&
-           s3_check(s3, *expected && strcmp(actual, expected) != 0 ? ST_DIGEST : ST_OK, NULL);
+    bool differs = s3->content_md5[0] && strcmp(actual, s3->content_md5) != 0;
+    return s3_check(s3, differs ? ST_DIGEST : ST_OK, NULL);
 }
 
 bool s3_open_payload(struct s3 *s3, bool of_body)
 {
     const char *why;
-    char md5[MD5_HEX + 1];
-    if (!s3_read_md5(s3, md5))
+    const char *md5 = s3_header(s3, "Content-MD5");
+    if (md5 && md5_parse(md5, s3->content_md5)) {
+        s3_refuse(s3, S3_InvalidDigest, NULL);
         return false;
+    }
     enum status st = payload_new(&s3->payload, s3->req, s3->head, &s3->signer, of_body, &why);
     if (!st && s3->form)
         payload_read_from(s3->payload, form_source(s3->form));

@@ -22,18 +22,17 @@ struct s3;
  * headers do not describe the request's body. In a copy, for example, they describe the object to
  * be copied.
  *
- * s3_open_payload() sets s3->payload, from which the body is read. Pass true for `of_body` if the
- * x-amz-checksum- headers describe the body, which is then verified against them.
+ * s3_open_payload() sets s3->payload, from which the body is read, and s3->content_md5. Pass true
+ * for `of_body` if the x-amz-checksum- headers describe the body, which is then verified against
+ * them.
  *
  * Both return false if they have refused the request.
  */
 bool s3_read_checksum(struct s3 *s3, struct checksum_request *request) MUST_CHECK;
 bool s3_open_payload(struct s3 *s3, bool of_body) MUST_CHECK;
 
-/* s3_read_md5() converts the Content-MD5 header to hex, and s3_verify_md5() compares it with the
- * digest of the body. Both do nothing if there is no such header, and return false if they have
- * refused the request. */
-bool s3_read_md5(struct s3 *s3, char hex[MD5_HEX + 1]) MUST_CHECK;
+/* Compares the digest of the payload with the Content-MD5 header, if there is one. Returns false if
+ * it has refused the request. */
 bool s3_verify_md5(struct s3 *s3, const unsigned char digest[MD5_SIZE]) MUST_CHECK;
 
 /* Add a checksum to the response, as headers or as XML. They add nothing if `value` is empty. */

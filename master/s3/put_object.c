@@ -299,13 +299,12 @@ static void add_index_checksum(void *arg, struct buf *lines)
 static void store_body(struct writing *writing)
 {
     struct s3 *s3 = writing->s3;
-    if (!s3_read_md5(s3, writing->put.md5))
-        return;
     if (http_request_no_length(s3->req)) {
         s3_fail(s3, ST_LENGTH_REQUIRED, NULL);
     } else if ((writing->kind == PART ||
                 s3_collect_properties(s3, NULL, &writing->headers, &writing->tags)) &&
                s3_open_payload(s3, true)) {
+        memcpy(writing->put.md5, s3->content_md5, sizeof writing->put.md5);
         writing->put.source = payload_source(s3->payload);
         if (checksum_of(writing)->algorithm && !checksum_of(writing)->base64[0])
             writing->put.last_headers = add_checksum_header;

@@ -11,6 +11,7 @@
 #include "common/access/credentials.h"
 #include "common/access/signature.h"
 #include "common/base/buf.h"
+#include "common/base/md5.h"
 #include "common/format/key.h"
 #include "common/format/meta.h"
 #include "common/http/http_request.h"
@@ -47,6 +48,8 @@ struct s3 {
     struct buf document;     /* The part of the body that has been read and saved for forwarding. */
     struct form *form;       /* The upload form (form.h) that `head` was made from, or NULL. */
     bool has_cors_rules;     /* The bucket's CORS rules apply instead of --cors. */
+    /* The Content-MD5 header in hex, or "". s3_open_payload() sets it. */
+    char content_md5[MD5_HEX + 1];
     char match[META_ETAG], none_match[META_ETAG]; /* Buffers for s3_quoted(). */
     void *state;                                  /* The operation's state; see s3_state(). */
     void (*clear)(void *state);
