@@ -1,5 +1,6 @@
 """The larder command and the console show versions and bucket settings, and bring objects back."""
 import base64
+import contextlib
 import hashlib
 import json
 import os
@@ -129,14 +130,14 @@ class CommandTest(VersionCommandTest):
         self.assertEqual(self.content(key), b"one")
         self.assertEqual(self.larder("get", key, "--version-id", "null"), "only copy")
 
-    def undo_with_rival(self, key):
-        """Runs `larder undo` through a relay that stores an object just before the first change."""
+    @contextlib.contextmanager
+    def relay(self, before):
+        """Yields the address of a relay to the master, which calls `before` with each request."""
         test = self
 
         class Relay(BaseHTTPRequestHandler):
             def relay(self):
-                if self.command in ("PUT", "DELETE"):
-                    test.write(key, b"rival")
+                before(self)
                 conditions = {name: value for name, value in self.headers.items() if name.startswith("If-")}
                 response = fetch(self.command, test.cluster.url + self.path,
                                  b"" if self.command == "PUT" else None, conditions)
@@ -151,9 +152,26 @@ class CommandTest(VersionCommandTest):
         with ThreadingHTTPServer(("127.0.0.1", 0), Relay) as server:
             threading.Thread(target=server.serve_forever, args=(0.01,)).start()
             try:
-                errors = self.larder("undo", "-m", f"127.0.0.1:{server.server_port}", key, status=1)
+                yield f"127.0.0.1:{server.server_port}"
             finally:
                 server.shutdown()
+
+    def test_stat_skips_the_legal_hold_without_object_lock(self):
+        key, paths = self.b + "/a", []
+        self.write(key, b"one", {"x-amz-tagging": "team=a"})
+        with self.relay(lambda request: paths.append(request.path)) as address:
+            self.assertIn("\ntag:        team=a\n", self.larder("stat", "-m", address, key))
+        self.assertEqual([path.partition("?")[2] for path in paths if f"/admin/buckets{key}?" in path],
+                         ["retention", "tagging"])
+
+    def undo_with_rival(self, key):
+        """Runs `larder undo` through a relay that stores an object just before the first change."""
+        def write_rival(request):
+            if request.command in ("PUT", "DELETE"):
+                self.write(key, b"rival")
+
+        with self.relay(write_rival) as address:
+            errors = self.larder("undo", "-m", address, key, status=1)
         self.assertIn("another client has changed", errors)
         self.assertEqual(self.content(key), b"rival")
 

@@ -16,16 +16,25 @@ static const char *text_of(const struct xml *parent, const char *name)
     return text ? text : "";
 }
 
-/* S3 responds with InvalidRequest if the bucket has no object lock. */
-static bool is_unset(int http, const struct xml *error)
+enum fetched {
+    FETCHED,       /* The property was read, or the object does not have it. */
+    FETCH_NO_LOCK, /* The bucket has no object lock. */
+    FETCH_FAILED
+};
+
+static enum fetched classify_error(int http, const struct xml *error)
 {
     const char *code = text_of(error, "Code");
-    return http == 404 || bucket_route_is_too_old(http, error) || !strcmp(code, "InvalidRequest") ||
-           !strcmp(code, "InvalidBucketName");
+    if (!strcmp(code, "InvalidRequest"))
+        return FETCH_NO_LOCK;
+    bool unset =
+        http == 404 || bucket_route_is_too_old(http, error) || !strcmp(code, "InvalidBucketName");
+    return unset ? FETCHED : FETCH_FAILED;
 }
 
-static bool fetch_one(struct client *client, const struct key *key, struct version_id version,
-                      const char *name, struct xml **document, struct buf *why)
+static enum fetched fetch_one(struct client *client, const struct key *key,
+                              struct version_id version, const char *name, struct xml **document,
+                              struct buf *why)
 {
     char query[32 + VERSION_ID_TEXT], id[VERSION_ID_TEXT];
     struct xml *root;
@@ -35,13 +44,13 @@ static bool fetch_one(struct client *client, const struct key *key, struct versi
     int http = st ? 0 : client_status(client);
     if (http == 200 && root) {
         *document = root;
-        return true;
+        return FETCHED;
     }
-    bool unset = is_unset(http, root);
-    if (!unset)
+    enum fetched result = classify_error(http, root);
+    if (result == FETCH_FAILED)
         bucket_route_why(client, st, root, why);
     xml_free(root);
-    return unset;
+    return result;
 }
 
 void object_properties_fetch(struct client *client, const struct key *key,
@@ -52,9 +61,12 @@ void object_properties_fetch(struct client *client, const struct key *key,
     if (key_is_internal(key->bytes, key->len) || !settings_bucket_of(key->bytes, bucket) ||
         key->len == strlen(bucket) + 2)
         return;
-    if (fetch_one(client, key, version, "retention", &properties->retention, &properties->why) &&
-        fetch_one(client, key, version, "legal-hold", &properties->legal_hold, &properties->why))
-        (void)fetch_one(client, key, version, "tagging", &properties->tagging, &properties->why);
+    struct buf *why = &properties->why;
+    enum fetched result = fetch_one(client, key, version, "retention", &properties->retention, why);
+    if (result == FETCHED)
+        result = fetch_one(client, key, version, "legal-hold", &properties->legal_hold, why);
+    if (result != FETCH_FAILED)
+        (void)fetch_one(client, key, version, "tagging", &properties->tagging, why);
 }
 
 void object_properties_free(struct object_properties *properties)
