@@ -27,16 +27,20 @@ class JobTest(HistoryTest):
         self.assertEqual(text(response, "TagSet/Tag/Value"), "red")
 
     def audit(self, c, master):
+        """Returns the report of a new pass. An automatic pass may end before that one begins."""
         rounds = c.admin("/admin/status", master)["audit"]["rounds"]
         self.expect(fetch("POST", master.url + "/admin/scrub"), 204)
-        poll("the audit ends", 30 * SLOW,
-             lambda: c.admin("/admin/status", master)["audit"]["rounds"] > rounds)
-        return c.admin("/admin/status", master)["audit"]
+
+        def ended():
+            report = c.admin("/admin/status", master)["audit"]
+            return report["rounds"] > rounds and not report["running"] and report
+        return poll("the audit ends", 30 * SLOW, ended)
 
 
 class RepairTest(JobTest, LateTest):
     def test_bad_replicas_of_noncurrent_versions(self):
         c = self.store(*FAST, volumes=2, replicas=2)
+        self.audit(c, c.master)  # This postpones the automatic pass, which would find the problems first.
         key, missing, stripped, deleted = self.fill()
         for volume in c.volumes:
             poll("the volume knows its master", 20 * SLOW,
