@@ -130,8 +130,10 @@ class PlainOwnersTest(ClusterTest):
         """A master that was stopped for a while finds that another has the volume, and leaves it."""
         c = self.nginx_cluster(volumes=1)
         self.fill(c, "v")
-        os.kill(c.master.process.pid, signal.SIGSTOP)
+        c.master.pause()
         try:
+            for _ in range(2):  # Let nginx finish a renewal of the owner file that the master has sent.
+                fetch("GET", c.volumes[0].url + "/")
             os.remove(owner_file(c.volumes[0]))
             second = self.master_beside(c, c.path("other"))
             poll("the other has it", 20 * SLOW,
