@@ -50,7 +50,7 @@ class MasterTest(ClusterTest):
 
     def test_a_signal_ends_the_tool(self):
         """Also in the middle of a value that does not come."""
-        c = self.new_cluster(volumes=1)
+        c = self.new_cluster(volumes=1, master_options=["--voltimeout", "10m"])  # The volume stays up.
         self.expect(c.put("/k", b"v" * 100), 201)
         c.volumes[0].pause()
         self.addCleanup(c.volumes[0].resume)
