@@ -1,5 +1,6 @@
 """Runs every procedure of larder-volume(8), and three of larder-runbooks(7), and then looks at the disks."""
 import os
+import re
 import shutil
 import unittest
 
@@ -53,7 +54,7 @@ class ProceduresTest(ClusterTest):
 
     def test_replace_a_failed_disk(self):
         c, volume = self.store()
-        shutil.rmtree(volume.dir + "/sv01")
+        os.rename(volume.dir + "/sv01", c.path("failed"))  # The volume may be writing its stamp there.
         self.assertTrue(replicas.short(c, self.objects))
         os.mkdir(volume.dir + "/sv01")
         # The commands that format and mount a device run only in clients/test_production.py.
@@ -65,7 +66,7 @@ class ProceduresTest(ClusterTest):
         c, volume = self.store()
         kept = [path for path in c.files(volume) if path.startswith("sv00/")]
         os.rename(volume.dir + "/sv01", c.path("failed"))
-        poll("the disk is down", 20, lambda: b"down" in c.larder("status").stdout, every=0.1)
+        poll("the disk is down", 20, lambda: re.search(rb"/sv01 +down", c.larder("status").stdout), every=0.1)
         self.assertRegex(self.follow(), r"/sv01 +given-up")
         self.assertEqual(c.files(volume), kept)
         c.wait_idle()  # Nothing waits for the disk any more.
