@@ -55,7 +55,8 @@ class Disk:
         works("umount", self.path)
         if self.device:
             works("losetup", "-d", self.device)
-        works("fusermount3", "-u", self.file)
+        # The file stays busy while another test's mount namespace has a copy of the disk's mount.
+        works("fusermount3", "-u", "-z", self.file)
         self.fuse.wait()
 
 
