@@ -132,6 +132,8 @@ class BrowserEditTest(ClusterTest):
         self.sign_in("dropper", "d", "inbox/")
         self.click("#prefixes a")
         b.shows("may not list")
+        # This stops the page's periodic refresh, which would show the sign-in form after the restart below.
+        b.value("void (performance.now = () => 0)")
         content = "".join(map(str, range(1_300_000)))
         self.pick(self.write("large", content))
         self.click("dialog [value=replace]")
