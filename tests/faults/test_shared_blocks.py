@@ -12,7 +12,9 @@ class SharedBlocksTest(VolumeTest):
     def start_on(self, kind):
         disks = disks_for(self, kind)
         self.disk = disks.disks["volume"] = Disk(disks.folder, "volume", kind)
-        self.volume = self.start_volume(self.new_cluster(volumes=1), directory=self.disk.path + "/data")
+        # The first scrub has a low priority. If it started late, bytes_read() would count its reads.
+        cluster = self.new_cluster(volumes=1, volume_options=["--scrub-days", "0"])
+        self.volume = self.start_volume(cluster, directory=self.disk.path + "/data")
 
     def lose_power(self):
         self.disk.cut()
