@@ -88,9 +88,12 @@ class Keys(Operated):
             (there / key[1:]).write_text(key)
         new = store.new_volume()
         for command in (("put", "-r", there, "a/"), ("sync", there, "a/"), ("cp", "-r", "a/", "b/"),
-                        ("mv", "-r", "b/", "c/"), ("rm", "-r", "a/"), ("add-volume", new.url), ("rebalance",),
-                        ("get", "-r", "c/", back)):
+                        ("mv", "-r", "b/", "c/"), ("rm", "-r", "a/"), ("add-volume", new.url)):
             self.tool(store, second, *command)
+        poll("the second shard has claimed the new volume", 30 * SLOW, lambda: all(
+            volume["state"] == "up" for volume in store.admin("/admin/volumes?own", second)["volumes"]))
+        self.tool(store, second, "rebalance")
+        self.tool(store, second, "get", "-r", "c/", back)
         self.assertEqual(sorted(file.read_text() for file in back.iterdir()), KEYS)
         self.assertEqual(self.tool(store, second, "ls").split(), ["/c" + key for key in KEYS])
         self.assertIn("Checked 30 keys; 0 selected for moving", self.tool(store, second, "rebalance"))
@@ -256,6 +259,8 @@ class SeveralMasters(Operated):
         store = self.filled(Groups, masters=2, etcds=1, **SMALL)
         group = store.join_group()
         follower, writer = sorted(group, key=lambda master: store.report(master)["writes"])
+        poll("the follower has reported its address", 30 * SLOW,
+             lambda: follower.address in str(store.map(follower)["shards"]))
         self.assertEqual(self.counted(store, follower)["shards"][1]["masters"],
                          [writer.address, follower.address])
         for key in store.key_of(writer), store.key_of(store.masters[0]):

@@ -223,12 +223,15 @@ class Moving(Door):
 
         def move_waits():
             connection.send(bytes([body.pop()]))
-            return store.map(store.master)["given"]
+            state = store.map(store.master)
+            # If this process was paused, the upload has given way already, and the move may be over.
+            return state["given"] or state["number"] == 2
 
         with self.s3.begin("PUT", key, bytes(body), {"Expect": "100-continue"}) as connection:
             self.expect(connection.answer(), 100)
-            store.new_shard([]).start()
-            poll("the move has come to the key", 20 * SLOW, move_waits)
+            second = store.new_shard([]).start(wait=False)
+            poll("the move has come to the key", 30 * SLOW, move_waits)
+            second.wait_ready()
             store.wait_settled(20)
             self.ok(self.s3.put(key, b"again"))
             self.refused(connection.send(bytes(body)).answer(), 503, "ServiceUnavailable")
