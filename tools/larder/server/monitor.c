@@ -226,8 +226,11 @@ static struct observation observe(struct machine *machine, const struct json *en
         was_complete = was_complete && members->disks[i].name[0];
     seen.disks_up = learn_names(machine, entries);
     seen.has_grown = learn_volumes(members, entries) && (was_complete || !machine->is_new);
-    for (size_t i = 0; i < json_count(entries); i++)
-        seen.usable += strcmp(string_member(json_item(entries, i), "state"), "up") == 0;
+    for (size_t i = 0; i < json_count(entries); i++) {
+        const char *state = string_member(json_item(entries, i), "state");
+        seen.usable += !strcmp(state, "up");
+        seen.pending += !strcmp(state, "unknown") || !strcmp(state, "read-only");
+    }
     seen.all_up = seen.usable == json_count(entries);
     members->needs_rebalance |= seen.has_grown && !members->joined;
     if (members->joined)

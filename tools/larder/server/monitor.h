@@ -17,6 +17,7 @@ struct observation {
     bool all_up;    /* Every volume of the store is up. */
     bool has_grown; /* A volume was added since the last check. */
     size_t usable;  /* The number of volumes that are up. */
+    size_t pending; /* The number of volumes that the master may still be checking or claiming. */
 };
 
 /* Checks once, and saves the record if it has changed. On the first machine, the check may raise

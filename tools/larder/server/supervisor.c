@@ -195,9 +195,10 @@ static bool await_store(struct supervisor *supervisor)
         /* A restored index is not ready until the operator has run `larder verify --repair`. */
         bool settled = json_bool(json_member(status, "ready"), false) ||
                        (seen.all_up && json_bool(json_member(status, "restored"), false));
-        bool done =
-            (seen.disks_up && settled && has_final_replicas(machine, status, seen.usable)) ||
-            loop_now_ms() >= until_ms;
+        /* The status is newer than `seen`, so a volume that was pending may be up by now. */
+        size_t disks = seen.usable + seen.pending;
+        bool done = (seen.disks_up && settled && has_final_replicas(machine, status, disks)) ||
+                    loop_now_ms() >= until_ms;
         if (done)
             banner_print(machine, status, seen.disks_up);
         json_free(status);
