@@ -33,6 +33,8 @@ class JoiningTest(NetworkTest):
             (second / "token").write_text(content)
             self.assert_refused(second, ["--token", "token", "a"], message, status)
             self.assertNotIn("does not respond yet", second.output())
+        # This banner must come before the next join, which restarts the master.
+        self.assertIn("the master can reach their ports at " + other.host, hidden.await_banner())
         (second / "token").write_bytes(text.replace("\n", "\r\n").encode("utf-16"))
         self.assertIn("has joined the store", second.start("--token", "token", "a"))
         self.assertIn("on its first machine", second.larder("key", "add", "app", status=2))
@@ -42,7 +44,6 @@ class JoiningTest(NetworkTest):
         self.assert_refused(second, ["a", "--replicas", "2"], "only on the first machine", status=2)
         self.assert_refused(other, ["a", "--token", second / "token"], "different store", status=2)
 
-        self.assertIn("the master can reach their ports at " + other.host, hidden.await_banner())
         self.assertIn("has joined the store", hidden.restart("a", "--advertise", ""))
         self.assertIn("cannot join the store at 10.9.0.5:3000", early.await_exit(1))
         self.assertGreater(time.monotonic() - began, 29)
