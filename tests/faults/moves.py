@@ -120,6 +120,7 @@ class MovesTest(FaultTest):
         if held is True:
             return None
         giver, begin, end = held
+        self.batch = begin, end
         self.load.hot = between(self.moving, begin, end)
         if moment == SENT:
             return SENT, giver

@@ -15,13 +15,15 @@ def need_etcd():
 class SeveralClient(Client):
     """Each request begins at a master by chance, and follows it to the writer and to volumes."""
 
+    entry = None  # If this is set, every request begins at this master.
+
     def __init__(self, store, name, timeout=20):
         super().__init__(store, name, timeout)
         self.random = random.Random(name)
 
     def request(self, method, path, body=None):
         volumes = [v.address for v in self.store.volumes]
-        host, self.digest = self.random.choice(self.store.masters).address, None
+        host, self.digest = (self.entry or self.random.choice(self.store.masters)).address, None
         for _ in range(10):
             status, headers, data = self._once(method, host, path, body)
             if host not in volumes and status == 302:

@@ -4,18 +4,46 @@ list at any master, and every program is killed meanwhile.
 A batch is in flight for milliseconds, so most blows are aimed: its taker is frozen until the giver is
 seen waiting for him. Only those are counted as having hit one. FAULTS_ROUNDS sets the rounds."""
 import collections
+import contextlib
 import os
 import random
 import unittest
 
 import means  # first: it says where the harness is
 from harness import poll
-from moves import MOMENTS, MovesTest
+from moves import MOMENTS, TAKEN, MovesTest
 from power import disks_for
-from sharded import KEYS, Sharded
+from sharded import BALLAST, KEYS, Sharded, between
+from shards import owner
 
 
 class ShardsTest(MovesTest):
+    """While `wants_repeat` is set, each blow is aimed at making a shard send a stored batch again. The
+    clients alone seldom change a key between the two deliveries, which would reveal a second import."""
+
+    wants_repeat = must_repeat = False
+
+    def aim(self, moment, givers, taker):
+        aimed = super().aim(TAKEN if self.wants_repeat else moment, givers, taker)
+        if self.wants_repeat and aimed and aimed[0] == TAKEN:
+            self.must_repeat = self.overwrite_in_batch(aimed[1], taker)
+            self.wants_repeat = not self.must_repeat
+        return aimed
+
+    def overwrite_in_batch(self, giver, taker):
+        """Overwrites ballast, because no later write hides its loss. Returns whether that succeeded."""
+        before = [shard.name for shard in self.store.shards if self.removal or shard is not taker]
+        after = [shard.name for shard in self.after]
+        keys = [key for key in between(BALLAST, *self.batch)
+                if (owner(key, before), owner(key, after)) == (giver.name, taker.name)]
+        with contextlib.closing(self.store.new_client("batch%d" % self.blows.total(), 5)) as client:
+            client.entry = taker.writer
+            return bool(keys) and client.put(keys[0], 200) in (201, 204)
+
+    def victims(self, giver, taker):
+        must_repeat, self.must_repeat = self.must_repeat, False
+        return [giver] if must_repeat else super().victims(giver, taker)
+
     def play(self, fault, rounds, blow, masters=1, disks=None):
         rounds = int(os.environ.get("FAULTS_ROUNDS") or rounds)
         self.rng, self.blows = random.Random(self.seed), collections.Counter()
@@ -38,6 +66,7 @@ class ShardsTest(MovesTest):
                  "%s; %d pages of lists" % (blows, self.load.pages))
 
     def test_kills(self):
+        self.wants_repeat = True
         self.play("kill -9 of masters, volumes, the tool, all", means.rounds(1, 50), self.kill)
 
     def test_groups(self):
