@@ -181,7 +181,8 @@ class QuotaTest(MastersTest):
         time.sleep(4)
         self.check_reads(c)
         poll("writes get 503", 20 * SLOW, lambda: all(
-            c.put_at(m, "/during", "value").status == 503 for m in c.masters if m.running()))
+            c.put_at(m, "/during", "value", follow=False).status == 503
+            for m in c.masters if m.running()))
         self.delete(c, b"/filler/", b"/filler0")
         self.delete(c, b"/larder/positions/away:1")
         self.wait_trimmed(c)
