@@ -131,7 +131,7 @@ class MemberTest(MastersTest):
         with Load(c, c.masters[0], "/meanwhile") as load:
             joining.start()
             c.wait_master_ready()
-            self.assertIn("checkpoint-loaded", joining.log_text())
+            poll("the checkpoint is logged", 20 * SLOW, lambda: "checkpoint-loaded" in joining.log_text())
             seen = len(load.taken)
             poll("writes go on", 20 * SLOW, lambda: len(load.taken) > seen + 20)
         values.update(list(load.taken.items())[-50:])
