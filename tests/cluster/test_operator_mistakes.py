@@ -221,6 +221,14 @@ class NoRoomTest(ToolTest):
             for size in 1 << 20, 128 << 10:
                 while self.expect(c.put(self.key(), b"x" * size), 201, 507).status == 201:
                     pass
+
+            def stays_full(volume):
+                """A volume can underestimate its free space for a second, which ends the loop early."""
+                self.expect(fetch("PUT", volume.url + self.key(), b"x" * (128 << 10)), 201, 507)
+                return (shutil.disk_usage(volume.dir).free < (8 << 20) * 17 // 16 and
+                        c.admin("/admin/health", volume)["subvolumes"][""]["state"] == "full")
+            for volume in c.volumes:
+                poll("%s is full" % volume.name, 20 * SLOW, lambda v=volume: stays_full(v))
             poll("the master knows of both", 20 * SLOW,
                  lambda: b"2 volumes are full" in fetch("GET", c.url + "/admin/ready").body)
             text = self.tool(c, 1, "status")
