@@ -14,8 +14,9 @@ class GoleveldbTest(ClusterTest):
         cls.program = minikeyvalue.goleveldb()
 
     def dump(self, folder):
+        """Returns the records of the keys. Other entries, such as a key's work, can have several lines."""
         out = subprocess.run([self.program, "dump", folder], stdout=subprocess.PIPE, check=True)
-        return dict(line.split(b"\t", 1) for line in out.stdout.split(b"\n") if line)
+        return dict(line.split(b"\t", 1) for line in out.stdout.split(b"\n") if line.startswith(b"/"))
 
     def hold(self, folder):
         """Has it open until the end of the process's input."""
@@ -66,7 +67,7 @@ class GoleveldbTest(ClusterTest):
         c.master.stop()
         shutil.copytree(c.path("index"), c.path("copy"))
         left = {key: value.encode() for page in pages for key in page[50:]}
-        found = {k: v for k, v in self.dump(c.path("copy")).items() if k.startswith(b"/")}
+        found = self.dump(c.path("copy"))
         self.assertEqual(len(set(found) - set(left)), 0, "deleted keys came back")
         self.assertEqual(len(set(left) - set(found)), 0, "keys are missing")
         self.assertEqual(found, left)
