@@ -81,11 +81,18 @@ class StalledTest(ClusterTest):
         c = self.new_cluster(volumes=1, replicas=1)
         self.expect(c.put("/before", "x"), 201)
         resume = self.delay_syncs(c.volumes[0], 600)
+
+        def stalled_seconds():
+            disks = c.admin("/admin/health", c.volumes[0])["subvolumes"].values()
+            return max(disk.get("stalled_ms", 0) for disk in disks) / 1000
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             try:
                 pool.submit(fetch, "PUT", c.key_url("/first"), b"x", timeout=120 * SLOW)
                 poll("the master is not ready", 60 * SLOW, every=0.2,
                      condition=lambda: c.request("GET", "/admin/ready").status == 503)
+                # The owner file is due after 5 s. If a disk check waited for that sync, the disk would
+                # count as missing 10 s later.
+                poll("the stall has lasted long enough", 60, lambda: stalled_seconds() > 18, every=0.2)
                 refusal = self.expect(c.put("/second", "x"), 503).body.decode()
                 self.assertIn("stalled because syncs do not complete", refusal)
                 self.assertEqual(self.expect(c.get("/before"), 200).body, b"x")

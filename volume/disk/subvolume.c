@@ -618,8 +618,6 @@ static void check_disk(struct subvolume *sub)
         }
         disk_owner_read(&sub->owner, sub->name, fd, check.first);
         publish(sub, &check);
-        if (subvolume_state(sub) < SUBVOLUME_READ_ONLY)
-            disk_owner_save(&sub->owner, fd, false);
     } else if (check.result == IDENTITY_UNKNOWN) {
         postpone(sub, check.level);
     } else {
@@ -680,27 +678,18 @@ static void probe_sync(struct subvolume *sub)
     (void)disk->close(root);
 }
 
-/* Updates the write stamp (write_stamp.h), which needs a sync. A disk whose syncs hang must remain
- * readable, but a hung check makes the disk count as missing. So this function runs after the
- * check, without check_lock. */
-static void update_stamp(struct subvolume *sub)
+/* Updates the write stamp (write_stamp.h). `root` is the subvolume's directory. */
+static void update_stamp(struct subvolume *sub, int root)
 {
-    if (disk_queue_stalled_ms(subvolume_queue(sub)))
-        return;
     (void)pthread_mutex_lock(&sub->lock);
     struct write_stamp stamp = sub->stamp;
     uint64_t writes = sub->writes;
-    bool starts = sub->id[0] && state_now(sub) < SUBVOLUME_READ_ONLY && !sub->stamping;
+    bool starts = sub->id[0] && !sub->stamping;
     sub->stamping = sub->stamping || starts;
     (void)pthread_mutex_unlock(&sub->lock);
     if (!starts)
         return;
-    int root = openat(sub->home->dir_fd, directory_name(sub), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    enum status st = ST_OK;
-    if (root >= 0 && subvolume_is_at(sub, root))
-        st = write_stamp_update(&stamp, subvolume_queue(sub), root, writes);
-    if (root >= 0)
-        (void)close(root);
+    enum status st = write_stamp_update(&stamp, subvolume_queue(sub), root, writes);
     (void)pthread_mutex_lock(&sub->lock);
     bool logs = st && !sub->stamp_failed;
     sub->stamp_failed = st || (sub->stamp_failed && stamp.last == sub->stamp.last);
@@ -712,6 +701,27 @@ static void update_stamp(struct subvolume *sub)
                   "subvolume=\"%s\" doing=\"update .larder/stamp\" error=\"%s\" advice=\"check the "
                   "disk; until this succeeds, the master may not notice a rollback of the disk\"",
                   sub->name, status_text(st));
+}
+
+/* Saves the write stamp and the owners' epoch numbers, which needs syncs. A disk whose syncs hang
+ * must remain readable, but a hung check makes the disk count as missing. So this function runs
+ * after the check, without check_lock. */
+static void save_progress(struct subvolume *sub)
+{
+    struct disk_queue *queue = subvolume_queue(sub);
+    if (disk_queue_stalled_ms(queue) || subvolume_state(sub) >= SUBVOLUME_READ_ONLY)
+        return;
+    int root = openat(sub->home->dir_fd, directory_name(sub), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (root < 0)
+        return;
+    if (subvolume_is_at(sub, root)) {
+        update_stamp(sub, root);
+        if (disk_queue_stamp_begin(queue)) {
+            disk_owner_save(&sub->owner, root, false);
+            disk_queue_stamp_end(queue);
+        }
+    }
+    (void)close(root);
 }
 
 /* Records the start of a check, or its end if `since` is 0. The queue gets the time too, so that
@@ -756,7 +766,7 @@ bool subvolume_check(struct subvolume *sub, bool wait)
     if (!wait && subvolume_device(sub) && disk_queue_needs_probe(queue))
         probe_sync(sub);
     if (!wait)
-        update_stamp(sub);
+        save_progress(sub);
     return true;
 }
 
