@@ -75,8 +75,9 @@ class DisksTest(ServerTest):
         store.home = store / "c"
         self.assertRegex(store.larder("status", status=1), "^writes are refused: the index dir.* is missing")
         store.until("a write names the cause", lambda: b"/index) is" in store.request("PUT", "/k", b"x").body)
+        # The write fails at the index (500) until the master notices that too few disks are left (503).
         self.assertRegex(store.larder("put", "/k", "-", data=b"x", status=1),
-                         r"with 500 .* is missing.*larder-recovery\(7\)")
+                         r"with 50[03] .* is missing.*larder-recovery\(7\)")
 
     def test_a_key_creates_its_own_bucket(self):
         store = self.local_machine()
