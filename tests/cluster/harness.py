@@ -258,6 +258,7 @@ class Cluster:
             if start:
                 self.start_master()
         except BaseException:
+            print(self.logs(), file=sys.stderr)
             self.close(check=False)
             raise
 
