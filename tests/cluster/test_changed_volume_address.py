@@ -49,8 +49,7 @@ class SecondAddressTest(ClusterTest):
         values, names = self.fill(c), c.names()
         for volume in c.volumes:
             volume.stop()
-            volume.argv += ["--listen", "0.0.0.0", "--base", elsewhere(volume), "--master",
-                            "127.0.0.1:%d" % c.port]
+            volume.argv += ["--base", elsewhere(volume), "--master", "127.0.0.1:%d" % c.port]
             volume.start()
         poll("the store has the new addresses", 30 * SLOW, lambda: all(
             address.startswith("localhost") for address in self.addresses(c).values()))
