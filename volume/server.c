@@ -51,7 +51,7 @@ enum {
     /* How long shutdown waits for the scrub. This exceeds the timeout of an MD5 lookup, because the
      * scrub may be waiting for one. */
     SCRUB_STOP_MS = 3000,
-    /* extra wait at shutdown if a disk check is syncing `.larder/stamp` (write_stamp.h) */
+    /* extra wait at shutdown if a disk check is syncing a write stamp or an owner file */
     STAMP_STOP_MS = 3000,
     CHECKS = 64, /* limit on concurrent disk checks (struct check); each hung disk occupies one */
     CHECK_EVERY_MS = 1000,  /* interval between checks */

@@ -28,6 +28,7 @@
 #include "common/base/thread.h"
 #include "volume/disk/compact_attribute.h"
 #include "volume/disk/disk.h"
+#include "volume/disk/disk_queue.h"
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
@@ -227,29 +228,30 @@ void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root,
 }
 
 /*
- * Unless `now` is set, a higher epoch number is saved only if the owner changed the disk recently.
- * Without a recent change, nothing on the disk depends on the higher number.
+ * Unless `now` is set, a higher epoch number is saved only if it was seen soon after the owner had
+ * changed the disk. Otherwise, nothing on the disk depends on the higher number.
  *
  * The function holds `changes` to keep claims out. Otherwise it could overwrite the owner file that
  * a claim has just written.
  */
-void disk_owner_save(struct disk_owner *owners, int root, bool now)
+void disk_owner_save(struct disk_owner *owners, struct disk_queue *queue, int root, bool now)
 {
-    uint64_t ms = loop_now_ms();
     (void)pthread_rwlock_rdlock(&owners->changes);
+    uint64_t ms = loop_now_ms();
     for (struct shard_owner *entry = owners->first; entry; entry = entry->next) {
         (void)pthread_mutex_lock(&owners->lock);
         struct owner owner = entry->owner;
-        bool due = owner.epoch.number > entry->saved &&
-                   (now || (ms - entry->saved_ms >= SAVE_MS && ms - entry->changed_ms < SETTLE_MS));
+        bool due = now ? owner.epoch.number > entry->saved
+                       : entry->needed > entry->saved && ms - entry->saved_ms >= SAVE_MS;
         entry->saved_ms = due ? ms : entry->saved_ms;
         (void)pthread_mutex_unlock(&owners->lock);
-        enum status st = due ? write_file(root, entry->shard, &owner) : ST_OK;
+        if (!due)
+            continue;
+        uint64_t began = disk_queue_wait_begin(queue);
+        enum status st = write_file(root, entry->shard, &owner);
+        disk_queue_wait_end(queue, began);
         (void)pthread_mutex_lock(&owners->lock);
-        if (due && !st)
-            entry->saved = owner.epoch.number;
-        else if (due)
-            entry->changed_ms = loop_now_ms(); /* so that the save is retried */
+        entry->saved = st ? entry->saved : owner.epoch.number;
         (void)pthread_mutex_unlock(&owners->lock);
     }
     (void)pthread_rwlock_unlock(&owners->changes);
@@ -263,7 +265,7 @@ static void save_one(void *arg UNUSED, struct subvolume *sub)
     int root = subvolume_enter(sub, SUBVOLUME_READ, "owner", &st);
     if (root < 0)
         return;
-    disk_owner_save(subvolume_owner(sub), root, true);
+    disk_owner_save(subvolume_owner(sub), subvolume_queue(sub), root, true);
     (void)subvolume_disk(sub)->close(root);
 }
 
@@ -281,6 +283,8 @@ static void note_seen(struct shard_owner *entry, const struct epoch *epoch)
     entry->seen_ms = loop_now_ms();
     if (epoch->number > entry->owner.epoch.number)
         entry->owner.epoch.number = epoch->number;
+    if (entry->seen_ms - entry->changed_ms < SETTLE_MS)
+        entry->needed = entry->owner.epoch.number;
 }
 
 /* Returns the shard for which `epoch` owns the disk, and copies that owner to *owner. Returns 0 if
@@ -487,8 +491,8 @@ static enum status check_change(const struct owners_change *change, struct disk_
     for (const struct shard_owner *entry = owners->first; entry && released; entry = entry->next)
         released = owner_has_released(&entry->owner);
     if (ours) {
-        note_seen(ours, change->epoch);
         ours->changed_ms = loop_now_ms();
+        note_seen(ours, change->epoch);
     }
     (void)pthread_mutex_unlock(&owners->lock);
     if (unread)

@@ -23,6 +23,7 @@
 #include "common/base/status.h"
 #include "common/format/owner.h"
 
+struct disk_queue;
 struct subvolume;
 struct subvolumes;
 
@@ -114,7 +115,8 @@ struct shard_owner {
     struct shard_owner *next; /* the list is sorted by shard */
     unsigned shard;
     struct owner owner;
-    uint64_t saved; /* the epoch's number as last saved in the disk's owner file */
+    uint64_t saved;  /* the epoch's number as last saved in the disk's owner file */
+    uint64_t needed; /* the highest number that a change on the disk may depend on */
     /* loop_now_ms() of the last save, change and request */
     uint64_t saved_ms, changed_ms, seen_ms;
 };
@@ -140,7 +142,8 @@ void disk_owner_destroy(struct disk_owner *owner);
  * check of that disk (`is_new`), or if the previous read failed. */
 void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root, bool is_new);
 /* Saves each owner's epoch number if it has risen since the last save. Unless `now` is set, it does
- * so only every few seconds, and only for an owner that has changed the disk recently. */
-void disk_owner_save(struct disk_owner *owners, int root, bool now);
+ * so only every few seconds, and only for an owner that has changed the disk. A sync that hangs
+ * counts as a stall of `queue`. */
+void disk_owner_save(struct disk_owner *owners, struct disk_queue *queue, int root, bool now);
 
 #endif

@@ -717,7 +717,7 @@ static void save_progress(struct subvolume *sub)
     if (subvolume_is_at(sub, root)) {
         update_stamp(sub, root);
         if (disk_queue_stamp_begin(queue)) {
-            disk_owner_save(&sub->owner, root, false);
+            disk_owner_save(&sub->owner, queue, root, false);
             disk_queue_stamp_end(queue);
         }
     }

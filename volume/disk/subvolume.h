@@ -88,8 +88,8 @@ void subvolume_free(struct subvolume *sub);
  * With `wait`, the function first waits for any other thread that is checking the subvolume.
  *
  * Without `wait`, it returns false at once if another thread is checking the subvolume or the disk
- * hangs. Otherwise it does two more things after the check: it tests the disk with an uncached
- * read, and it updates the write stamp (write_stamp.h).
+ * hangs. Otherwise, after the check, it tests the disk with an uncached read, and saves the write
+ * stamp (write_stamp.h) and the owners' epoch numbers (owner.h).
  */
 bool subvolume_check(struct subvolume *sub, bool wait);
 
