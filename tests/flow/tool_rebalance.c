@@ -4,14 +4,14 @@
 
 static struct buf page = BUF_INIT;
 static size_t records;
-static unsigned looks; /* The number of requests for the master's status. */
+static unsigned status_requests;
 
 static void setup(void)
 {
     fake_server("m:1");
     buf_clear(&page);
     records = 0;
-    looks = 0;
+    status_requests = 0;
 }
 
 static void teardown(void)
@@ -115,10 +115,10 @@ static void work_shrinks(const char *method UNUSED, const char *url)
     char text[80];
     if (strcmp(url, "http://m:1/admin/status") != 0)
         return;
-    (void)snprintf(text, sizeof text, "{\"work\":%d,\"repair\":{\"rounds\":%u}}", looks < 4,
-                   looks / 2);
+    (void)snprintf(text, sizeof text, "{\"work\":%d,\"repair\":{\"rounds\":%u}}",
+                   status_requests < 4, status_requests / 2);
     (void)fake_answer(url, 200, text);
-    looks++;
+    status_requests++;
 }
 
 START_TEST(what_was_moved_is_waited_for)
@@ -146,16 +146,16 @@ START_TEST(a_moved_empty_object_is_waited_for)
 }
 END_TEST
 
-START_TEST(an_older_master_is_waited_for_too)
+START_TEST(a_dropped_surplus_replica_is_waited_for)
 {
-    add_key("/empty", "live", "[\"a:1\"]", "[\"c:1\"]");
-    (void)fake_method("REBALANCE", "http://m:1/empty", 204, "Larder-Moved: 0");
-    (void)fake_answer("http://m:1/empty?record", 200,
-                      "{\"key\":\"/empty\",\"state\":\"live\",\"generation\":0,\"md5\":\"\","
+    add_key("/surplus", "live", "[\"c:1\",\"a:1\"]", "[\"c:1\"]");
+    (void)fake_method("REBALANCE", "http://m:1/surplus", 204, "Larder-Moved: 0");
+    (void)fake_answer("http://m:1/surplus?record", 200,
+                      "{\"key\":\"/surplus\",\"state\":\"live\",\"generation\":0,\"md5\":\"\","
                       "\"naming\":\"larder\",\"volumes\":[\"c:1\"],\"wanted\":[\"c:1\"],"
                       "\"garbage\":[{\"volume\":\"a:1\",\"generation\":0,\"naming\":\"larder\"}]}");
     fake_before = work_shrinks;
-    ck_assert_int_eq(rebalance("--wait"), EXIT_OK);
+    ck_assert_int_eq(rebalance("--wait --all"), EXIT_OK);
     ck_assert_uint_ge(fake_find(NULL, "http://m:1/admin/status")->requests, 5);
 }
 END_TEST
@@ -244,7 +244,7 @@ int main(void)
                                   what_cannot_be_moved_now_is_told,
                                   many_keys,
                                   a_master_that_goes_away_ends_it,
-                                  an_older_master_is_waited_for_too,
+                                  a_dropped_surplus_replica_is_waited_for,
                                   NULL};
     Suite *suite = suite_create("tool/rebalance");
     tcase_add_checked_fixture(suite_case(suite, "rebalance", tests), setup, teardown);

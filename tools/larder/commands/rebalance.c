@@ -66,6 +66,7 @@ struct rebalance {
     atomic_bool unreachable; /* Set when no master responds, which stops the work. */
     _Atomic uint64_t bytes;  /* The number of bytes moved. */
     _Atomic uint64_t counts[OUTCOMES];
+    atomic_bool has_old_replicas; /* Whether the master has replicas of a checked key to delete. */
 };
 
 /* The state of one worker thread. */
@@ -109,6 +110,10 @@ static enum outcome why_not_moved(struct mover *mover, const struct key *key)
                            : st                       ? OUTCOME_FAILED
                            : info_is_elsewhere(&info) ? OUTCOME_LEFT
                                                       : OUTCOME_IN_PLACE;
+    /* The master may have dropped a surplus replica, which it does not report as a move. */
+    for (size_t i = 0; outcome == OUTCOME_IN_PLACE && i < info.record.garbage.count; i++)
+        if (info.record.garbage.list[i].generation == info.record.generation)
+            mover->rebalance->has_old_replicas = true;
     info_free(&info);
     return outcome;
 }
@@ -346,15 +351,6 @@ static int rebalance_result(const struct rebalance *rebalance, enum status st)
     return st || incomplete || interrupt_seen() ? EXIT_FAILED : EXIT_OK;
 }
 
-/* Returns whether the master may have old replicas to delete. Without --all, every selected key
- * needed work, so one that is now in place may have lost a surplus replica. It may also be an empty
- * object whose move an older master did not report. */
-static bool may_have_old_replicas(const struct rebalance *rebalance)
-{
-    return rebalance->bytes || rebalance->counts[OUTCOME_MOVED] ||
-           (!rebalance->all && rebalance->counts[OUTCOME_IN_PLACE]);
-}
-
 /* Runs the command. Worker threads exist only during move_keys(). */
 static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
 {
@@ -374,7 +370,8 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
         print_summary(rebalance);
     /* Wait until the old replicas are deleted. The master keeps them for a while, because readers
      * may have been redirected to them. */
-    if (may_have_old_replicas(rebalance) && rebalance->waits && !must_stop(rebalance))
+    bool has_moved = rebalance->bytes || rebalance->counts[OUTCOME_MOVED];
+    if ((has_moved || rebalance->has_old_replicas) && rebalance->waits && !must_stop(rebalance))
         (void)!wait_until_idle(client, SETTLE_MS);
     int result = counted ? rebalance_result(rebalance, st) : EXIT_TROUBLE;
     if (!output_flush())
