@@ -155,7 +155,7 @@ class OperationsTest(BenchTest):
         self.assertGreater(found["operations"], 100)
 
     def requests(self):
-        """How many the master has answered with a 4xx, which leaves out those for the metrics."""
+        """Returns the number of the master's 4xx responses, which excludes requests for metrics."""
         text = self.cluster.request("GET", "/admin/metrics", follow=False).body.decode()
         return sum(float(line.split()[-1]) for line in text.splitlines()
                    if line.startswith('larder_requests_total{class="4xx"}'))

@@ -175,7 +175,7 @@ class LargeTest(BackupTest):
         tool = subprocess.Popen([BIN + "/larder", "-m", relay.url, "backup", c.path("backup")],
                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.addCleanup(tool.kill)
-        poll("something has come", 20 * SLOW, lambda: self.part_size(c) > 1000)
+        poll("the first block is saved", 20 * SLOW, lambda: self.part_size(c) > 1000)
         return tool, relay
 
     def part_size(self, c):

@@ -147,7 +147,7 @@ class FailureTest(LateTest):
     def test_corrupt_and_lost_replicas(self):
         c = self.store(volumes=3, replicas=2)
         busy = self.keep_busy(c.master)
-        intact, hopeless, corrupt = (self.pending(c, name) for name in ("intact", "hopeless", "corrupt"))
+        hopeless, corrupt = (self.pending(c, name) for name in ("hopeless", "corrupt"))
         for path in files_of(c, hopeless) + files_of(c, corrupt)[:1]:
             with open(path, "r+b") as file:
                 file.seek(6 << 20)
@@ -155,10 +155,12 @@ class FailureTest(LateTest):
         self.assertEqual(c.record(hopeless)["md5"], "")
         self.expect(self.s3.delete(hopeless), 204)
         self.assertEqual(c.record(corrupt)["md5"], MD5)
+        began, intact = time.monotonic(), self.pending(c, "intact")
         self.tool(c, "scrub", "--wait")
+        # An MD5 stays pending for at most 15 seconds, and on a busy machine the scrub can take that long.
+        self.assertTrue("md5_pending" in self.work(c, intact) or time.monotonic() - began > 14)
         self.assert_finished(c, corrupt)
         self.assertEqual(c.record(intact)["md5"], MD5)
-        # An MD5 stays pending for at most 15 seconds, and the scrub may have taken that long.
         lost = self.pending(c, "lost")
         volume = c.volume_of(self.work(c, lost)["volumes"][0])
         volume.kill()

@@ -90,7 +90,7 @@ class StalledTest(ClusterTest):
                 pool.submit(fetch, "PUT", c.key_url("/first"), b"x", timeout=120 * SLOW)
                 poll("the master is not ready", 60 * SLOW, every=0.2,
                      condition=lambda: c.request("GET", "/admin/ready").status == 503)
-                # The owner file is due after 5 s. If a disk check waited for that sync, the disk would
+                # The owner file is due within 5 s. If a disk check waited for that sync, the disk would
                 # count as missing 10 s later.
                 poll("the stall has lasted long enough", 60, lambda: stalled_seconds() > 18, every=0.2)
                 refusal = self.expect(c.put("/second", "x"), 503).body.decode()
