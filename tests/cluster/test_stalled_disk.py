@@ -101,6 +101,25 @@ class StalledTest(ClusterTest):
         poll("writes are accepted again", 60 * SLOW, every=0.1,
              condition=lambda: c.put("/after", "x").status == 201)
 
+    def test_a_server_that_dies_during_a_stall_is_only_shown_as_down(self):
+        c = self.new_cluster(volumes=1, replicas=1, subvolumes=2)
+        self.expect(c.put("/before", "x"), 201)
+        resume = self.delay_syncs(c.volumes[0], 600)
+
+        def status():
+            return c.larder("status").stdout.decode()
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            try:
+                pool.submit(fetch, "PUT", c.key_url("/first"), b"x", timeout=120 * SLOW)
+                poll("the disk is stalled", 30 * SLOW, lambda: "stalled" in status(), every=0.5)
+                c.volumes[0].asked = True
+                c.volumes[0].process.kill()
+            finally:
+                resume()
+            c.volumes[0].kill()
+        poll("the volume is down", 30 * SLOW, lambda: "1 volume is down" in status(), every=0.2)
+        self.assertNotIn("stalled", status())
+
 
 if __name__ == "__main__":
     unittest.main()
