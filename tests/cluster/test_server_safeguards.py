@@ -15,7 +15,7 @@ class SafeguardsTest(ServerTest):
         record = json.loads(path.read_text())
         record["volumes"].append({"name": "127.0.0.1:4001", "address": "127.0.0.1:4001"})
         path.write_text(json.dumps(record))
-        self.assertIn("open to every user of this machine", store.run("a"))
+        self.assertIn("open to every user of this machine.\n", store.run("a"))
         self.assertIn("master = http://127.0.0.1:", (store / "a/client.conf").read_text())
 
     def test_an_unreadable_copy_does_not_lead_to_new_access_keys(self):

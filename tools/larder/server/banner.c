@@ -91,8 +91,8 @@ static void say_security(const struct machine *machine)
     const struct security_paths *paths = &machine->paths;
     const char *home = directories_home(machine)->path;
     if (!machine->members->secured) {
-        say("\nThe store is open to every user of this machine, and S3 clients can use any "
-            "keys.\n");
+        say("\nThe store is open to every user of this machine%s.\n",
+            machine->options->s3_port ? ", and S3 clients can use any keys" : "");
         return;
     }
     say("\n  Credentials %s%s\n", paths->credentials,
