@@ -25,7 +25,8 @@ static struct loop_timer *fake_timers;
 
 uint64_t loop_now_ms(void)
 {
-    fake_now += fake_tick_ms;
+    if (fake_tick_ms) /* Otherwise, tests with several threads would race on this write. */
+        fake_now += fake_tick_ms;
     return fake_now;
 }
 
