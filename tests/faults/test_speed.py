@@ -35,6 +35,13 @@ def sync(path):
     means.run("sync", "-f", path)
 
 
+def processor_ticks():
+    """Returns the ticks that a hypervisor has taken from this machine (steal time), and all ticks."""
+    with open("/proc/stat") as f:
+        ticks = [int(n) for n in f.readline().split()[1:9]]
+    return ticks[7], sum(ticks)
+
+
 def samples(measure, count, least):
     """So many; and six more where their median is too low, so that a bad moment does not decide."""
     found = [measure() for _ in range(count)]
@@ -47,15 +54,18 @@ class SpeedTest(FaultTest):
     def setUp(self):
         super().setUp()
         self.load_before = os.getloadavg()[0]
+        self.ticks_before = processor_ticks()
 
     def judge(self, name, rounds, figures, notes):
         """`figures`: (value, least). The table says what was asserted, and where it was not, why:
         others had the processors, of which a drain needs more than cp does."""
-        busy = self.load_before > 4 * os.cpu_count()
+        stolen, total = (now - before for now, before in zip(processor_ticks(), self.ticks_before))
+        busy = self.load_before > 4 * os.cpu_count() or stolen > total / 10
         bad = any(value < least for value, least in figures)
         verdict = "asserted: at least %s" % " and ".join("%.2f" % least for _, least in figures)
         if bad and busy:
-            verdict = "not asserted: others kept the machine busy (load %.0f)" % self.load_before
+            verdict = "not asserted: others kept the machine busy (load %.0f, steal time %.0f%%)" % (
+                self.load_before, 100 * stolen / total)
         table.add_row(name, rounds, 0 if bad else rounds, notes="%s; %s" % (notes, verdict))
         if bad and busy:
             means.skip("%s: %s" % (verdict, notes))
