@@ -222,6 +222,9 @@ class Sharded(Store):
         for shard in self.shards:
             poll("shard %d has a writer" % shard.name, 60, shard.map)
             self.url = shard.writer.url
+            # A restarted shard counts as down until its first heartbeat arrives.
+            poll("shard %d reaches all shards" % shard.name, 60,
+                 lambda: fetch("GET", self.url + "/admin/keys?limit=1").status == 200)
             super().settle(seconds)
 
     def read_back(self):
