@@ -61,13 +61,15 @@ static void subvolumes_json(const struct volume *volume, struct buf *out)
 {
     for (size_t j = 0; j < volume->subvolume_count; j++) {
         const struct subvolume_report *sub = &volume->subvolumes[j];
+        /* A stall is out of date if the volume server no longer responds. */
+        bool outdated = sub->stalled_ms && volume->state == VOLUME_DOWN;
         buf_adds(out, j ? "," : "");
         json_add_string(out, sub->name, strlen(sub->name));
         buf_addf(out,
                  ":{\"state\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"errors\":%" PRIu64
                  "%s%s}",
-                 volume_state_text(sub->state), sub->free, sub->total, sub->errors,
-                 sub->stalled_ms ? ",\"stalled\":true" : "",
+                 volume_state_text(outdated ? VOLUME_DOWN : sub->state), sub->free, sub->total,
+                 sub->errors, sub->stalled_ms && !outdated ? ",\"stalled\":true" : "",
                  disks_is_given_up(volume, sub->name) ? ",\"given_up\":true" : "");
     }
 }

@@ -118,7 +118,8 @@ class StalledTest(ClusterTest):
                 resume()
             c.volumes[0].kill()
         poll("the volume is down", 30 * SLOW, lambda: "1 volume is down" in status(), every=0.2)
-        self.assertNotIn("stalled", status())
+        self.assertNotRegex(status(), "stalled|slow|read-only")
+        self.assertNotIn('"stalled"', fetch("GET", c.url + "/admin/volumes").body.decode())
 
 
 if __name__ == "__main__":
