@@ -46,7 +46,7 @@ struct repair {
 };
 
 static void cleared(void *arg);
-static void placed(void *arg, enum status st, size_t replicas, uint64_t moved);
+static void placed(void *arg, enum status st, size_t copied, uint64_t bytes);
 static void committed(void *arg, enum status st);
 
 /* The request ID in log lines, since there is no client request. */
@@ -171,19 +171,19 @@ static bool has_changed(const struct repair *repair)
 
 /* Commits the record after all work on it has ended. A record that has nothing left in it becomes
  * KEY_ABSENT, which removes it from the index. */
-static void placed(void *arg, enum status st, size_t replicas UNUSED, uint64_t moved)
+static void placed(void *arg, enum status st, size_t copied, uint64_t bytes)
 {
     struct repair *repair = arg;
     struct record *rec = &repair->entry.rec;
-    if (moved)
+    if (copied)
         log_event(LOG_INFO, "janitor", "event=copied bytes=%llu copies=%zu",
-                  (unsigned long long)moved, rec->place_count);
+                  (unsigned long long)bytes, rec->place_count);
     if ((rec->state == KEY_DELETED && !rec->has_tombstone) ||
         (rec->state == KEY_PENDING && rec->garbage.count == 0))
         record_move(rec, KEY_ABSENT);
     /* A repair makes no progress if volumes are offline or no replica is intact. */
     repair->no_progress =
-        repair->checked_replicas && (st || (!moved && (rec->suspect || rec->under_replicated)));
+        repair->checked_replicas && (st || (!copied && (rec->suspect || rec->under_replicated)));
     /*
      * If only garbage was removed, the commit is not synced. Should it be lost, the janitor's next
      * round finds that the files are already gone.

@@ -225,6 +225,18 @@ START_TEST(too_few_copies_are_filled_up)
 }
 END_TEST
 
+START_TEST(copying_an_empty_object_is_progress)
+{
+    index_holds(VALUE, "W1;few;");
+    tend();
+    ck_assert_int_eq(record_add_place(spreading.rec, "v3:1"), ST_OK);
+    spreading.rec = NULL;
+    spreading.spread(spreading.arg, ST_OK, 1, 0);
+    index_commits();
+    ck_ended(REPAIR_KEY_MORE);
+}
+END_TEST
+
 START_TEST(they_cannot_be_filled_up)
 {
     index_holds(VALUE, "W1;few;");
@@ -378,6 +390,7 @@ int main(void)
                                    {somebody_else_works_on_it, 1},
                                    {it_cannot_be_read, 1},
                                    {too_few_copies_are_filled_up, 1},
+                                   {copying_an_empty_object_is_progress, 1},
                                    {they_cannot_be_filled_up, 3},
                                    {other_work_than_before_is_written, 1},
                                    {the_end_cannot_be_saved, 1},
