@@ -203,7 +203,8 @@ class IdentityTest(FaultTest):
             volume = rng.choice(store.volumes)
             files = glob.glob(volume.dir + "/.larder/**", recursive=True, include_hidden=True)
             files += glob.glob(volume.dir + "/sv*/.larder/id")
-            path = rng.choice([f for f in files if os.path.isfile(f) and not f.endswith("lock")])
+            # A file that ends in ".new" is being written, and is about to be renamed.
+            path = rng.choice([f for f in files if os.path.isfile(f) and not f.endswith(("lock", ".new"))])
             shutil.copy2(path, store.path("good"))
             if rng.random() < 0.5:
                 damage(path, rng, rng.choice(KINDS))
