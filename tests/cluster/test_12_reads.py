@@ -48,6 +48,7 @@ class ReadsTest(HealingTest):
                 key = "/reads/%d/%d" % (size, i)
                 values[key] = os.urandom(size)
                 self.expect(c.put(key, values[key]), 201)
+        c.wait_idle()  # A volume that was slow gets its replicas later.
         return values
 
     def position(self, size, i):
