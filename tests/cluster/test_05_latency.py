@@ -1,4 +1,5 @@
 """How long answers take while a volume stands still, or while others upload. (run.py runs it alone.)"""
+import os
 import subprocess
 import threading
 import time
@@ -8,24 +9,32 @@ from harness import SMALL, SLOW, ClusterTest, Client, fetch
 from test_05_failures import MIB, wait_state
 
 
+def stolen_seconds():
+    """Returns the CPU time that a hypervisor has taken from this machine (steal time)."""
+    with open("/proc/stat") as f:
+        return int(f.readline().split()[8]) / os.sysconf("SC_CLK_TCK")
+
+
 class LatencyTest(ClusterTest):
     """Others are answered at once, whatever a volume or a client does."""
 
     OPTIONS = {"volumes": 3}
 
     def measure(self, seconds, *statuses):
-        """How long answers of the master took, sorted, in milliseconds."""
+        """How long answers of the master took, sorted, in milliseconds. Steal time does not count."""
         c, took = self.cluster, []
         client, end = Client(), time.monotonic() + seconds
         paths = ["/admin/health", "/fast", "/nothing", "/?list&limit=10"]
         try:
             while time.monotonic() < end:
                 for path in paths:
-                    began = time.monotonic()
+                    stolen, began = stolen_seconds(), time.monotonic()
                     answer = client.request("GET", c.url + path, follow=False)
-                    took.append((time.monotonic() - began) * 1000)
+                    elapsed = time.monotonic() - began
                     self.expect(answer, 200, 302, 404, *statuses)
                     time.sleep(0.005)  # a client of many, not a load of its own
+                    # The kernel counts steal time only at its next tick, so it is read after the sleep.
+                    took.append(max(0, elapsed - (stolen_seconds() - stolen)) * 1000)
         finally:
             client.close()
         return sorted(took)

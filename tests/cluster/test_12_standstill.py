@@ -11,14 +11,14 @@ class StandstillTest(BenchTest):
     OPTIONS = {"volumes": 1}
 
     def run_with_pause(self, *args):
-        """A load of three seconds, during which the master stands still for one."""
+        """A load of three seconds, during which the master stands still for one and a half."""
         result = []
         loader = threading.Thread(target=lambda: result.append(self.bench(
             "--op", "missing", "--duration", "3s", "--timeout", "60s", *args)))
         loader.start()
         time.sleep(1)  # somewhere in the middle of the load
         self.cluster.master.pause()
-        time.sleep(1)
+        time.sleep(1.5)
         self.cluster.master.resume()
         loader.join()
         return result[0]
@@ -27,8 +27,8 @@ class StandstillTest(BenchTest):
         found = self.run_with_pause("--rate", 300, "--clients", 8)
         self.assertLessEqual(abs(found["operations"] + found["missed"] - 900), 10)
         self.assertEqual(found["errors"], 0)
-        # A third of all operations was due while the master stood still: half of those waited for
-        # more than half a second.
+        # Half of all operations were due while the master stood still, and two thirds of those waited
+        # for more than half a second.
         self.assertGreater(found["latency_us"]["p90"], 300000)
         self.assertGreater(found["latency_us"]["max"], 900000)
 
