@@ -126,6 +126,15 @@ class Versioned:
                 [self.ask("GET", BUCKET, **{name: ""}).body for name in SETTINGS]
                 + [self.ask("GET", SUSPENDING, versioning="").body])
 
+    def left_over(self):
+        """Returns complaints about temporary files that remain. An interrupted multipart upload leaves the
+        file of an early join for three seconds."""
+        try:
+            poll("the early joins have ended", 20, lambda: not copies.left_over(self), every=0.1)
+        except AssertionError:
+            return copies.left_over(self)
+        return []
+
     def check_files(self, state):
         """Each version must have an intact file on --replicas volumes, and no other version may have one."""
         files = collections.defaultdict(list)
@@ -141,7 +150,7 @@ class Versioned:
             if len(values) <= self.replicas + self.surplus and len(set(values)) == 1:
                 del values[self.replicas:]
         return ["the files of %s hold %s, not %s" % (name, files.get(name), wanted.get(name))
-                for name in {*files, *wanted} if files.get(name) != wanted.get(name)] + copies.left_over(self)
+                for name in {*files, *wanted} if files.get(name) != wanted.get(name)] + self.left_over()
 
     def judge(self):
         """Checks the store against the ledger, rebuilds its index, and checks that nothing has changed."""
