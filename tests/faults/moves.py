@@ -1,5 +1,6 @@
 """Adds and removes shards, and injects faults at chosen moments while their keys move."""
 import contextlib
+import socket
 import subprocess
 import time
 
@@ -14,6 +15,11 @@ from store import FaultTest
 BLOWS = 4  # of a move, unless it ends before
 MOMENTS = SENT, TAKEN, ENDING, ELSE = ("with a batch sent", "with one taken and its giver not told",
                                        "as a move ends", "at other moments")
+
+
+def listens(server):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", server.port)) == 0
 
 
 class Removal:
@@ -73,7 +79,9 @@ class MovesTest(FaultTest):
         self.thaw(but=frozen)
         harness.start_together([etcd for etcd in self.store.etcds if not etcd.running()])
         for writer, shard in writers.items():
-            if any(master.running() for master in shard.masters if master is not writer):
+            # A new master cannot take over before it has reached its --join address, which may be a
+            # victim too. It listens only after that.
+            if any(listens(master) for master in shard.masters if master is not writer):
                 poll("another master writes", 60, lambda s=shard, w=writer: s.map(but=w))
         time.sleep(self.rng.random() * 0.5)
 
