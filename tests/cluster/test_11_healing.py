@@ -38,11 +38,12 @@ class HealingTest(ToolTest):
                 return "%s is on %s" % (key, record["volumes"])
             for place in places:
                 path = self.path_at(c, place, key, record["generation"])
-                if not os.path.exists(path):
+                try:  # The file may be moved to the quarantine at any moment.
+                    with open(path, "rb") as f:
+                        if f.read() != to_bytes(value):
+                            return "%s is damaged on %s" % (key, place)
+                except FileNotFoundError:
                     return "%s is not on %s" % (key, place)
-                with open(path, "rb") as f:
-                    if f.read() != to_bytes(value):
-                        return "%s is damaged on %s" % (key, place)
                 volume = c.volume_of(place)
                 known[volume.name].add(os.path.relpath(path, volume.dir))
         for volume in c.volumes:
