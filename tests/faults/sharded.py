@@ -3,6 +3,7 @@
 A move is to have many batches, with the clients' keys in all of them, and a test cannot wait for
 millions of PUTs. So two things lie between those keys: ballast, which are values that nobody changes,
 and padding, which is long metadata of keys that are not there. A batch ends at half a MiB."""
+import base64
 import bisect
 import concurrent.futures
 import json
@@ -184,13 +185,20 @@ class Sharded(Store):
                 "--initial-cluster", "default=" + peer], port, "/health", self.path("etcd.log")).start())
         return self.etcds[0]
 
+    def _keep_log_for(self, master, prefix):
+        """Publishes a position for a master that has not started yet. The leader could otherwise trim the
+        log first. The master would then need a checkpoint, and could not replace a leader that fails."""
+        entry = {"key": "%s/positions/%s" % (prefix, master.address), "value": "0 versions"}
+        body = json.dumps({name: base64.b64encode(text.encode()).decode() for name, text in entry.items()})
+        answer = fetch("POST", self._etcd().url + "/v3/kv/put", body.encode())
+        assert answer.status == 200, answer
+
     def new_shard(self, via, masters=1):
         """Started, but perhaps not listening yet."""
         self.last += 1
-        options = ["--join", via.url, *self.master_options]
+        options, prefix = ["--join", via.url, *self.master_options], "/shard%d" % self.last
         if masters > 1:
-            options += ["--cluster", self._etcd().url, "--cluster-prefix", "/shard%d" % self.last,
-                        "--session-ttl", "2s"]
+            options += ["--cluster", self._etcd().url, "--cluster-prefix", prefix, "--session-ttl", "2s"]
         servers = []
         for letter in "abc"[:masters]:
             name, port = "shard%d%s" % (self.last, letter), free_port()
@@ -198,6 +206,8 @@ class Sharded(Store):
             server = Server(name, self._command(name, argv + options), port, "/admin/health",
                             self.path(name + ".log"))
             server.dir, server.disk = self.place(name), name
+            if masters > 1:
+                self._keep_log_for(server, prefix)
             servers.append(server.start(wait=False))
         self.shards = self.shards + [Shard(self.last, servers)]
         return self.shards[-1]
@@ -233,7 +243,8 @@ class Sharded(Store):
 
     def misplaced(self, shard, wanted):
         """Ends its masters, and reads its index apart from larder: records and metadata."""
-        shard.map()
+        # Only a leader is sure to have applied the whole log. A restarted master applies it again.
+        poll("shard %d has a writer" % shard.name, 60, shard.map)
         for master in sorted(shard.masters, key=lambda m: m is shard.writer):
             master.stop()
         dump = subprocess.run([MKVDB, "dump", shard.writer.dir], stdout=subprocess.PIPE, check=True)
