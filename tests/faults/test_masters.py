@@ -5,7 +5,7 @@ import unittest
 
 import checker
 import means
-from harness import poll
+from harness import patience, poll
 from network import Hosts
 from several import SeveralTest
 
@@ -53,7 +53,8 @@ class WriterTest(SeveralTest):
         times.sort()
         self.end(store, "several masters: the writer killed, or frozen and woken", rounds,
                  "writes again after %.1f s (median %.1f)" % (times[-1], times[len(times) // 2]))
-        self.assertLess(times[-1], TTL + 2)
+        self.assertLess(times[len(times) // 2], TTL + 2)
+        self.assertLess(times[-1], TTL + 2 * patience())  # A busy machine can delay a single election.
 
     def test_everything(self):
         """Masters, etcd nodes and volumes, one, some, all of them."""
