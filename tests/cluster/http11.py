@@ -1,4 +1,5 @@
 """HTTP as the tests speak it: keys in URLs, curl as a process, and raw sockets that send anything."""
+import math
 import os
 import socket
 import ssl
@@ -92,13 +93,28 @@ class Raw:
             pass
         return self
 
-    def _more(self):
+    def _receive(self):
         try:
-            data = self.sock.recv(1 << 18)
+            return self.sock.recv(1 << 18)
         except ConnectionResetError:
-            data = b""
+            return b""
+
+    def _more(self):
+        data = self._receive()
         self.buffer += data
         return bool(data)
+
+    def _fill(self, size):
+        """Reads until the buffer holds `size` bytes; False if the connection ends first. The pieces are
+        joined once, because appending each one would copy a large body hundreds of times."""
+        pieces, missing = [self.buffer], size - len(self.buffer)
+        try:
+            while missing > 0 and (piece := self._receive()):
+                pieces.append(piece)
+                missing -= len(piece)
+        finally:
+            self.buffer = b"".join(pieces)
+        return missing <= 0
 
     def head(self):
         """The next head; None where the connection ends before it."""
@@ -119,9 +135,7 @@ class Raw:
         if headers.get("transfer-encoding") == "chunked":
             return Answer(status, headers, self._chunked())
         length = headers.get("content-length")
-        while length is None or len(self.buffer) < int(length):
-            if not self._more():
-                break
+        self._fill(math.inf if length is None else int(length))
         length = len(self.buffer) if length is None else int(length)
         body, self.buffer = self.buffer[:length], self.buffer[length:]
         return Answer(status, headers, body)
@@ -134,16 +148,15 @@ class Raw:
         return line
 
     def _chunked(self):
-        body = b""
+        chunks = []
         while True:
             size = int(self._line().split(b";")[0], 16)
-            while len(self.buffer) < size + 2:
-                if not self._more():
-                    raise ConnectionError("the answer broke off")
-            body += self.buffer[:size]
+            if not self._fill(size + 2):
+                raise ConnectionError("the answer broke off")
+            chunks.append(self.buffer[:size])
             self.buffer = self.buffer[size + 2:]
             if size == 0:
-                return body
+                return b"".join(chunks)
 
     def closed(self, seconds=10):
         """True where the other side closes within so many seconds, and sends nothing more."""
