@@ -139,11 +139,10 @@ computing()
     : >"$logs/built"
     step counted unit "${sanitized[@]}" unit
     step one tsan-unit "${threads[@]}" unit-threads
-    step one tidy make -k -j2 tidy TIDY_NODES=22500
+    # With a low priority, this step uses the time in which the cluster tests wait, and ends after them.
+    # It runs faster if malloc uses huge pages.
+    step one tidy nice env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make -k -j2 tidy TIDY_NODES=22500
     step counted fuzz make -j2 fuzz FUZZ_SECONDS=2
-    # These files have the most concurrency. `make tsan` runs all of them.
-    with san-thread step one tsan-cluster "${plain_addresses[@]}" tools/run-cluster.sh test_06_overwrite test_07_crash \
-        test_shard_lists
 }
 
 # with MODE COMMAND...: tests with the programs of build/MODE. Not by way of make: two of them at a time
@@ -166,6 +165,9 @@ waiting()
     with release step counted clients python3 -B tests/clients/run.py
     until [ -e "$logs/built" ]; do sleep 1; done
     with san-address,undefined step counted cluster "${plain_addresses[@]}" tools/run-cluster.sh together
+    # These files have the most concurrency. `make tsan` runs all of them.
+    with san-thread step one tsan-cluster "${plain_addresses[@]}" tools/run-cluster.sh test_06_overwrite test_07_crash \
+        test_shard_lists
 }
 
 step needed deps tools/deps.sh test
