@@ -52,9 +52,24 @@ class Browser(contextlib.ExitStack):
     def emulate(self, what, **how):
         self.do("goog/cdp/execute", cmd="Emulation." + what, params=how)
 
+    def until(self, what, condition):
+        """Polls a condition. ChromeDriver fails a command if another page is loaded in the meantime."""
+        last_error = None
+
+        def holds():
+            nonlocal last_error
+            try:
+                return condition()
+            except AssertionError as error:
+                last_error = error
+                return False
+        try:
+            return poll(what, 30 * SLOW, holds, every=0.1)
+        except AssertionError as timeout:
+            raise timeout from last_error
+
     def shows(self, words):
-        poll("the page says " + words, 30 * SLOW,
-             lambda: words in self.value("document.body?.innerText ?? ''"), every=0.1)
+        self.until("the page says " + words, lambda: words in self.value("document.body?.innerText ?? ''"))
 
     def press(self, keys):
         strokes = [{"type": move, "value": key} for key in keys for move in ("keyDown", "keyUp")]

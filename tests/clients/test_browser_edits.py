@@ -28,9 +28,9 @@ class BrowserEditTest(ClusterTest):
         self.addCleanup(self.browser.do, "url", url="about:blank")
 
     def element(self, selector):
-        poll(selector + " appears", 30 * SLOW,
-             lambda: self.browser.do("elements", using="css selector", value=selector))
-        found, = self.browser.do("element", using="css selector", value=selector).values()
+        found, = self.browser.until(
+            selector + " appears",
+            lambda: self.browser.do("element", using="css selector", value=selector)).values()
         return "element/" + found
 
     def click(self, selector):
@@ -119,7 +119,7 @@ class BrowserEditTest(ClusterTest):
         b.shows("2 uploaded")
         self.assertEqual(self.stored("/team/<i> 50%/inner.txt").body, b"inner")
         self.click("#keys .folder")
-        b.shows("inner.txt")
+        self.element("#keys [aria-label*='inner.txt']")  # The list of uploads has this name too.
         self.drop(self.write("second.txt", "second"))
         b.shows("1 uploaded")
         self.assertEqual(self.stored("/team/<i> 50%/second.txt").body, b"second")

@@ -3,7 +3,6 @@ import tempfile
 
 import test_browser
 from console import Console
-from harness import SLOW, poll
 from s3 import S3Test
 
 NAME = "<b>naïve 100%41.txt"
@@ -30,8 +29,8 @@ class BrowserVersionTest(S3Test):
         browser.shows("current")
         self.assertEqual(self.ok(self.s3.get(key)).body, b"second")
         browser.choose("Restore " + first)
-        poll("the page lists the new version", 30 * SLOW,
-             lambda: browser.value("document.querySelectorAll('tbody tr').length") == 3)
+        browser.until("the page lists the new version",
+                      lambda: browser.value("document.querySelectorAll('tbody tr').length") == 3)
         self.assertEqual(self.ok(self.s3.get(key)).body, b"first")
 
         browser.do("url", url=f"{console.url}/keys?prefix={self.b}/")
