@@ -84,7 +84,9 @@ class ClientTest(ClusterTest):
     def setUp(self):
         self.bucket = "bucket-%d" % next(self._buckets)
         self.uri = "s3://" + self.bucket
-        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir=self.cluster.dir)))
+        # A browser's helper processes may still write to it after the browser has exited.
+        home = tempfile.TemporaryDirectory(dir=self.cluster.dir, ignore_cleanup_errors=True)
+        self.home = pathlib.Path(self.enterContext(home))
         self.enterContext(mock.patch.dict(
             os.environ, clear=True, PATH=VENV + "/bin:" + os.environ["PATH"], LC_ALL="C.UTF-8",
             HOME=str(self.home), TMPDIR=tempfile.gettempdir(), AWS_EC2_METADATA_DISABLED="true",

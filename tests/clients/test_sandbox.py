@@ -33,7 +33,7 @@ class SandboxTest(ClusterTest):
         self.put("/public/data", b"for everyone", "text/plain")
         self.put("/private/page", page, "text/html")
         self.put("/public/page", page, "text/html")
-        browser = self.enterContext(Browser(self.enterContext(tempfile.TemporaryDirectory(dir=c.dir))))
+        browser = self.enterContext(Browser(tempfile.mkdtemp(dir=c.dir)))
         browser.do("url", url=c.url.replace("//", "//%s@" % ADMIN) + "/private/secret?relay")
         browser.shows("classified")
         for key in ("/private/page", "/public/page"):
