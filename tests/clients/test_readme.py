@@ -20,6 +20,10 @@ DEMO = TERMINAL + """
 start tools/demo.sh
 eval "$(sed -n '/^Try/,$s/^  //p' store.log)"
 """
+# A person types the next command only after the volume servers have had time to start.
+AWAIT_VOLUMES = """
+for n in 1 2 3 4; do until curl -fso /dev/null localhost:300$n/admin/health; do sleep 0.05; done; done
+"""
 
 
 def blocks(text):
@@ -46,6 +50,7 @@ class ReadmeTest(CloneTest):
 
     def test_all_sections(self):
         disks, use, separate = self.scripts.values()
+        separate = separate.replace("& done\n", "& done" + AWAIT_VOLUMES)
         said = self.apart(TERMINAL + "make install; mount -t tmpfs none /mnt; mkdir /mnt/disk{1,2,3}\n"
                           + disks + "larder --store /mnt/disk1/larder key list; stop\n"
                           + "start tools/start.sh\n"
