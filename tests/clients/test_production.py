@@ -17,6 +17,8 @@ class ProductionTest(MachinesTest):
         said = self.apart(
             "boot 1; boot 2; boot 3\n" + on("store1", "\n".join(first))
             + on("store2", "\n".join(others)) + on("store3", "\n".join(others))
+            # The master has just restarted, and `larder status` waits only briefly for its count.
+            + on("store3", "while [[ $(larder status) == *'being counted'* ]]; do sleep 0.1; done")
             + on("store3", "stat -c '%U %a' /etc/larder/token; larder status; echo hello | larder put k"))
         self.assertIn("root 600\nready\n", said)
         self.assertIn("\nsurvives: any two machines\n", said)

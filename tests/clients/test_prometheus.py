@@ -45,6 +45,11 @@ class Prometheus(ShardsTest):
     def wait_for(self, query, meanwhile=lambda: None):
         return poll(query, 30 * SLOW, lambda: self.query(query) or meanwhile(), every=0.2)
 
+    def wait_for_alert(self, c, text):
+        """An alert disappears for a moment whenever a scrape times out."""
+        poll("an alert says " + text, 30 * SLOW,
+             lambda: text in str(c.admin("/api/v1/alerts", self.prometheus)))
+
     def test_dashboard_and_alerts(self):
         c = self.new_cluster(**with_door())
 
@@ -68,7 +73,7 @@ class Prometheus(ShardsTest):
         c.volumes[0].kill()
         self.wait_for('ALERTS{alertname="LarderVolumeDown",alertstate="firing",volume="%s"}' % c.names()[0])
         self.wait_for('ALERTS{alertname="LarderCopiesMissing",alertstate="firing"}')
-        self.assertIn("Volume %s is not up" % c.names()[0], str(c.admin("/api/v1/alerts", self.prometheus)))
+        self.wait_for_alert(c, "Volume %s is not up" % c.names()[0])
 
     def test_shards_are_added_up(self):
         c = self.new_store(shards=2, volumes=1)
@@ -79,8 +84,7 @@ class Prometheus(ShardsTest):
         for selector in re.findall(r"larder_shard\w+", RULES):
             self.wait_for(selector)
         c.volumes[0].kill()
-        poll("the alert counts both", 30 * SLOW,
-             lambda: "2 keys have no available replica" in str(c.admin("/api/v1/alerts", self.prometheus)))
+        self.wait_for_alert(c, "2 keys have no available replica")
 
     def test_credentials_and_tls(self):
         ca = Authority()
