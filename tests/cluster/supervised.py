@@ -28,8 +28,10 @@ def snapshot(top):
 
 
 def is_alive(pid):
+    """A process keeps its ports and locks until its last thread has exited, even if it shows as a zombie."""
     try:
-        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
+        is_zombie = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] == "Z"
+        return not is_zombie or len(os.listdir(f"/proc/{pid}/task")) > 1
     except OSError:
         return False
 
@@ -54,6 +56,12 @@ class Endpoint(S3):
     def begin(self, *request, **query):
         connection = Raw(self.port, 60, self.host.rpartition(":")[0], tls=self.tls)
         return connection.send(self.request_head(*request, **query))
+
+    def request(self, *request, **query):
+        response = super().request(*request, **query)
+        if response is None:
+            raise ConnectionError("the connection was closed without a response")
+        return response
 
 
 class Machine:
@@ -122,7 +130,9 @@ class Machine:
 
     def stop(self, number=signal.SIGTERM):
         """Sends a signal to the supervisor, and checks that none of its programs is left."""
-        parts = self.parts().values()
+        if number == signal.SIGKILL:
+            self.server.pause()  # Otherwise it might start another program after they were listed.
+        parts = self.children()
         self.server.process.send_signal(number)
         self.await_exit(-number if number == signal.SIGKILL else 0)
         if number == signal.SIGKILL:
@@ -132,17 +142,21 @@ class Machine:
     def output(self):
         return self.server.log_text()
 
+    def children(self):
+        pid = self.server.pid
+        return list(map(int, pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()))
+
     def parts(self):
         """Returns the process IDs by name: "master", "console", a job's name or a disk's name."""
-        found, pid = {}, self.server.pid
-        for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+        found = {}
+        for child in self.children():
             try:
                 argv = pathlib.Path(f"/proc/{child}/cmdline").read_text().split("\0")
             except OSError:
                 continue
             if len(argv) > 1:
                 name = argv[1].split("/")[-2] if argv[1].startswith("--dir=") else argv[1]
-                found["master" if name.startswith("--db=") else name] = int(child)
+                found["master" if name.startswith("--db=") else name] = child
         return found
 
     def logs(self):
