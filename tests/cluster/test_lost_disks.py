@@ -66,6 +66,7 @@ class ReplacedTest(ClusterTest):
         volume.argv += ["--reserve", "1000TiB"]
         volume.start()
         missing = len(replicas.short(c, objects))
+        poll("the master has noticed the new disk", 20, lambda: "event=disk-replaced" in c.master.log_text())
         self.assertEqual(c.larder("repair", "--wait", "--patience", "1s").returncode, 1)
         count_below(c, missing)
         c.master.kill()
