@@ -151,7 +151,8 @@ class VerdictTest(ClusterTest):
         self.expect(c.put("/k", "x"), 201)
         c.etcds[0].kill()
         self.wait_refused(c, 503)
-        self.wait_said(c, "writes and reads are refused: ", c.etcds[0].address)  # it is no pause
+        self.wait_said(c, "writes and reads are refused: ",  # it is no pause
+                       "no connection to etcd at " + c.etcds[0].url)
         self.assertIn("majority", self.verdict(c, 1)[1])
 
 
@@ -165,9 +166,10 @@ class CensusTest(ClusterTest):
 
     def test_keys_by_copies(self):
         c = self.new_cluster()
-        for i in range(20):
-            self.expect(c.put("/k/%d" % i, b"x" * 5000), 201)
+        self.expect(c.put("/k/0", b"x" * 5000), 201)
         self.expect(c.request("UNLINK", "/k/0"), 204)
+        for i in range(1, 20):
+            self.expect(c.put("/k/%d" % i, b"x" * 5000), 201)
         census = self.wait_copies(c, 0, 0, 0, 19)
         room = c.admin("/admin/status")["room"]
         self.assertEqual((room["values_estimate"], room["at_most"]), (19 * 5000, False))
