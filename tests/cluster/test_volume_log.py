@@ -26,7 +26,7 @@ class LogTest(unittest.TestCase):
     def start(self, stderr):
         port = free_port()
         volume = subprocess.Popen(
-            [BIN + "/larder-volume", "--port", str(port), "--dir", self.dir + "/v"],
+            [BIN + "/larder-volume", "--port", str(port), "--dir", self.dir + "/v", "--scrub-days", "0"],
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=stderr,
             preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (LIMIT, LIMIT)))
         self.addCleanup(volume.wait)
