@@ -60,6 +60,11 @@ class VolumeTest(ClusterTest):
         return response
 
     def recomputations(self):
+        """A thread writes the log, so this first logs a failed copy and waits for that line."""
+        marker = file_path("/log-marker")
+        before = self.volume.log_text().count(marker)
+        self.expect(self.copy(self.path("none"), "-", marker), 404)
+        poll("the log is up to date", 20 * SLOW, lambda: self.volume.log_text().count(marker) > before)
         return self.volume.log_text().count("verified against the")
 
     def checksum_files(self):
