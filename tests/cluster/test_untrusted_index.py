@@ -138,6 +138,8 @@ class RestoredIndexTest(BackupTest):
         self.assertIn(c.volumes[1].address.encode(), self.run_tool(c, 2, "verify", "--repair").stderr)
         c.volumes[1].start()
         self.repair(c)
+        poll("both volumes are up", 20 * SLOW,
+             lambda: [v["state"] for v in c.admin("/admin/volumes")["volumes"]] == ["up", "up"])
         for key in self.keys:
             self.assertEqual(self.expect(c.get(key), 200).body, key.encode())
         self.expect(c.get("/new"), 200)
