@@ -250,7 +250,8 @@ class OwnersTest(ClusterTest):
         self.assertEqual(cluster.larder("drain", "--wait", leaves.address).returncode, 0)
         poll("it can be removed", 30 * SLOW,
              lambda: cluster.larder("remove-volume", leaves.address).returncode == 0)
-        poll("it has no owner", 20 * SLOW, lambda: not owner(leaves))
+        disks = cluster.admin("/admin/health", leaves)["subvolumes"]  # They are released one by one.
+        poll("it has no owner", 20 * SLOW, lambda: not any(owner(leaves, disk) for disk in disks))
         port = free_port()
         argv = [BIN + "/larder-master", "--port", str(port), "--db", cluster.path("other"),
                 "--replicas", "1", "--volumes", leaves.address]
