@@ -201,6 +201,10 @@ class MasterTest(ClusterTest):
         objects, source = Objects(self, store), store.volumes[0]
         keys = objects.new_keys() + objects.new_keys()
         together(objects.put, keys)
+        # A master that has just been busy with clients moves only four keys at a time, and then sends
+        # many requests singly. A restart makes it forget the clients.
+        store.master.stop()
+        store.start_master()
         moved, before = len(store.files(source)), batched_requests([source])
         self.expect(fetch("POST", store.url + "/admin/drain", source.url.encode()), 200)
         poll("the volume is drained", 60 * SLOW,
