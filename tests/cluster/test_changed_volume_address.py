@@ -85,7 +85,9 @@ class SecondAddressTest(ClusterTest):
         self.fill(c)
         names = c.names()
         copy = c.path("copy")
+        c.volumes[0].pause()  # Its temporary files could otherwise disappear during the copy.
         shutil.copytree(c.volumes[0].dir, copy)
+        c.volumes[0].resume()
         second = c.new_volume(directory=copy)
         for options in [], [], ["--replace"]:
             self.assertIn("a copy of a volume's directory cannot be added",
