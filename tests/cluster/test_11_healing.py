@@ -234,7 +234,7 @@ class LeavingTest(HealingTest):
             poll("the upload has begun", 20 * SLOW,
                  lambda: any(os.path.getsize(os.path.join(folder, n))
                              for folder, _, names in os.walk(leaving.dir) for n in names
-                             if "tmp" in folder))
+                             if folder.endswith(".larder/tmp")))
             self.run_tool(c, 0, "drain", "--no-wait", leaving.address)
             self.run_tool(c, 0, "repair", "--wait")  # so the look through the index is over
             slow.send(value[1 << 20:])
