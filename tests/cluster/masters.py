@@ -131,7 +131,7 @@ class Masters(Cluster):
     def state(self, master):
         """What it says of the cluster; None where it does not answer."""
         try:
-            return json.loads(fetch("GET", master.url + "/admin/status", timeout=2).body)["cluster"]
+            return json.loads(fetch("GET", master.url + "/admin/status", timeout=2 * SLOW).body)["cluster"]
         except (OSError, ValueError, KeyError):
             return None
 

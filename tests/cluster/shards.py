@@ -77,6 +77,17 @@ class Joining:
                        for m in maps)
         poll("no keys move", seconds * SLOW, settled)
 
+    def wait_connected(self):
+        """Waits until every running master reaches all shards. A restarted shard responds to health checks
+        before its first heartbeat has reached the others, which count it as down until then."""
+        for server in self.running_masters():
+            poll("%s reaches all shards" % server.name, 30 * SLOW,
+                 lambda server=server: not self.admin("/admin/status", server).get("partial"))
+
+    def wait_ready(self, server):
+        poll("%s is ready" % server.name, 30 * SLOW,
+             lambda: fetch("GET", server.url + "/admin/ready").status == 200)
+
     def owner(self, key):
         """A master of the shard that has a key, while none move."""
         maps = {server: self.map(server) for server in self.running_masters()}
@@ -109,6 +120,8 @@ class Groups(Joining, Masters):
                    "--cluster-prefix", "/shard%d" % (len(self.joined) + 2)]
         group = [self.new_shard(options, via=self.running_masters()[-1]).start() for _ in range(masters)]
         self.wait_settled()
+        for server in group:  # A follower can have the shard map before it knows its leader.
+            self.wait_ready(server)
         return group
 
 

@@ -68,7 +68,8 @@ class BasicTest(MastersTest):
         done = c.larder("drain", "--wait", "-m", c.followers()[0].url, gone.address)
         self.assertEqual(done.returncode, 0, done.stderr)
         for master in c.masters:
-            self.assertEqual(states(master)[gone.address], "draining", master.name)
+            poll("%s knows of the drain" % master.name, 10 * SLOW,
+                 lambda m=master: states(m)[gone.address] == "draining")
         done = c.larder("remove-volume", "-m", c.followers()[1].url, gone.address)
         self.assertEqual(done.returncode, 0, done.stderr)
         for master in c.masters:

@@ -27,6 +27,7 @@ class WatchTest(MastersTest):
         writer, others = c.writer(), c.followers()
         writer.stop()
         self.expect(c.put_soon(others[0], "/w/after", "value"), 201)
+        poll("the stopped master's watch ends", 10 * SLOW, lambda: watches[c.masters.index(writer)].ended)
         seen = [w.wait(8) for w in watches if not w.ended]
         self.assertEqual(len(seen), 2)
         self.assertEqual(seen[0], seen[1])
@@ -150,9 +151,14 @@ class MemberTest(MastersTest):
         away = c.followers()[0]
         poll("it has synced", 20 * SLOW, lambda: c.state(away)["synced"] > 0, every=0.2)
         away.kill()
+        missed = c.state(c.writer())["head"] + 1
         values.update(self.fill(c, "since", 150))
         poll("its entries are gone", 40 * SLOW,
              lambda: any("given-up" in m.log_text() for m in c.masters), every=0.2)
+        # That line precedes the deletion, which may also spare entries that the master has not applied.
+        start, end = (base64.b64encode(b"/larder/log/%020d" % n).decode() for n in (0, missed + 1))
+        poll("the next entry that it needs is deleted", 40 * SLOW,
+             lambda: "kvs" not in c.etcd("kv/range", key=start, range_end=end)[1], every=0.2)
         away.start()
         c.wait_master_ready()
         self.check_all(c, values)

@@ -118,6 +118,7 @@ class ReplacedWithShardsTest(ShardsTest):
         self.assertTrue(replicas.short(c, objects))
         self.assertEqual(c.larder("status").returncode, 1)
         second.start()
+        c.wait_connected()
         repair = c.larder("repair", "--wait")
         self.assertEqual(repair.returncode, 0, repair.stderr)
         replicas.confirm(c, objects)
@@ -144,6 +145,8 @@ class ReplacedWithMastersTest(MastersTest):
         self.assertIs(c.writer(), follower)
         leader.start()
         c.wait_master_ready()
+        poll("the new leader can write to the restarted volume", 30,
+             lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes", follower)["volumes"]))
         repair = c.larder("repair", "--wait")
         self.assertEqual(repair.returncode, 0, repair.stderr)
         self.assertEqual(replicas.short(c, objects), [])

@@ -41,6 +41,7 @@ class RecoveryPageTest(ShardsTest):
             master.start()
             if heading in (REBUILD, REBUILD_SHARD, REBUILD_ALL):
                 poll("the master is ready", 30, lambda: store.admin("/admin/status", master)["ready"])
+                store.wait_connected()
 
         fill = {"DIR": index_of(master), "VOLUMES": ",".join(store.names()), "URL": store.url, "NAME": "2"}
         self.confirm(store, procedures.run(store, PAGE, heading, fill, {STOP: master.stop, START: start}))

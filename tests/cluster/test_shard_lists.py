@@ -97,13 +97,14 @@ class Lists(Asking):
     def test_while_shards_come_and_go(self):
         store = self.new_store(**SMALL)
         keys = self.fill(store, ["/k%04d" % n for n in range(2500)])
-        turns = iter(range(10 ** 9))
+        turns, written = iter(range(10 ** 9)), threading.Event()
 
         def write():
             key = "/w%d" % next(turns)
             self.ask(store.master, "PUT", key, b"value", 201)
             self.assertEqual(self.page(store.master, "/w?list")["keys"], [key])
             self.ask(store.master, "DELETE", key, status=204)
+            written.set()
 
         def same(found):
             self.assertTrue(found == keys, set(found) ^ set(keys))
@@ -114,6 +115,8 @@ class Lists(Asking):
             second = store.join()
             store.join()
             store.remove(second)
+            written.clear()
+            written.wait(30 * SLOW)  # The write in progress may have been redirected to that shard.
             second.stop()
             store.remove(store.master)
             store.join()

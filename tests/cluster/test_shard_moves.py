@@ -153,6 +153,7 @@ class Joining(Filled):
         del second.argv[-2:]  # --join URL
         second.start()
         self.assertEqual(store.report(second)["settings"], settings)
+        store.wait_ready(second)
         for value in b"1", b"2":
             self.expect(store.at(second, "PUT", key, value), 201)
         self.expect(store.at(second, "DELETE", key), 403)

@@ -99,6 +99,7 @@ class Recovery(ShardsTest):
     def assert_well(self):
         store = self.store
         store.wait_settled()
+        store.wait_connected()
         for server in store.running_masters():
             state = store.map(server)
             names = [shard["name"] for shard in state["shards"]]

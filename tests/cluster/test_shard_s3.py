@@ -107,7 +107,7 @@ class AtRest(Door):
             self.ok(self.s3.put(keys[0], b"part", uploadId=upload, partNumber=number))
         store.shards[2].kill()
         store.master.stop()
-        store.master.start()  # and looks for parts without an upload
+        store.start_master()  # and looks for parts without an upload
         for method in "GET", "PUT", "DELETE":
             self.refused(self.s3.request(method, keys[2], b""), 503, "ServiceUnavailable")
         self.refused(self.s3.get(keys[0], uploadId=upload), 503, "ServiceUnavailable")

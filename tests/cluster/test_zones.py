@@ -215,6 +215,9 @@ class FollowerZones(MastersTest):
         expected = {name: ("a", 3 if name == names[0] else 1) for name in names}
         poll("the follower has the zones and weights", 20 * SLOW, lambda: expected == {
             v["name"]: (v["zone"], v["weight"]) for v in c.admin("/admin/volumes", follower)["volumes"]})
+        for master in c.masters:  # A store is ready before it has claimed more volumes than a write needs.
+            poll("all volumes are up", 20 * SLOW, lambda master=master: all(
+                v["state"] == "up" for v in c.admin("/admin/volumes", master)["volumes"]))
         for number in range(20):
             key = "/followed/%d" % number
             self.expect(c.put_at(c.writer(), key, "value"), 201)
