@@ -4,7 +4,7 @@ import os
 import time
 import unittest
 
-from harness import SLOW, fetch, poll
+from harness import SLOW, fetch, poll, start_together
 from masters import Load, MastersTest
 
 
@@ -53,8 +53,9 @@ class EtcdTest(MastersTest):
         """A master that is to stop does not wait for an etcd that does not answer."""
         c = self.new_masters(masters=2)
         self.expect(c.put_at(c.masters[0], "/before", "value"), 201)
+        masters = (c.writer(), *c.followers())
         c.etcds[0].pause()
-        for master in (c.writer(), *c.followers()):
+        for master in masters:
             began = time.monotonic()
             master.stop()
             self.assertLess(time.monotonic() - began, 3 * SLOW)
@@ -82,6 +83,8 @@ class QuotaTest(MastersTest):
     """At etcd's quota writes get 507, reads go on everywhere, and nothing is lost; what larder can
     give back it gives back, and with room writes go on."""
 
+    TTL = 8  # --session-ttl. A full etcd grants no leases, so a brief stall must not end one.
+
     def fill(self, c):
         """Other data in etcd, up to its quota."""
         block = base64_of(os.urandom(1 << 20))
@@ -108,7 +111,15 @@ class QuotaTest(MastersTest):
     def new_full(self, etcds):
         """Masters over an etcd at its quota, whose log a member that is away keeps from being
         trimmed."""
-        c = self.new_masters(etcds=etcds, etcd_options=["--quota-backend-bytes", str(16 << 20)])
+        c = self.new_masters(etcds=etcds, etcd_options=["--quota-backend-bytes", str(16 << 20)],
+                             master_options=["--overwrite", "--grace", "100ms",
+                                             "--session-ttl", "%ds" % self.TTL], start=False)
+        # With three addresses, an append gets only a third of its timeout. If it times out at the quota,
+        # its outcome stays unknown, and the leader gives up its lease.
+        for number, master in enumerate(c.masters):
+            master.argv[master.argv.index("--cluster") + 1] = c.etcds[number % etcds].url
+        start_together(c.volumes)
+        c.start_master()
         self.assertEqual(c.etcd("kv/put", key=base64_of(b"/larder/positions/away:1"),
                                 value=base64_of(b"0"))[0], 200)
         for i in range(20):
@@ -156,6 +167,9 @@ class QuotaTest(MastersTest):
         c = self.new_full(etcds=3)
         other = c.followers()[0]
         time.sleep(4)  # longer than what was seen before could be believed
+        lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
+        poll("the leader renews its lease", 20 * SLOW, every=0.1,
+             condition=lambda: int(c.etcd("lease/timetolive", ID=lease)[1].get("TTL", 0)) >= self.TTL - 2)
         self.check_reads(c)
         for master in c.masters:
             self.assertEqual(c.put_at(master, "/during", "value").status, 507)
@@ -183,6 +197,7 @@ class QuotaTest(MastersTest):
         poll("writes get 503", 20 * SLOW, lambda: all(
             c.put_at(m, "/during", "value", follow=False).status == 503
             for m in c.masters if m.running()))
+        self.check_reads(c)
         self.delete(c, b"/filler/", b"/filler0")
         self.delete(c, b"/larder/positions/away:1")
         self.wait_trimmed(c)
