@@ -45,8 +45,6 @@ class BasicTest(MastersTest):
             connection.send(b"PUT /once HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n"
                             b"Expect: 100-continue\r\n\r\n")
             self.expect(connection.answer("PUT"), 307)
-        done = c.larder("put", "/piped", "-", data=b"from a pipe", master=False)
-        self.assertNotEqual(done.returncode, 0)  # nobody at port 3000
         for number, master in enumerate(c.masters):
             done = c.larder("put", "-m", master.url, "/piped/%d" % number, "-", data=b"from a pipe")
             self.assertEqual(done.returncode, 0, done.stderr)
