@@ -9,7 +9,7 @@
 #define HOST      " HTTP/1.1\r\nHost: h\r\n"
 #define GET(path) "GET " path HOST "\r\n"
 
-enum { SHORT_MS = 150 };
+enum { SHORT_MS = 150, IDLE_MS = 2000 };
 
 static struct client *client;
 
@@ -18,7 +18,7 @@ static void start(void)
     start_server((struct http_server_options){.max_connections = 100,
                                               .head_timeout_ms = SHORT_MS,
                                               .body_timeout_ms = SHORT_MS,
-                                              .idle_timeout_ms = 2 * SHORT_MS,
+                                              .idle_timeout_ms = IDLE_MS,
                                               .write_timeout_ms = 4 * SHORT_MS});
     client = client_new();
 }
@@ -57,6 +57,33 @@ static void expect_refusal(int status)
     client_expect_end(client);
 }
 
+static atomic_bool inspected;
+static bool server_was_idle;
+static uint64_t server_connections;
+
+static void inspect(void *arg UNUSED)
+{
+    server_was_idle = http_server_idle(server);
+    server_connections = http_server_stats(server)->connections;
+    atomic_store(&inspected, true);
+}
+
+/* Reads the server's state on its own thread. Unlike /stats, this needs no connection. */
+static void inspect_server(void)
+{
+    struct loop_message message = {.fn = inspect};
+    atomic_store(&inspected, false);
+    loop_post(server_loop, &message);
+    while (!atomic_load(&inspected))
+        (void)usleep(1000);
+}
+
+static bool is_idle(void)
+{
+    inspect_server();
+    return server_was_idle;
+}
+
 /* --- slow clients --- */
 
 START_TEST(slow_heads)
@@ -70,14 +97,14 @@ END_TEST
 /* Byte after byte does not buy time. */
 START_TEST(trickled_heads)
 {
-    uint64_t began = loop_now_ms();
+    uint64_t began = loop_coarse_ms(); /* The server uses this clock, which may lag. */
     struct pollfd answered = {.fd = client->fd, .events = POLLIN};
     client_send(client, "G");
     while (poll(&answered, 1, 5) == 0) {
-        ck_assert_uint_lt(loop_now_ms() - began, PATIENCE_MS);
+        ck_assert_uint_lt(loop_coarse_ms() - began, PATIENCE_MS);
         (void)send(client->fd, "G", loop_now_ms() % 2, MSG_NOSIGNAL);
     }
-    ck_assert_uint_ge(loop_now_ms() - began, SHORT_MS - 10);
+    ck_assert_uint_ge(loop_coarse_ms() - began, SHORT_MS);
     struct answer answer = client_answer(client);
     ck_assert(answer.status == 408 || answer.status == 400);
     answer_free(&answer);
@@ -91,17 +118,17 @@ START_TEST(clients_that_send_nothing_yet)
     ck_assert_int_eq(poll(&answered, 1, SHORT_MS + SHORT_MS / 3), 0);
     client_send(client, GET("/hello"));
     client_expect(client, 200, "hello\n");
-    client_free(client);
-    client = client_new();
-    client_expect_end(client);
 }
 END_TEST
 
 START_TEST(idle_connections_end_silently)
 {
+    struct client *unused = client_new();
     client_send(client, GET("/hello"));
     client_expect(client, 200, "hello\n");
     client_expect_end(client);
+    client_expect_end(unused);
+    client_free(unused);
 }
 END_TEST
 
@@ -300,14 +327,20 @@ START_TEST(far_too_many_connections)
     for (int i = 0; i < 20; i++)
         others[i] = client_new();
     client_free(client);
-    int closed = 0;
-    for (int i = 0; i < 20; i++) {
-        struct pollfd answered = {.fd = others[i]->fd, .events = POLLIN};
-        closed += poll(&answered, 1, i ? 0 : SHORT_MS / 2);
+    struct pollfd refused[20];
+    for (int i = 0; i < 20; i++)
+        refused[i] = (struct pollfd){.fd = others[i]->fd, .events = POLLIN};
+    uint64_t give_up = loop_now_ms() + PATIENCE_MS;
+    while (poll(refused, 20, 0) < 15) {
+        ck_assert_uint_lt(loop_now_ms(), give_up);
+        (void)usleep(1000);
     }
-    ck_assert_int_ge(closed, 15);
     for (int i = 0; i < 20; i++)
         client_free(others[i]);
+    do {
+        ck_assert_uint_lt(loop_now_ms(), give_up);
+        inspect_server();
+    } while (server_connections);
     wait_for_stat("connections ", 1);
     client = client_new();
 }
@@ -318,6 +351,7 @@ START_TEST(no_descriptors)
 {
     client_send(client, GET("/hello"));
     client_expect(client, 200, NULL);
+    client_send(client, "GET /hello" HOST); /* An idle connection would be evicted. */
     struct client *waiting = client_new();
     struct client *after = client_new();
     struct rlimit usual;
@@ -337,7 +371,7 @@ START_TEST(no_descriptors)
     struct pollfd answered = {.fd = spare, .events = POLLIN};
     ck_assert_int_eq(poll(&answered, 1, 350), 0);
     ck_assert_int_lt(clock() - cpu, CLOCKS_PER_SEC / 10);
-    client_send(client, GET("/hello")); /* the others are served as ever */
+    client_send(client, "\r\n"); /* the others are served as ever */
     client_expect(client, 200, NULL);
 
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &usual), 0);
@@ -349,37 +383,24 @@ END_TEST
 
 /* --- the end --- */
 
-static void drain_now(void *arg)
+/* Runs on the server's thread, so that the drain finds one request unread and one in progress. */
+static void drain_now(void *fresh)
 {
+    client_send(fresh, GET("/slow"));
     http_server_drain(server);
-    atomic_store((atomic_int *)arg, 1);
-}
-
-static atomic_int idle;
-
-static void ask_idle(void *arg UNUSED)
-{
-    atomic_store(&idle, http_server_idle(server) ? 1 : 2);
-}
-
-static bool is_idle(void)
-{
-    struct loop_message message = {.fn = ask_idle};
-    atomic_store(&idle, 0);
-    loop_post(server_loop, &message);
-    while (!atomic_load(&idle))
-        continue;
-    return atomic_load(&idle) == 1;
+    ck_assert_ptr_nonnull(held);
+    http_reply(held, 200, "held\n", 5);
 }
 
 START_TEST(drain)
 {
     struct client *quiet = settled(GET("/hello"), 200);
     struct client *fresh = client_new();
-    client_send(client, GET("/slow"));
-    client_send(fresh, GET("/slow"));
-    atomic_int drained = 0;
-    struct loop_message message = {.fn = drain_now, .arg = &drained};
+    uint64_t give_up = loop_now_ms() + PATIENCE_MS;
+    client_send(client, GET("/hold"));
+    while (is_idle())
+        ck_assert_uint_lt(loop_now_ms(), give_up);
+    struct loop_message message = {.fn = drain_now, .arg = fresh};
     loop_post(server_loop, &message);
     client_expect_end(quiet);
     /* What was sent before is answered, and says that it is the end. */
@@ -388,13 +409,11 @@ START_TEST(drain)
     ck_assert(answer_has(&answer, "\r\nConnection: close\r\n"));
     answer_free(&answer);
     expect_refusal(200);
-    ck_assert_int_eq(atomic_load(&drained), 1);
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)server_port)};
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     ck_assert_int_lt(connect(fd, (struct sockaddr *)&to, sizeof to), 0);
     (void)close(fd);
-    uint64_t give_up = loop_now_ms() + PATIENCE_MS;
     while (!is_idle())
         ck_assert_uint_lt(loop_now_ms(), give_up);
     client_free(quiet);

@@ -191,15 +191,24 @@ static void stop_timer(void *arg UNUSED)
     loop_stop(loop);
 }
 
+/* Within a callback, all timers start from the same time, however long it takes to set them. */
+static void set_timers(void *arg)
+{
+    struct loop_timer **timers = arg;
+    loop_timer_set(timers[0], 60);
+    loop_timer_set(timers[1], 30);
+    loop_timer_set(timers[2], 0);
+}
+
 START_TEST(timers_fire_in_order)
 {
     struct loop_timer *late = loop_timer_new(loop, stop_timer, NULL);
     struct loop_timer *early = loop_timer_new(loop, note_timer, "early ");
     struct loop_timer *now = loop_timer_new(loop, note_timer, "now ");
-    uint64_t began = loop_now_ms();
-    loop_timer_set(late, 60);
-    loop_timer_set(early, 30);
-    loop_timer_set(now, 0);
+    struct loop_timer *timers[] = {late, early, now};
+    struct loop_message message = {.fn = set_timers, .arg = timers};
+    uint64_t began = loop_coarse_ms();
+    loop_post(loop, &message);
     run_to_stop();
     ck_assert_str_eq(trace, "now early stop");
     ck_assert_uint_ge(loop_now_ms() - began, 50); /* the loop's clock is a coarse one */

@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -176,10 +177,18 @@ static inline void *serve(void *arg)
     return NULL;
 }
 
+/* accept() reserves a descriptor while it waits, which could be one that a test has just freed for
+ * the client. So it is called only once a connection has arrived. */
+static inline int accept_next(void)
+{
+    (void)poll(&(struct pollfd){.fd = listener, .events = POLLIN}, 1, -1);
+    return accept(listener, NULL, NULL);
+}
+
 static inline void *accept_all(void *arg UNUSED)
 {
     int fd;
-    while ((fd = accept(listener, NULL, NULL)) >= 0 || errno == EMFILE) {
+    while ((fd = accept_next()) >= 0 || errno == EMFILE) {
         pthread_t thread;
         if (fd < 0) /* a test has taken all descriptors for a moment */
             continue;
