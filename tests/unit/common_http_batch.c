@@ -332,9 +332,9 @@ START_TEST(a_write_that_was_given_up_is_not_delivered_later)
               !bind(listener, (struct sockaddr *)&at, len) && !listen(listener, 1) &&
               !getsockname(listener, (struct sockaddr *)&at, &len));
     port = ntohs(at.sin_port);
-    struct http_call_spec put = {.body = object, .body_length = sizeof object, .timeout_ms = 200};
+    struct http_call_spec put = {.body = object, .body_length = sizeof object, .timeout_ms = 1000};
     start_many(1, put);
-    put.timeout_ms = _i ? 200 : 0;
+    put.timeout_ms = _i ? 1000 : 0;
     start_many(2, put);
     run_until(&calls_done, 3);
     ck_assert_int_eq(results[2].st, _i ? ST_PEER_TIMEOUT : ST_PEER);

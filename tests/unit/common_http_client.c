@@ -399,7 +399,7 @@ START_TEST(broken_answers_and_timeouts)
     ck_assert_int_eq(cut.st, ST_PEER);
     struct outcome slow = {0};
     uint64_t began = loop_now_ms();
-    run(&slow, (struct http_call_spec){.method = "GET", .url = url("/slow"), .timeout_ms = 100});
+    run(&slow, (struct http_call_spec){.method = "GET", .url = url("/slow"), .timeout_ms = 1000});
     ck_assert_int_eq(slow.st, ST_PEER_TIMEOUT);
     ck_assert_uint_lt(loop_now_ms() - began, 10000);
 }
@@ -413,7 +413,7 @@ START_TEST(timeout_on_a_kept_connection)
     ck_assert_int_eq(first.status, 200);
     struct outcome slow = {0};
     run(&slow, (struct http_call_spec){
-                   .method = "GET", .url = url("/slow"), .stall_ms = 9000, .timeout_ms = 100});
+                   .method = "GET", .url = url("/slow"), .stall_ms = 9000, .timeout_ms = 1000});
     ck_assert_int_eq(slow.st, ST_PEER_TIMEOUT);
     ck_assert_int_eq(atomic_load(&connections), 1);
 }
