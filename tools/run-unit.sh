@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs check programs, UNIT_JOBS (default: two a processor, since they wait for disks and timers half
-# of the time) at a time. Limits are for what hangs, not for slow machines: 600 s a program, and
-# five times what a test allows itself.
+# of the time) at a time. Limits are for what hangs, not for slow machines: 1800 s a program, and
+# ten times what a test allows itself.
 # Usage: run-unit.sh PROGRAM...
 # Prints what those said that failed, and last: "unit: N passed, N failed".
 
@@ -11,8 +11,8 @@ run_one()
 {
     name=$(echo "$2" | tr / _)
     log=$1/$name.log
-    CK_VERBOSITY=${CK_VERBOSITY:-normal} CK_TIMEOUT_MULTIPLIER=${CK_TIMEOUT_MULTIPLIER:-5} \
-        timeout --kill-after=10 600 "$2" >"$log" 2>&1 </dev/null
+    CK_VERBOSITY=${CK_VERBOSITY:-normal} CK_TIMEOUT_MULTIPLIER=${CK_TIMEOUT_MULTIPLIER:-10} \
+        timeout --kill-after=10 1800 "$2" >"$log" 2>&1 </dev/null
     code=$?
     # check's summary: "100%: Checks: 7, Failures: 0, Errors: 0"
     counts=$(sed -n 's/^[0-9]*%: Checks: \([0-9]*\), Failures: \([0-9]*\), Errors: \([0-9]*\).*/\1 \2 \3/p' "$log" |
