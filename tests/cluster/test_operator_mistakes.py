@@ -187,6 +187,20 @@ class WrongIndexTest(ToolTest):
         self.assertIn("an option is invalid", lines[-1])
 
 
+class DeadVolumeTest(ToolTest):
+    def test_a_drain_says_how_to_remove_it(self):
+        """The old replicas cannot be deleted from it, so only --lost removes it."""
+        c = self.new_cluster(volumes=3, replicas=2)
+        self.expect(c.put("/k", "x"), 201)
+        c.wait_idle()
+        dead = c.volume_of(c.record("/k")["volumes"][0])
+        dead.kill()
+        wait_state(c, dead, "down")
+        self.assertIn("add --lost", self.tool(c, 0, "drain", "--wait", dead.address))
+        self.tool(c, 1, "remove-volume", dead.address)
+        self.tool(c, 0, "remove-volume", "--lost", dead.address)
+
+
 class NoRoomTest(ToolTest):
     def test_draining_without_others(self):
         c = self.new_cluster(volumes=3)

@@ -117,13 +117,18 @@ static bool remove_volume(struct change *change)
 
 /* --- Draining --- */
 
+static void add_count_path(struct buf *path, const char *volume)
+{
+    buf_adds(path, "/admin/volume-keys?volume=");
+    key_encode(path, volume, strlen(volume));
+}
+
 /* Returns the number of keys that have a replica on the volume, or prints an error and returns -1.
  * The master scans its whole index for this. */
 static int64_t count_keys(struct change *change)
 {
     struct buf path = BUF_INIT;
-    buf_adds(&path, "/admin/volume-keys?volume=");
-    key_encode(&path, change->name, strlen(change->name));
+    add_count_path(&path, change->name);
     enum status st;
     unsigned tries = 0;
     /* With shards, retry, because a count fails if a move between shards starts or ends during
@@ -142,6 +147,22 @@ static int64_t count_keys(struct change *change)
     if (count < 0)
         client_explain(change->client, st, "count the keys on the volume", NULL);
     json_free(json);
+    return count;
+}
+
+/* Returns the number of keys whose old replicas still have to be deleted from the volume, or 0 if
+ * the master cannot tell. The master refuses to remove the volume until they are gone. */
+static int64_t count_old_replicas(struct change *change)
+{
+    struct buf path = BUF_INIT;
+    add_count_path(&path, change->name);
+    buf_adds(&path, "&work");
+    bool ok = buf_ok(&path) && !client_request(change->client, "GET", buf_text(&path)) &&
+              client_status(change->client) == 200;
+    struct json *json = ok ? client_json(change->client) : NULL;
+    int64_t count = json_int(json_member(json, "work"), 0);
+    json_free(json);
+    buf_free(&path);
     return count;
 }
 
@@ -210,8 +231,16 @@ static bool wait_until_empty(struct change *drain)
                      drain->name);
     if (left != 0)
         return false;
-    say("no key has a replica on %s any more; remove it with 'larder remove-volume %s'\n",
-        drain->name, drain->name);
+    int64_t old = count_old_replicas(drain);
+    if (old > 0)
+        say("no key has a replica on %s any more, but the old replicas of %" PRId64
+            " keys have not been deleted from it yet\n"
+            "When they are gone, remove it with 'larder remove-volume %s'. If it is offline for "
+            "good, add --lost.\n",
+            drain->name, old, drain->name);
+    else
+        say("no key has a replica on %s any more; remove it with 'larder remove-volume %s'\n",
+            drain->name, drain->name);
     return true;
 }
 
