@@ -299,8 +299,11 @@ static void print_disk(void *arg, const char *name, const struct json *disk)
 {
     const struct json *volume = arg;
     const char *state = flag(disk, "stalled") ? "stalled" : text_of(disk, "state");
+    const char *whole = text_of(volume, "state");
+    if (strcmp(whole, "lost") == 0)
+        whole = "down"; /* A volume is lost if it has been down for a long time. */
     if ((!*name && strcmp(state, "down") != 0) || strcmp(state, "up") == 0 ||
-        strcmp(state, text_of(volume, "state")) == 0)
+        strcmp(state, whole) == 0)
         return;
     say("  %c%-30s %-10s %-8s", *name ? '/' : '(', *name ? name : "its disk)",
         flag(disk, "given_up") ? "given-up" : state, "");
