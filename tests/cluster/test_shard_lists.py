@@ -116,7 +116,8 @@ class Lists(Asking):
             store.join()
             store.remove(second)
             written.clear()
-            written.wait(30 * SLOW)  # The write in progress may have been redirected to that shard.
+            # The write in progress may have been redirected to that shard.
+            self.assertTrue(written.wait(30 * SLOW))
             second.stop()
             store.remove(store.master)
             store.join()
