@@ -17,8 +17,20 @@ def have_etcd():
     return shutil.which("etcd") is not None
 
 
+def base64_of(text):
+    return base64.b64encode(text).decode()
+
+
 class Etcd(Server):
     """etcd answers SIGTERM by dying of it, which is no failure here."""
+
+    def keep_log_for(self, master, prefix="/larder"):
+        """Publishes a position for a master that has not started yet. The leader would otherwise trim the
+        log after a few seconds, and a master that starts later than that needs a checkpoint."""
+        entry = {"key": base64_of(("%s/positions/%s" % (prefix, master.address)).encode()),
+                 "value": base64_of(b"0 versions")}
+        answer = fetch("POST", self.url + "/v3/kv/put", json.dumps(entry).encode())
+        assert answer.status == 200, answer
 
     def ask_to_end(self):
         """Not before the masters have ended, which take their leave of it."""
@@ -74,7 +86,7 @@ class Masters(Cluster):
 
     def log_keys(self):
         """How many entries the log has."""
-        at = [base64.b64encode(k).decode() for k in (b"/larder/log/", b"/larder/log0")]
+        at = [base64_of(k) for k in (b"/larder/log/", b"/larder/log0")]
         return int(self.etcd("kv/range", key=at[0], range_end=at[1], count_only=True)[1]
                    .get("count", 0))
 

@@ -5,7 +5,7 @@ import time
 import unittest
 
 from harness import SLOW, fetch, poll, start_together
-from masters import Load, MastersTest
+from masters import Load, MastersTest, base64_of
 
 
 class EtcdTest(MastersTest):
@@ -73,10 +73,6 @@ class EtcdTest(MastersTest):
         self.assertNotIn(b"majority", said)
         self.assertIn(b"no longer has the log", self.expect(c.get_at(master, "/before"), 503).body)
         self.expect(c.get_at(master, "/before", "stale"), 200)
-
-
-def base64_of(text):
-    return base64.b64encode(text).decode()
 
 
 class QuotaTest(MastersTest):

@@ -1,5 +1,4 @@
 """The S3 door: who may do what, at one master and at several."""
-import base64
 import tempfile
 
 from harness import SLOW, free_port, poll
@@ -88,17 +87,8 @@ class Doors(Masters):
         master = super().plain_master(options, volumes)
         master.argv += ["--s3", str(free_port())]
         if "--credentials" in master.argv and "--secret" not in master.argv:
-            self.keep_log_for(master)
+            self.etcds[0].keep_log_for(master)  # It cannot fetch a checkpoint without a cluster secret.
         return master
-
-    def keep_log_for(self, master):
-        """Publishes a position for a master that has not started yet. The leader would otherwise trim
-        the log after a few seconds, and a master that starts later than that needs a checkpoint, which
-        it cannot fetch with credentials but no cluster secret."""
-        key, value = (base64.b64encode(text.encode()).decode()
-                      for text in ("/larder/positions/" + master.address, "0 versions"))
-        status, response = self.etcd("kv/put", key=key, value=value)
-        assert status == 200, response
 
 
 class SeveralMastersTest(S3Test, MastersTest):

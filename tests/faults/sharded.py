@@ -3,7 +3,6 @@
 A move is to have many batches, with the clients' keys in all of them, and a test cannot wait for
 millions of PUTs. So two things lie between those keys: ballast, which are values that nobody changes,
 and padding, which is long metadata of keys that are not there. A batch ends at half a MiB."""
-import base64
 import bisect
 import concurrent.futures
 import json
@@ -185,14 +184,6 @@ class Sharded(Store):
                 "--initial-cluster", "default=" + peer], port, "/health", self.path("etcd.log")).start())
         return self.etcds[0]
 
-    def _keep_log_for(self, master, prefix):
-        """Publishes a position for a master that has not started yet. The leader could otherwise trim the
-        log first. The master would then need a checkpoint, and could not replace a leader that fails."""
-        entry = {"key": "%s/positions/%s" % (prefix, master.address), "value": "0 versions"}
-        body = json.dumps({name: base64.b64encode(text.encode()).decode() for name, text in entry.items()})
-        answer = fetch("POST", self._etcd().url + "/v3/kv/put", body.encode())
-        assert answer.status == 200, answer
-
     def new_shard(self, via, masters=1):
         """Started, but perhaps not listening yet."""
         self.last += 1
@@ -207,7 +198,8 @@ class Sharded(Store):
                             self.path(name + ".log"))
             server.dir, server.disk = self.place(name), name
             if masters > 1:
-                self._keep_log_for(server, prefix)
+                # A master that needs a checkpoint cannot replace a leader that fails.
+                self._etcd().keep_log_for(server, prefix)
             servers.append(server.start(wait=False))
         self.shards = self.shards + [Shard(self.last, servers)]
         return self.shards[-1]
