@@ -25,6 +25,7 @@ struct config {
     bool md5sum;                         /* The MD5 of each object is computed and stored. */
     unsigned voltimeout_ms;              /* The timeout for one health check. */
     unsigned orphan_after_ms;            /* The age at which an unreferenced file may be deleted. */
+    unsigned audit_days;                 /* The time for one audit; 0 to audit only on request. */
     unsigned down_after_ms;              /* How long a volume may be down before it is lost. */
     unsigned sync;                       /* 0 for "full", 1 for "none". */
     unsigned threads;                    /* The number of event loops. */

@@ -25,9 +25,11 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/record.h"
+#include "master/config.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/index/index.h"
+#include "master/repair/census.h"
 #include "master/repair/flag.h"
 #include "master/repair/key_walk.h"
 #include "master/repair/orphans.h"
@@ -35,9 +37,9 @@
 
 enum {
     CONCURRENCY = 16, /* Keys checked at a time in a pass that an operator requested. */
-    /* The pause after each key or directory in other passes. At this pace, ten million keys take
-     * about a month. */
+    /* The longest pause after each key or directory in other passes. */
     PACE_MS = 200,
+    DAY_MS = 24 * 3600 * 1000,
     FANOUT_MS = 10000,             /* The timeout for checking the replicas of one key. */
     FIRST_PASS_MS = 60 * 1000,     /* The delay before the first pass. */
     PASS_INTERVAL_MS = 3600 * 1000 /* The pause between passes. */
@@ -137,6 +139,13 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
 
 /* --- the pass --- */
 
+/* Schedules a background pass, unless --audit-days 0 has turned them off. */
+static void schedule_pass(struct audit *audit, uint64_t delay_ms)
+{
+    if (audit->worker->master->config->audit_days)
+        loop_timer_set(audit->timer, delay_ms);
+}
+
 static void end_pass(struct audit *audit, bool complete)
 {
     atomic_store(&audit->running, false);
@@ -148,8 +157,12 @@ static void end_pass(struct audit *audit, bool complete)
               " orphans=%" PRIu64,
               atomic_load(&audit->keys), atomic_load(&audit->suspects), atomic_load(&audit->files),
               atomic_load(&audit->orphan_count));
-    if (!audit->stopped)
-        loop_timer_set(audit->timer, atomic_load(&audit->demanded) ? 0 : PASS_INTERVAL_MS);
+    if (audit->stopped)
+        return;
+    if (atomic_load(&audit->demanded))
+        loop_timer_set(audit->timer, 0);
+    else
+        schedule_pass(audit, PASS_INTERVAL_MS);
 }
 
 static void orphans_ended(void *arg, const struct orphans_counts *counts)
@@ -174,10 +187,21 @@ static void start_orphan_scan(void *arg, enum status st)
 }
 
 /* Switches between full speed and the slow background pace. */
+/* Returns the pause with which the pauses of a pass add up to at most --audit-days. There is one
+ * after each key, and one after each directory, of which a key needs at most one per replica. */
+static uint64_t background_pause_ms(const struct master *master)
+{
+    struct census_report census;
+    census_get_report(master->census, &census);
+    uint64_t pauses = (census.keys + 1) * (1 + master->config->replicas);
+    uint64_t pause_ms = (uint64_t)master->config->audit_days * DAY_MS / pauses;
+    return pause_ms < PACE_MS ? pause_ms : PACE_MS;
+}
+
 static void set_pace(struct audit *audit, bool demanded)
 {
     audit->walk.concurrency = demanded ? CONCURRENCY : 1;
-    audit->walk.pause_ms = demanded ? 0 : PACE_MS;
+    audit->walk.pause_ms = demanded ? 0 : background_pause_ms(audit->worker->master);
 }
 
 static void begin_pass(void *arg)
@@ -185,7 +209,7 @@ static void begin_pass(void *arg)
     struct audit *audit = arg;
     /* Only the leader audits, because only its index is known to be up to date. */
     if (!master_may_write(audit->worker->master)) {
-        loop_timer_set(audit->timer, PASS_INTERVAL_MS);
+        schedule_pass(audit, PASS_INTERVAL_MS);
         return;
     }
     atomic_store(&audit->running, true);
@@ -207,8 +231,14 @@ void audit_request(struct audit *audit)
 /* If a pass is in progress, it finishes at full speed, and then the requested pass begins. */
 void audit_tick(struct audit *audit)
 {
-    if (!atomic_load(&audit->demanded) || audit->stopped)
+    if (audit->stopped)
         return;
+    if (!atomic_load(&audit->demanded)) {
+        /* The census of a large store is still counting when the first pass begins. */
+        if (atomic_load(&audit->running) && !atomic_load(&audit->forced))
+            set_pace(audit, false);
+        return;
+    }
     set_pace(audit, true);
     if (atomic_load(&audit->running))
         key_walk_advance(&audit->walk);
@@ -232,7 +262,7 @@ struct audit *audit_new(struct worker *worker)
         audit_free(audit);
         return NULL;
     }
-    loop_timer_set(audit->timer, FIRST_PASS_MS);
+    schedule_pass(audit, FIRST_PASS_MS);
     return audit;
 }
 

@@ -21,7 +21,8 @@ struct audit;
 struct buf;
 struct worker;
 
-/* Creates the audit. The first pass begins a minute later. Returns NULL if out of memory. */
+/* Creates the audit. The first pass begins a minute later, unless --audit-days is 0. Returns NULL
+ * if out of memory. */
 struct audit *audit_new(struct worker *worker) MUST_CHECK;
 /* Requests a pass at full speed, which the next audit_tick() acts on. May be called from any
  * thread. */

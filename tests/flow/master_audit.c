@@ -3,6 +3,7 @@
 #include "common/format/record.h"
 #include "master/index/index.h"
 #include "master/repair/audit.h"
+#include "master/repair/census.h"
 #include "master/repair/flag.h"
 #include "master/repair/orphans.h"
 #include "tests/flow/fake_cursor.h"
@@ -25,6 +26,7 @@ enum status index_get_all(struct index *index UNUSED, const struct key *key UNUS
 /* --- an index whose keys have copies at v1:1, v2:1 and v3:1 --- */
 
 static struct {
+    uint64_t counted; /* by the census */
     enum status get_fails;
     bool vanish; /* all but the first, once they were listed */
 } keys;
@@ -39,6 +41,11 @@ enum status index_get(struct index *index UNUSED, const struct key *key, struct 
     if (st)
         record_free(rec);
     return st;
+}
+
+void census_get_report(struct census *census UNUSED, struct census_report *report)
+{
+    *report = (struct census_report){.keys = keys.counted};
 }
 
 /* --- flags and orphans, as far as the audit sees them --- */
@@ -109,6 +116,7 @@ static struct audit *audit;
 static void setup(void)
 {
     master_is_new();
+    fake_config.audit_days = 30;
     volumes_are(3);
     memset(&keys, 0, sizeof keys);
     memset(&asks, 0, sizeof asks);
@@ -206,6 +214,39 @@ START_TEST(a_round)
     ck_assert_ptr_nonnull(fake_pool.job);
     pool_runs();
     copies_are(well);
+}
+END_TEST
+
+START_TEST(zero_days_means_only_on_request)
+{
+    audit_free(audit);
+    fake_config.audit_days = 0;
+    audit = audit_new(&fake_worker);
+    time_passes(FIRST_MS + ROUND_MS);
+    ck_assert_ptr_null(fake_pool.job);
+    is_demanded();
+    runs_to_the_walk(well);
+    walk_ends();
+    ck_assert(report().keys == 2 && report().rounds == 1);
+    time_passes(2 * ROUND_MS);
+    ck_assert(!fake_pool.job && !report().running);
+}
+END_TEST
+
+/* The census finishes after the pass has begun. One day is 86 ms for each of a million pauses. */
+START_TEST(many_keys_shorten_the_pause)
+{
+    fake_config.audit_days = 1;
+    first_key_is_asked();
+    keys.counted = 250000;
+    audit_tick(audit);
+    copies_are(well);
+    time_passes(85);
+    ck_assert_uint_eq(asks.count, 0);
+    time_passes(1);
+    copies_are(well);
+    time_passes(86);
+    ck_assert_uint_eq(*walk.pause_ms, 86);
 }
 END_TEST
 
@@ -374,6 +415,8 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {{a_round, 1},
+                                   {zero_days_means_only_on_request, 1},
+                                   {many_keys_shorten_the_pause, 1},
                                    {what_is_suspect, 7},
                                    {only_volumes_that_can_tell, 3},
                                    {keys_that_are_gone_or_cannot_be_read, 2},
