@@ -80,7 +80,8 @@ static bool is_corrupt(FILE *file)
     unsigned char block[BLOCK];
     for (bool last = false; !last;) {
         size_t len = fread(block, 1, BLOCK, file);
-        last = len < BLOCK || ungetc(getc(file), file) == EOF;
+        int next = len < BLOCK ? EOF : getc(file);
+        last = next == EOF || ungetc(next, file) == EOF;
         size_t end = silent_end(block, len, last);
         if ((end < len && !last) || hides_records(block, len, end))
             return true;

@@ -91,19 +91,16 @@ const struct setting_kind acl_kind = {parse_acl, free, check_acl};
 
 /* --- Ownership controls --- */
 
-#define OWNERSHIP(name, use)                                                                       \
-    {                                                                                              \
-        name,                                                                                      \
-            "<OwnershipControls><Rule>"                                                            \
-            "<ObjectOwnership>" name "</ObjectOwnership></Rule></OwnershipControls>",              \
-            use                                                                                    \
-    }
+#define NAME_AND_DOCUMENT(name)                                                                    \
+    name, "<OwnershipControls><Rule>"                                                              \
+          "<ObjectOwnership>" name "</ObjectOwnership></Rule></OwnershipControls>"
 
 static const struct ownership {
     const char *name, *document;
     enum acl_use use;
-} ownerships[] = {OWNERSHIP("BucketOwnerEnforced", ACLS_OFF),
-                  OWNERSHIP("BucketOwnerPreferred", ACLS_ON), OWNERSHIP("ObjectWriter", ACLS_ON)};
+} ownerships[] = {{NAME_AND_DOCUMENT("BucketOwnerEnforced"), ACLS_OFF},
+                  {NAME_AND_DOCUMENT("BucketOwnerPreferred"), ACLS_ON},
+                  {NAME_AND_DOCUMENT("ObjectWriter"), ACLS_ON}};
 
 static const struct ownership *find_ownership(const char *name)
 {

@@ -43,10 +43,11 @@ def parse_head(head):
 
 def curl(*args, data=None, timeout=60):
     """Runs curl with these arguments; redirects are followed where -L is among them."""
+    as_is = [] if "--aws-sigv4" in args else ["--path-as-is"]  # curl 8.14 refuses the two together.
     with tempfile.NamedTemporaryFile(prefix="larder-head.") as head, \
             tempfile.NamedTemporaryFile(prefix="larder-body.") as body:
         done = subprocess.run(
-            ["curl", "-sS", "-q", "-g", "--path-as-is", "--noproxy", "*", "-m", str(timeout),
+            ["curl", "-sS", "-q", "-g", *as_is, "--noproxy", "*", "-m", str(timeout),
              "-D", head.name, "-o", body.name, *args],
             input=data, stdin=subprocess.DEVNULL if data is None else None,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=timeout + 30)

@@ -13,7 +13,7 @@ static void check_map(const struct shard_map *map)
     shard_map_write(map, &text);
     struct json *json = json_parse(text.data, text.len, NULL);
     struct shard_map *read = shard_map_read(json);
-    check(read, "what was written is read");
+    check(read != NULL, "what was written is read");
     shard_map_write(read, &again);
     check(!strcmp(text.data, again.data), "and is the same");
     unsigned owner = shard_map_owner(map, "/key", 4);

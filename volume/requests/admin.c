@@ -144,15 +144,17 @@ static void add_owner(struct buf *text, const char *name, const struct owner *ow
     buf_free(&line);
 }
 
+struct seen_epoch {
+    unsigned shard;
+    bool heard;
+    struct owner owner;
+};
+
 /* The distinct epochs that own at least one disk. With the epoch, each disk records the sequence
  * number of the last durable change to that master's index (volume/disk/owner.h). If the disks
  * record different numbers for an epoch, the highest is kept. */
 struct epoch_set {
-    struct seen_epoch {
-        unsigned shard;
-        bool heard;
-        struct owner owner;
-    } * list; /* Sorted by shard. */
+    struct seen_epoch *list; /* Sorted by shard. */
     size_t count;
     bool failed;
 };
