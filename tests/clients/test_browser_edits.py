@@ -2,7 +2,7 @@
 import pathlib
 import tempfile
 
-import test_browser
+from browser import ENTER, Browser
 from access import basic, file_with
 from console import Console
 from harness import SLOW, ClusterTest, poll
@@ -20,7 +20,7 @@ class BrowserEditTest(ClusterTest):
     def setUpClass(cls):
         super().setUpClass()
         cls.home = cls.enterClassContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
-        cls.browser = cls.enterClassContext(test_browser.Browser(cls.home))
+        cls.browser = cls.enterClassContext(Browser(cls.home))
 
     def setUp(self):
         self.console = self.enterContext(Console(self.cluster, "--login"))
@@ -42,7 +42,7 @@ class BrowserEditTest(ClusterTest):
     def sign_in(self, name, secret, then):
         self.browser.do("url", url=self.console.url)
         self.type("[name=access-key]", name)
-        self.type("[name=secret-key]", secret + test_browser.ENTER)
+        self.type("[name=secret-key]", secret + ENTER)
         self.browser.shows(then)
 
     def write(self, name, content):
@@ -72,7 +72,7 @@ class BrowserEditTest(ClusterTest):
         b = self.browser
         self.sign_in("root", "root-secret", "Volumes")
         self.click("nav [href='/keys']")
-        self.type("#create [name=name]", "photos" + test_browser.ENTER)
+        self.type("#create [name=name]", "photos" + ENTER)
         b.shows("The bucket was created")
         self.assertIn("photos", self.buckets())
         b.value("void (document.getElementById('picker').onclick = () => !(window.opened = true))")

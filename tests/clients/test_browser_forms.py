@@ -6,9 +6,9 @@ import json
 import threading
 import urllib.parse
 
+from browser import Browser
 from harness import md5
 from store import MIB, ClientTest, value
-from test_browser import Browser
 
 PAGE = """<meta charset=utf-8>
 <form action="%s" method=post enctype=multipart/form-data>

@@ -1,7 +1,7 @@
 """The console's versions, deleted objects and bucket settings in Chromium."""
 import tempfile
 
-import test_browser
+from browser import Browser
 from console import Console
 from s3 import S3Test
 
@@ -20,7 +20,7 @@ class BrowserVersionTest(S3Test):
         self.expect(self.s3.delete(key), 204)
         console = self.enterContext(Console(self.cluster))
         home = self.enterContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
-        browser = self.enterContext(test_browser.Browser(home))
+        browser = self.enterContext(Browser(home))
 
         browser.do("url", url=f"{console.url}/keys?prefix={self.b}/")
         browser.choose("Deleted objects")

@@ -2,8 +2,8 @@
 import tempfile
 
 from access import basic, file_with
+from browser import Browser
 from harness import SLOW, ClusterTest, fetch, poll
-from test_browser import Browser
 
 ADMIN = "boss:a-long-password"
 PAGE = b"""<body><script>

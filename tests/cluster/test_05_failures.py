@@ -7,20 +7,9 @@ import unittest
 
 from harness import (BIN, SLOW, ClusterTest, Raw, Server, fetch, file_path, free_port, md5, placement,
                      poll, quote)
+from healing import volume_states, wait_state
 
 KIB, MIB = 1024, 1024 * 1024
-
-
-def volume_states(c):
-    """{name: state} as the master sees it."""
-    page = c.admin("/admin/volumes")
-    rows = page["volumes"] if isinstance(page, dict) else page
-    return {row["name"]: row["state"] for row in rows}
-
-
-def wait_state(c, volume, *states):
-    poll("%s is %s" % (volume.name, " or ".join(states)), 20 * SLOW,
-         lambda: volume_states(c).get(volume.address) in states)
 
 
 def begin_put(port, key, length):

@@ -6,7 +6,9 @@ import time
 import unittest
 
 from harness import SMALL, SLOW, ClusterTest, Client, fetch
-from test_05_failures import MIB, wait_state
+from healing import wait_state
+
+MIB = 1024 * 1024
 
 
 def stolen_seconds():

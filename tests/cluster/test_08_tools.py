@@ -7,39 +7,10 @@ import subprocess
 import threading
 import unittest
 
-from harness import (BIN, SLOW, Client, ClusterTest, fetch, file_path, md5, mkv_path, placement, poll)
+from harness import BIN, SLOW, Client, fetch, md5, mkv_path, placement, poll
+from tool_cases import ToolTest
 
 MIB = 1024 * 1024
-
-
-class ToolTest(ClusterTest):
-    def run_tool(self, c, status, *args, **options):
-        done = c.larder(*args, **options)
-        if done.returncode != status:
-            raise AssertionError("larder %s: exit status %d, not %d\n%s%s" % (
-                " ".join(args), done.returncode, status, done.stdout.decode(),
-                done.stderr.decode()))
-        return done
-
-    def verify(self, c, status=0):
-        c.wait_idle()
-        return json.loads(self.run_tool(c, status, "verify", "--deep", "--json").stdout)
-
-    def records(self, c):
-        """{key: (state, generation, naming, md5, volumes)} of all keys, and the tombstones."""
-        found, start = {}, ""
-        while True:
-            page = c.admin("/admin/keys?limit=50&start=" + start)
-            for r in page["records"]:
-                found[r["key"]] = (r["state"], r.get("generation"), r.get("naming"),
-                                   r.get("md5"), sorted(r["volumes"]), r.get("tombstone"))
-            start = page["next"]
-            if not start:
-                return found
-
-    def path_at(self, c, place, key, generation=0):
-        parts = place.split("/")[1:]
-        return "/".join([c.volume_of(place).dir, *parts]) + file_path(key, generation)
 
 
 class CommandsTest(ToolTest):

@@ -8,22 +8,11 @@ import subprocess
 import threading
 import unittest
 
-from harness import BIN, SLOW, ClusterTest, file_path, poll
+from harness import BIN, SLOW, file_path, poll
 from shards import ShardsTest
+from tool_cases import BenchTest
 
 SMALL_LOAD = 200
-
-
-class BenchTest(ClusterTest):
-    def bench(self, *args, url=None, status=0):
-        """Runs it; its JSON, or where it gave none what it said."""
-        argv = [BIN + "/larder", "bench", url or self.cluster.url, "--json", *map(str, args)]
-        done = subprocess.run(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.PIPE, timeout=120 * SLOW)
-        if done.returncode != status:
-            raise AssertionError("%s: exit status %d, not %d\n%s%s" % (
-                argv, done.returncode, status, done.stdout.decode(), done.stderr.decode()))
-        return json.loads(done.stdout) if done.stdout else done.stderr.decode()
 
 
 class OperationsTest(BenchTest):

@@ -6,7 +6,7 @@ import threading
 import time
 
 from harness import SLOW, fetch, file_path, free_port, placement, poll
-from test_08_tools import ToolTest
+from tool_cases import ToolTest
 
 SOON = 35 * SLOW
 

@@ -8,8 +8,10 @@ import threading
 import time
 import unittest
 
+from block_devices import can_mount
+from corruption import flip_in_file
 from harness import SANITIZED, SLOW, Client, Raw, fetch, file_path, poll
-from test_11_healing import HealingTest
+from healing import HealingTest
 
 KIB, MIB = 1024, 1024 * 1024
 SIZES = (KIB, 300 * KIB, 5 * MIB)
@@ -63,15 +65,6 @@ class ReadsTest(HealingTest):
         text = fetch("GET", volume.url + "/admin/metrics").body.decode()
         return next(int(line.split()[1]) for line in text.splitlines()
                     if line.startswith("larder_volume_%s " % name))
-
-
-def flip_in_file(path, at):
-    """As a disk would: the times of the file are put back, as far as they can be."""
-    is_ = os.stat(path)
-    with open(path, "r+b", buffering=0) as f:
-        byte = os.pread(f.fileno(), 1, at)[0]
-        os.pwrite(f.fileno(), bytes([byte ^ 1 << at % 8]), at)
-    os.utime(path, ns=(is_.st_atime_ns, is_.st_mtime_ns))
 
 
 def replace_by_damaged(path, at):
@@ -181,13 +174,6 @@ class Image:
             assert found >= 0, "the value is not on the disk"
             os.pwrite(f.fileno(), bytes([value[at] ^ 1 << at % 8]), found + at - begin)
             os.fsync(f.fileno())
-
-
-def can_mount():
-    if os.getuid() != 0 or not shutil.which("mkfs.ext4") or not shutil.which("losetup"):
-        return False
-    return subprocess.run(["losetup", "-f"], stdout=subprocess.DEVNULL,
-                          stderr=subprocess.DEVNULL, check=False).returncode == 0
 
 
 class DiskTest(ReadsTest):

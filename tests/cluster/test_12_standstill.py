@@ -4,7 +4,7 @@ import time
 import unittest
 
 from harness import SLOW
-from test_12_bench import BenchTest
+from tool_cases import BenchTest
 
 
 class StandstillTest(BenchTest):

@@ -13,7 +13,7 @@ import unittest
 
 from harness import BIN, SLOW, SMALL, Client, fetch, poll
 from stalling_relay import StallingRelay
-from test_08_tools import ToolTest
+from tool_cases import BackupTest
 
 ENTRY = 6  # bytes of an entry's lengths
 
@@ -50,35 +50,6 @@ class Checkpoint:
 
     def keys(self):
         return sorted(k.decode() for k in self.entries if k.startswith(b"/"))
-
-
-class BackupTest(ToolTest):
-    def backup(self, c, name="backup", status=0, **options):
-        path = c.path(name)
-        return path, self.run_tool(c, status, "backup", path, **options)
-
-    def read(self, path):
-        with open(path, "rb") as f:
-            return f.read()
-
-    def restore(self, c, path, directory="index", status=0, **options):
-        return self.run_tool(c, status, "restore", path, "--db", c.path(directory), **options)
-
-    def lose_index(self, c):
-        c.client.close()
-        c.master.kill()
-        shutil.rmtree(c.path("index"))
-
-    def start_restored(self, c, path):
-        self.restore(c, path)
-        c.start_master(ready=False)
-        self.assertTrue(c.admin("/admin/status")["restored"])
-        poll("all volumes are up", 20 * SLOW, lambda: all(
-            v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
-
-    def repair(self, c, *args, status=0):
-        done = self.run_tool(c, status, "verify", "--repair", *args)
-        return done.stdout.decode()
 
 
 class TakingTest(BackupTest):

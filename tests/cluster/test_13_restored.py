@@ -8,7 +8,7 @@ import time
 import unittest
 
 from harness import BIN, SLOW, Raw, fetch, placement, poll, to_bytes
-from test_13_backup import BackupTest
+from tool_cases import BackupTest
 
 
 class WholeTest(BackupTest):

@@ -8,7 +8,7 @@ import unittest
 
 from harness import SLOW, fetch, poll
 from masters import Load, MastersTest
-from test_12_watch import Watch
+from watching import Watch
 
 
 class WatchTest(MastersTest):

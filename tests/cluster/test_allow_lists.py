@@ -2,7 +2,7 @@
 from harness import SLOW, md5, poll
 from masters import MastersTest
 from s3 import S3Test, sha256, text
-from test_s3_permissions import ROOT, Doors, credentials
+from s3_stores import ROOT, Doors, credentials
 
 LOCK = {"x_amz_object_lock_mode": "COMPLIANCE", "x_amz_object_lock_retain_until_date": "2099-01-01T00:00:00Z"}
 PLACEHOLDER = {"x_amz_checksum_crc32": "AAAAAA==", "x_amz_sdk_checksum_algorithm": "CRC32"}

@@ -6,8 +6,8 @@ import unittest
 import batches
 from access import Secret
 from batches import Objects, batched_requests, frames, request, together
+from block_devices import Disk, need_disks
 from harness import SLOW, ClusterTest, Raw, fetch, free_port, md5, nginx_server, poll
-from test_hanging_disks import Disk, need_disks
 
 
 def statuses(responses):

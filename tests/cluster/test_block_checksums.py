@@ -8,9 +8,9 @@ import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
+from corruption import flip_in_file, forget_checksums
 from harness import SLOW, Raw, fetch, poll
 from s3 import MIB, S3Test, files_of
-from test_12_reads import flip_in_file
 
 BLOCK = 32 * 1024
 PAGE = 63 * BLOCK  # bytes of an object that one page of its checksum file covers
@@ -19,13 +19,6 @@ DATA = random.Random(7).randbytes(9 * MIB + 77)
 
 def checksum_files(c):
     return sorted(path for volume in c.volumes for path in glob.glob(volume.dir + "/*/.larder/checksums/*/*"))
-
-
-def forget_checksums(c):
-    """Leaves the volumes as an earlier release would have written them."""
-    for volume in c.volumes:
-        for folder in glob.glob(volume.dir + "/*/.larder/checksums"):
-            shutil.rmtree(folder)
 
 
 def backfills(volume):

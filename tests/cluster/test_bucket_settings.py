@@ -8,9 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, fetch, free_port, poll
 from masters import MastersTest
-from test_13_backup import BackupTest
 from s3 import S3Test, b64, door_of, files_of, texts, with_door
 from shards import ShardsTest, owner
+from tool_cases import BackupTest
 
 
 def tag_elements(tags):

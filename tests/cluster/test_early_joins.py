@@ -7,9 +7,9 @@ import shutil
 import subprocess
 import tempfile
 
+from corruption import flip_in_file
 from harness import SLOW, file_path, md5, poll
-from test_12_reads import flip_in_file
-from test_volume_joins import MIB, VolumeTest
+from volume_requests import MIB, VolumeTest
 
 PARTS = [random.Random(i).randbytes(size) for i, size in enumerate((2 * MIB, 2 * MIB + 7, 3 * MIB, 100))]
 FICLONE = 0x40049409

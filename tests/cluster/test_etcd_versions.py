@@ -5,7 +5,7 @@ import os
 import unittest
 
 import masters
-import test_16_etcd
+from etcd_quota import QuotaCases
 from harness import SLOW, fetch, poll
 
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"),
@@ -20,7 +20,7 @@ def make_tests(program):
         ETCD = program
 
     name = "Etcd%sTest" % version.replace(".", "_")
-    return name, type(name, (test_16_etcd.QuotaTest,), {"cluster_class": Store})
+    return name, type(name, (QuotaCases, masters.MastersTest), {"cluster_class": Store})
 
 
 for _path in sorted(glob.glob(os.path.join(CACHE, "etcd-*[0-9]"))):

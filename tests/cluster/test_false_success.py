@@ -5,10 +5,9 @@ import random
 import shutil
 import time
 
+from corruption import files, flip_in_file, start
 from harness import SLOW, ClusterTest, poll
-from test_12_reads import flip_in_file
-from test_incomplete_work import files, run
-from test_lost_attributes import start
+from tool_cases import run
 
 
 class LostObjectTest(ClusterTest):

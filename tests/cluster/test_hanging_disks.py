@@ -2,70 +2,17 @@
 import json
 import os
 import shutil
-import signal
 import subprocess
 import tempfile
 import threading
 import time
 import unittest
 
+from block_devices import Disk, need_disks, works
 from harness import SLOW, BIN, Raw, Server, fetch, free_port, poll
 from http11 import temp_root
 
 CLIENTS = 80  # more than a volume has threads for two disks
-
-
-def works(*command):
-    return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
-                          stderr=subprocess.DEVNULL, check=False).returncode == 0
-
-
-class Disk:
-    """ext4 on a block device whose server can be stopped, and with it all that needs the disk."""
-
-    def __init__(self, folder):
-        self.path, self.file = folder + "/disk", folder + "/nbd"
-        os.makedirs(self.path)
-        open(self.file, "w").close()
-        self.pid_file = folder + "/nbdkit.pid"
-        self.fuse = subprocess.Popen(
-            ["nbdfuse", self.file, "--command", "nbdkit", "-s", "-P", self.pid_file, "memory", "64M"],
-            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        self.device = None
-        poll("the block device is there", 20 * SLOW, lambda: os.path.getsize(self.file) > 0)
-        with open(self.pid_file) as f:
-            self.pid = int(f.read())
-        self.device = subprocess.check_output(["losetup", "-f", "--show", self.file]).decode().strip()
-        subprocess.check_call(["mkfs.ext4", "-q", "-F", self.device])
-        subprocess.check_call(["mount", self.device, self.path])
-
-    def hang(self):
-        os.kill(self.pid, signal.SIGSTOP)
-
-    def go_on(self):
-        os.kill(self.pid, signal.SIGCONT)
-
-    def mount_again(self):
-        """So that nothing of it is in memory."""
-        subprocess.check_call(["umount", self.path])
-        subprocess.check_call(["mount", self.device, self.path])
-
-    def close(self):
-        self.go_on()
-        works("umount", self.path)
-        if self.device:
-            works("losetup", "-d", self.device)
-        # The file stays busy while another test's mount namespace has a copy of the disk's mount.
-        works("fusermount3", "-u", "-z", self.file)
-        self.fuse.wait()
-
-
-def need_disks():
-    if os.getuid() != 0 or not all(map(shutil.which, ("nbdfuse", "nbdkit", "losetup", "mkfs.ext4"))):
-        raise unittest.SkipTest("needs root, nbdfuse, nbdkit, losetup and mkfs.ext4")
-    if not works("unshare", "-m", "mount", "-t", "tmpfs", "none", "/mnt") or \
-            not works("losetup", "-f") or not os.path.exists("/dev/fuse"):
-        raise unittest.SkipTest("needs mounts, loop devices and FUSE, which are not allowed here")
 
 
 class DisksTest(unittest.TestCase):

@@ -4,23 +4,12 @@ import os
 
 import replicas
 from access import file_with
+from corruption import files
 from harness import ClusterTest, poll
-from layout import file_path
 from s3 import S3Test, damage, files_of, text
+from tool_cases import run
 
 NO_REPLICA = "no intact replica"
-
-
-def run(test, c, code, *args):
-    done = c.larder(*args, timeout=60)
-    said = (done.stdout + done.stderr).decode()
-    test.assertEqual(done.returncode, code, said)
-    return said
-
-
-def files(c, key):
-    return [c.volume_of(place).dir + place[len(c.volume_of(place).address):] + file_path(key)
-            for place in c.places_with(key)]
 
 
 class CopyTest(S3Test):

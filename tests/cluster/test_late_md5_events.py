@@ -1,40 +1,18 @@
 """A pending MD5 is completed on every replica after a shard move, a change of leader or a drain."""
-import os
 import unittest
 
-from harness import SLOW, free_port, md5, poll
+from harness import SLOW, free_port, poll
+from late_md5 import MD5, EventTest
 from masters import Masters, MastersTest, have_etcd
-from s3 import door_of, files_of, with_door
+from s3 import door_of, with_door
 from shards import ShardsTest, owner
-from test_late_md5 import MD5, LateTest
 
 # The first scrub of a new disk would add the MD5 to the files that must still lack it.
-NO_SCRUB = ["--scrub-days", "0"]
-
-
-class EventTest(LateTest):
-    def stored_md5s(self, c, key):
-        """Returns the MD5 attribute of each of the key's files, or None for a file that has none."""
-        name = "user.larder.md5"
-        return [os.getxattr(path, name).decode() if name in os.listxattr(path) else None
-                for path in files_of(c, key)]
-
-    def assert_pending_everywhere(self, c, key):
-        self.assert_pending(c, key)
-        self.assertEqual(self.stored_md5s(c, key), [None, None])
-
-    def assert_intact(self, c, key):
-        """Checks the record and the responses, and then reads the files without larder's help."""
-        self.assert_finished(c, key)
-        self.assertEqual(self.stored_md5s(c, key), [MD5, MD5])
-        for path in files_of(c, key):
-            with open(path, "rb") as file:
-                self.assertEqual(md5(file.read()), MD5, path)
 
 
 class ShardMoveTest(EventTest, ShardsTest):
     def test_a_shard_joins_and_leaves(self):
-        c = self.new_store(**with_door(volumes=2, volume_options=NO_SCRUB))
+        c = self.new_store(**with_door(volumes=2))
         self.enter(c.master)
         second = c.new_shard([])
         busy = [self.keep_busy(master) for master in (c.master, second)]
@@ -68,7 +46,7 @@ class LeaderChangeTest(EventTest, MastersTest):
     cluster_class = MastersWithS3
 
     def test_the_leader_is_killed(self):
-        c = self.new_masters(masters=2, volumes=2, subvolumes=2, volume_options=NO_SCRUB)
+        c = self.new_masters(masters=2, volumes=2, subvolumes=2)
         old, new = c.writer(), c.followers()[0]
         self.enter(old)
         self.keep_busy(old)
@@ -90,7 +68,7 @@ class LeaderChangeTest(EventTest, MastersTest):
 
 class DrainTest(EventTest):
     def test_a_volume_with_a_replica_is_drained(self):
-        c = self.store(volumes=3, replicas=2, volume_options=NO_SCRUB)
+        c = self.store(volumes=3, replicas=2)
         self.keep_busy(c.master)
         key = self.pending(c)
         volume = c.volume_of(self.work(c, key)["volumes"][0])

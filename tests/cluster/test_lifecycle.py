@@ -7,7 +7,7 @@ from harness import SLOW, free_port, poll
 from masters import MastersTest
 from s3 import S3Test, door_of, files_of, texts, with_door
 from shards import ShardsTest
-from test_13_backup import BackupTest
+from tool_cases import BackupTest
 
 SHORT_DAY = ("--lifecycle-day", "100ms")
 PAST = "<Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration>"

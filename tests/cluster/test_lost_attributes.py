@@ -1,7 +1,6 @@
 """Files without extended attributes are verified against the MD5 in the index."""
 import json
 import os
-import random
 import shutil
 import subprocess
 import time
@@ -9,29 +8,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import minikeyvalue
 from access import Secret
-from harness import SLOW, Cluster, fetch, md5, mkv_path, placement, poll, start_together
+from corruption import LARGE, SMALL, attributes, flip_in_file, forget_checksums, start, strip, url_of
+from harness import SLOW, Cluster, fetch, md5, mkv_path, placement, poll
 from s3 import MIB, S3Test, files_of, with_door
 from shards import Shards
-from test_12_reads import flip_in_file
-from test_block_checksums import forget_checksums
 
-SMALL = random.Random(1).randbytes(20000)
-LARGE = random.Random(2).randbytes(3 * MIB)
 HEADERS = {"content-type": "text/x-kept", "x-amz-meta-colour": "red"}
-
-
-def strip(*paths):
-    """Leaves the files as `cp -r` would."""
-    for path in paths:
-        before = os.stat(path)
-        for name in os.listxattr(path):
-            os.removexattr(path, name)
-        while os.stat(path).st_ctime_ns == before.st_ctime_ns:  # The clock of files is coarse.
-            os.chmod(path, before.st_mode)
-
-
-def attributes(path):
-    return {name.rpartition(".")[2]: os.getxattr(path, name).decode() for name in os.listxattr(path)}
 
 
 def holds(path, data):
@@ -40,20 +22,6 @@ def holds(path, data):
             return file.read() == data
     except FileNotFoundError:
         return False
-
-
-def url_of(c, path):
-    volume = next(v for v in c.volumes if path.startswith(v.dir + "/"))
-    return volume.url + path[len(volume.dir):]
-
-
-def start(c):
-    """Starts a cluster whose volume servers know their master, and scrub only on demand."""
-    for volume in c.volumes:
-        volume.argv += ["--master", c.url, "--base", volume.url, "--scrub-days", "0"]
-    start_together(c.volumes)
-    c.start_master()
-    return c
 
 
 class AttributesTest(S3Test):

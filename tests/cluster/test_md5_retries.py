@@ -2,8 +2,8 @@
 import os
 import unittest
 
+from late_md5 import PARTS, LateTest
 from s3 import files_of
-from test_late_md5 import PARTS, LateTest
 
 
 class RetryTest(LateTest):

@@ -9,8 +9,8 @@ from access import Secret, basic, file_with
 from harness import SLOW, Cluster, patience, poll
 from masters import have_etcd
 from s3 import S3Test, door_of, text, texts, with_door
+from s3_stores import Doors
 from shards import Joining, ShardsTest
-from test_s3_permissions import Doors
 
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
 MODE, UNTIL, HOLD = ("x-amz-object-lock-" + name for name in ("mode", "retain-until-date", "legal-hold"))

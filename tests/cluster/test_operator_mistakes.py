@@ -8,23 +8,12 @@ import threading
 import unittest
 
 from harness import SLOW, ClusterTest, fetch, poll
+from healing import wait_state
 from masters import MastersTest
-from test_05_failures import wait_state
+from tool_cases import OperatorTest
 
 
-class ToolTest(ClusterTest):
-    def tool(self, c, code, *args):
-        done = c.larder(*args)
-        text = (done.stdout + done.stderr).decode()
-        self.assertEqual(done.returncode, code, text)
-        return text
-
-    def volume(self, c, name):
-        """As the master has it; None where it has none of that name."""
-        return next((v for v in c.admin("/admin/volumes")["volumes"] if v["name"] == name), None)
-
-
-class WrongAddressTest(ToolTest):
+class WrongAddressTest(OperatorTest):
     def test_a_master_is_no_volume(self):
         """Neither itself nor another; nor where it comes to the address of one."""
         c = self.new_cluster(volumes=2, replicas=1)
@@ -87,7 +76,7 @@ def broken_server(status, port=0):
             thread.join()
 
 
-class MovingTest(ToolTest):
+class MovingTest(OperatorTest):
     """Who is asked may hang, be broken, or be another."""
 
     def test_a_volume_answers_503(self):
@@ -158,7 +147,7 @@ class ReconcileTest(ClusterTest):
         self.expect(c.put("/new", "x"), 201)
 
 
-class WrongIndexTest(ToolTest):
+class WrongIndexTest(OperatorTest):
     def setUp(self):
         self.c = self.new_cluster(volumes=2)
         for i in range(20):
@@ -187,7 +176,7 @@ class WrongIndexTest(ToolTest):
         self.assertIn("an option is invalid", lines[-1])
 
 
-class DeadVolumeTest(ToolTest):
+class DeadVolumeTest(OperatorTest):
     def test_a_drain_says_how_to_remove_it(self):
         """The old replicas cannot be deleted from it, so only --lost removes it."""
         c = self.new_cluster(volumes=3, replicas=2)
@@ -201,7 +190,7 @@ class DeadVolumeTest(ToolTest):
         self.tool(c, 0, "remove-volume", "--lost", dead.address)
 
 
-class NoRoomTest(ToolTest):
+class NoRoomTest(OperatorTest):
     def test_draining_without_others(self):
         c = self.new_cluster(volumes=3)
         self.expect(c.put("/k", "x"), 201)

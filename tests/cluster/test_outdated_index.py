@@ -6,7 +6,7 @@ import unittest
 
 from harness import SLOW, fetch, free_port, poll
 from masters import MastersTest
-from test_13_backup import BackupTest
+from tool_cases import BackupTest
 
 LISTS = "/?list", "/b/?list&sizes", "/?unlinked"
 S3_LISTS = "/", "/b", "/b?list-type=2"

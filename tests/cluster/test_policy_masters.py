@@ -7,10 +7,9 @@ from access import Secret
 from harness import SLOW, curl, free_port, poll
 from masters import MastersTest
 from s3 import S3Test, door_of, files_of, with_door
+from s3_stores import ROOT, Doors, Guarded, credentials
 from shards import ShardsTest
-from test_13_backup import BackupTest
-from test_s3_permissions import ROOT, Doors, credentials
-from test_shard_s3 import Guarded
+from tool_cases import BackupTest
 
 ADMIN = ("-u", ":".join(ROOT))
 

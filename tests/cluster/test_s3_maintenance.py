@@ -4,7 +4,7 @@ import shutil
 
 from harness import SLOW, md5, poll
 from s3 import PART, S3Test, damage, files_of, joined_etag, texts
-from test_13_backup import BackupTest
+from tool_cases import BackupTest
 
 FIELDS = {"content-type": "a/b", "x-amz-meta-a": "b", "x-amz-meta-empty": "", "expires": "0"}
 VALUES = {"empty": b"", "joined": b"joined", "large": PART[:100000], "n" * 1024: b"long"}

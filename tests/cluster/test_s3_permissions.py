@@ -1,20 +1,9 @@
 """The S3 door: who may do what, at one master and at several."""
-import tempfile
 
-from harness import SLOW, free_port, poll
-from masters import Masters, MastersTest
+from harness import SLOW, poll
+from masters import MastersTest
 from s3 import PART, S3Test, delete_document, door_of, etag, text, texts
-
-ROOT, ANN, READER = (("root", "the-secret-of-root"), ("ann", "the-secret-of-ann"),
-                     ("reader", "the-secret-of-reader"))
-
-
-def credentials(test):
-    file = tempfile.NamedTemporaryFile("w")
-    test.addCleanup(file.close)
-    file.write("%s %s admin\n%s %s read,write /home/ann/\n%s %s read\n" % (*ROOT, *ANN, *READER))
-    file.flush()
-    return ["--credentials", file.name]
+from s3_stores import ANN, READER, ROOT, Doors, credentials
 
 
 class RightsTest(S3Test):
@@ -80,15 +69,6 @@ class RightsTest(S3Test):
         self.soon(lambda: c.request("UNLINK", key), 204)
         self.refused(s3.get(key), 404, "NoSuchKey")
         self.expect(s3.delete(self.b), 204)
-
-
-class Doors(Masters):
-    def plain_master(self, options, volumes):
-        master = super().plain_master(options, volumes)
-        master.argv += ["--s3", str(free_port())]
-        if "--credentials" in master.argv and "--secret" not in master.argv:
-            self.etcds[0].keep_log_for(master)  # It cannot fetch a checkpoint without a cluster secret.
-        return master
 
 
 class SeveralMastersTest(S3Test, MastersTest):

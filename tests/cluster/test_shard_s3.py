@@ -1,7 +1,5 @@
 """Clients that follow no redirects, in a store with shards: S3, relayed reads, copies."""
-import base64
 import itertools
-import json
 import os
 import shutil
 import tempfile
@@ -11,57 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, fetch, free_port, poll
 from masters import have_etcd
-from s3 import PART, S3Test, delete_document, door_of, etag, files_of, parts_document, text, texts, with_door
-from shards import Groups, Shards, ShardsTest, owner
-
-ROOT, READER = ("root", "the-secret-of-root"), ("reader", "the-secret-of-reader")
-FIELDS = {"content-type": "text/odd", "x-amz-meta-colour": "blue", "cache-control": "no-store"}
-
-
-def basic(account):
-    return {"Authorization": "Basic " + base64.b64encode(":".join(account).encode()).decode()}
-
-
-class Guarded(Shards):
-    def admin(self, path, server=None):
-        return json.loads(self.client.request("GET", (server or self).url + path, None, basic(ROOT)).body)
-
-
-class Door(S3Test, ShardsTest):
-    def sharded(self, shards, *options, volumes=1, **more):
-        """Only the first shard has a door."""
-        store = self.new_store(**with_door(*options, volumes=volumes, **more))
-        for _ in range(shards - 1):
-            store.join([])
-        self.enter(store.master)
-        return store
-
-    def keys_at(self, name, names):
-        return (key for key in map((self.b + "/k{:03}").format, range(999)) if owner(key, names) == name)
-
-    def use_all(self, names):
-        keys = [next(self.keys_at(name, names)) for name in names]
-        for key in keys:
-            self.refused(self.s3.get(key), 404, "NoSuchKey")
-            self.refused(self.s3.get(key, acl=""), 404, "NoSuchKey")
-            self.ok(self.s3.put(key, key.encode(), FIELDS))
-            self.refused(self.s3.put(key, b"x", {"If-None-Match": "*"}), 412, "PreconditionFailed")
-            self.ok(self.s3.get(key, acl=""))
-            self.has(key, key.encode(), FIELDS)
-        for source, key in zip(keys, keys[1:]):
-            self.ok(self.s3.copy(source, key))
-            self.has(key, keys[0].encode(), FIELDS)
-        for key in keys:
-            self.put_in_parts(key, [PART, b"end"], FIELDS)
-            self.has(key, PART + b"end", FIELDS)
-        short = sorted(key[len(self.b) + 1:] for key in keys)
-        self.assertEqual(texts(self.s3.get(self.b), "Contents/Key"), short)
-        self.refused(self.s3.delete(self.b), 409, "BucketNotEmpty")
-        answer = self.ok(self.s3.post(self.b, delete_document(short), delete=""))
-        self.assertEqual(sorted(texts(answer, "Deleted/Key")), short)
-        self.expect(self.s3.delete(self.b), 204)
-        for key in keys:
-            self.refused(self.s3.put(key, b"x"), 404, "NoSuchBucket")
+from s3 import PART, door_of, etag, files_of, parts_document, text, texts, with_door
+from s3_stores import FIELDS, READER, ROOT, Door, Guarded, basic
+from shards import Groups, owner
 
 
 class AtRest(Door):

@@ -5,7 +5,7 @@ import unittest
 
 import replicas
 from harness import SLOW, fetch, poll
-from test_13_backup import BackupTest
+from tool_cases import BackupTest
 
 
 class StaleReplicaTest(BackupTest):

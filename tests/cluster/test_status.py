@@ -7,9 +7,9 @@ import subprocess
 import unittest
 
 from harness import SLOW, ClusterTest, fetch, poll
+from healing import wait_state
 from masters import Masters, have_etcd
 from minikeyvalue import MKVDB, write_index
-from test_05_failures import wait_state
 
 
 class VerdictTest(ClusterTest):

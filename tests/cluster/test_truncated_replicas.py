@@ -3,9 +3,9 @@ import json
 import os
 
 import minikeyvalue
+from corruption import LARGE, SMALL, attributes, start, strip, url_of
 from harness import SLOW, fetch, md5, mkv_path, placement, poll
 from s3 import S3Test
-from test_lost_attributes import LARGE, SMALL, attributes, start, strip, url_of
 
 KEY = b"/bucket/object"
 

@@ -7,7 +7,7 @@ import unittest
 
 from harness import SLOW, fetch, free_port, poll
 from shards import Shards, ShardsTest
-from test_13_backup import BackupTest
+from tool_cases import BackupTest
 
 
 class WrongIndexTest(BackupTest):

@@ -8,10 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, fetch, free_port, poll
 from histories import HistoryTest, files_by_version
+from late_md5 import MD5, PARTS, WHOLE, LateTest
 from masters import MastersTest, have_etcd
 from s3 import damage, door_of, text, with_door
 from shards import ShardsTest, owner
-from test_late_md5 import MD5, PARTS, WHOLE, LateTest
 
 FAST = ["--grace", "10ms", "--orphan-after", "1ms"]
 TAGS = b"<Tagging><TagSet><Tag><Key>colour</Key><Value>red</Value></Tag></TagSet></Tagging>"

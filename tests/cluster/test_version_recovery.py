@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 
 from s3 import S3Test, texts, with_door
 from shards import ShardsTest
-from test_13_backup import BackupTest
+from tool_cases import BackupTest
 
 # The second name sorts among the version keys of the first, and the last is as long as S3 allows.
 NAMES = ["a", "a\x01fffffe", "a/b", "b", "c", "d", "n" * 1024]

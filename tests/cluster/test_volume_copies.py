@@ -6,11 +6,12 @@ import socket
 import subprocess
 import unittest
 
+from block_devices import can_mount
+from corruption import flip_in_file
 from harness import SLOW, Cluster, poll
 from replicas import metric
 from s3 import MIB, S3Test, etag, files_of, text, with_door
-from test_12_reads import can_mount, flip_in_file
-from test_shard_s3 import Door
+from s3_stores import Door
 
 DATA = random.Random(3).randbytes(3 * MIB + 77)
 FALLBACK = "event=copy-through-master"

@@ -4,10 +4,10 @@ import shutil
 import unittest
 
 from harness import SLOW, fetch, file_path, poll
-from test_operator_mistakes import ToolTest
+from tool_cases import OperatorTest
 
 
-class WrongIndexTest(ToolTest):
+class WrongIndexTest(OperatorTest):
     def advice(self, c):
         """The line of `larder status` that says what to do."""
         return self.tool(c, 1, "status").splitlines()[1]

@@ -4,16 +4,15 @@ import unittest
 
 import means  # The import makes the harness available, so it comes first.
 from harness import start_together
+from late_md5 import MD5, PARTS, EventTest
 from power import disks_for
 from s3 import with_door
-from test_late_md5 import MD5, PARTS
-from test_late_md5_events import NO_SCRUB, EventTest
 
 
 class MasterPowerTest(EventTest):
     def test_the_index_disk_loses_power(self):
         disks, rng = disks_for(self, "ext4"), random.Random(means.seed())
-        c = self.new_cluster(**with_door(volumes=2, volume_options=NO_SCRUB, start=False))
+        c = self.new_cluster(**with_door(volumes=2, start=False))
         c.master.argv[c.master.argv.index("--db") + 1] = disks.place("index")
         start_together(c.volumes)
         c.start_master()

@@ -7,21 +7,18 @@ import means  # first: it says where the harness is
 import harness
 import secure
 import table
-from test_away import AwayTest
-from test_kill import KillTest
-from test_network import FlipTest
-from test_power import PowerTest
-from test_shards import ShardsTest
 
 TRIES = 3  # what is seen only by chance gets so many
+POWER_LOSS = [("test_power.PowerTest", "test_last_word_ext4"),
+              ("test_power.PowerTest", "test_last_word_xfs")]
 WATCHERS = {
-    "skip-fsync": [(PowerTest, "test_last_word_ext4"), (PowerTest, "test_last_word_xfs")],
-    "skip-dir-fsync": [(PowerTest, "test_last_word_ext4"), (PowerTest, "test_last_word_xfs")],
-    "skip-index-sync": [(PowerTest, "test_last_word_ext4"), (PowerTest, "test_last_word_xfs")],
-    "skip-md5": [(FlipTest, "test_flipped_bits")],
-    "ack-before-commit": [(KillTest, "test_slow_index")],
-    "forget-tombstone": [(AwayTest, "test_rebuild_at_once")],
-    "take-twice": [(ShardsTest, "test_kills")],
+    "skip-fsync": POWER_LOSS,
+    "skip-dir-fsync": POWER_LOSS,
+    "skip-index-sync": POWER_LOSS,
+    "skip-md5": [("test_network.FlipTest", "test_flipped_bits")],
+    "ack-before-commit": [("test_kill.KillTest", "test_slow_index")],
+    "forget-tombstone": [("test_away.AwayTest", "test_rebuild_at_once")],
+    "take-twice": [("test_shards.ShardsTest", "test_kills")],
 }
 
 
@@ -44,7 +41,7 @@ class PlantedTest(unittest.TestCase):
         """The complaints of a test with a planted fault; skipped where the test is."""
         os.environ["LARDER_PLANTED"] = fault
         result = unittest.TestResult()
-        watcher(name).run(result)
+        unittest.defaultTestLoader.loadTestsFromName(watcher + "." + name).run(result)
         if result.skipped:
             means.skip(result.skipped[0][1])
         self.assertEqual(result.errors, [])
@@ -68,7 +65,7 @@ class PlantedTest(unittest.TestCase):
 
     def test_no_fault(self):
         """A name that nothing asks for: the build itself passes."""
-        self.assertEqual(self.play(KillTest, "test_slow_index", "nothing"), "")
+        self.assertEqual(self.play("test_kill.KillTest", "test_slow_index", "nothing"), "")
 
 
 def _add(fault):
@@ -79,11 +76,6 @@ def _add(fault):
 
 for _fault in WATCHERS:
     _add(_fault)
-
-
-def load_tests(loader, _tests, _pattern):
-    """Only what is of this file: not the watchers, which were imported."""
-    return loader.loadTestsFromTestCase(PlantedTest)
 
 
 if __name__ == "__main__":

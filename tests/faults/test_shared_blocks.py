@@ -2,10 +2,10 @@
 import os
 
 import means  # noqa: F401  first: it says where the harness is
+from corruption import flip_in_file
 from harness import md5
 from power import Disk, disks_for
-from test_12_reads import flip_in_file
-from test_volume_joins import DATA, MIB, VolumeTest
+from volume_requests import DATA, MIB, VolumeTest
 
 
 class SharedBlocksTest(VolumeTest):

@@ -1,0 +1,87 @@
+"""Drives a headless Chromium through WebDriver."""
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import tempfile
+
+from harness import SLOW, Server, fetch, free_port, poll
+
+TAB, ENTER = "\ue004", "\ue007"
+FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+         "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
+         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--window-size=1000,700",
+         "--remote-debugging-pipe"]  # by which it ends with its driver
+
+
+class Browser(contextlib.ExitStack):
+    """All that it writes is below `home`."""
+
+    def __init__(self, home):
+        super().__init__()
+        if not (shutil.which("chromium") and shutil.which("chromedriver")):
+            raise RuntimeError("chromium or chromedriver is missing: run tools/deps.sh test")
+        port = free_port()
+        argv = ["env", "-i", "PATH=" + os.environ["PATH"], "HOME=" + home, "TMPDIR=" + tempfile.gettempdir(),
+                "LC_ALL=C.UTF-8", "chromedriver", f"--port={port}"]
+        driver = Server("chromedriver", argv, port, "/status", home + "/driver.log").start()
+        self.callback(driver.kill)
+        self.downloads = pathlib.Path(home, "downloads")
+        self.url = driver.url
+        options = {"binary": shutil.which("chromium"),
+                   "args": FLAGS + [f"--user-data-dir={home}/profile"],
+                   "prefs": {"download.default_directory": str(self.downloads)}}
+        session = self.do("session", capabilities={"alwaysMatch": {"goog:chromeOptions": options}})
+        self.url += "/session/" + session["sessionId"]
+        self.callback(fetch, "DELETE", self.url)
+
+    def do(self, command, **arguments):
+        answer = fetch("POST", f"{self.url}/{command}", json.dumps(arguments).encode(), timeout=180)
+        if answer.status != 200:
+            raise AssertionError("%s: %r" % (command, answer))
+        return json.loads(answer.body)["value"]
+
+    def value(self, expression):
+        return self.do("execute/sync", script="return " + expression, args=[])
+
+    def emulate(self, what, **how):
+        self.do("goog/cdp/execute", cmd="Emulation." + what, params=how)
+
+    def until(self, what, condition):
+        """Polls a condition. ChromeDriver fails a command if another page is loaded in the meantime."""
+        last_error = None
+
+        def holds():
+            nonlocal last_error
+            try:
+                return condition()
+            except AssertionError as error:
+                last_error = error
+                return False
+        try:
+            return poll(what, 30 * SLOW, holds, every=0.1)
+        except AssertionError as timeout:
+            raise timeout from last_error
+
+    def shows(self, words):
+        self.until("the page says " + words, lambda: words in self.value("document.body?.innerText ?? ''"))
+
+    def press(self, keys):
+        strokes = [{"type": move, "value": key} for key in keys for move in ("keyDown", "keyUp")]
+        self.do("actions", actions=[{"type": "key", "id": "keyboard", "actions": strokes}])
+
+    def focused(self):
+        label = self.value("document.activeElement.ariaLabel ?? document.activeElement.innerText")
+        return label.split("\n")[0]
+
+    def tab_to(self, label):
+        for _ in range(60):
+            self.press(TAB)
+            if self.focused() == label:
+                return
+        raise AssertionError("the keyboard does not reach " + label)
+
+    def choose(self, label):
+        self.tab_to(label)
+        self.press(ENTER)

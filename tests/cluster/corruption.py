@@ -1,0 +1,60 @@
+"""Finds the files of objects on the volumes, and corrupts them or strips their attributes."""
+import glob
+import os
+import random
+import shutil
+
+from harness import file_path, start_together
+from s3 import MIB
+
+SMALL = random.Random(1).randbytes(20000)
+LARGE = random.Random(2).randbytes(3 * MIB)
+
+
+def flip_in_file(path, at):
+    """As a disk would: the times of the file are put back, as far as they can be."""
+    is_ = os.stat(path)
+    with open(path, "r+b", buffering=0) as f:
+        byte = os.pread(f.fileno(), 1, at)[0]
+        os.pwrite(f.fileno(), bytes([byte ^ 1 << at % 8]), at)
+    os.utime(path, ns=(is_.st_atime_ns, is_.st_mtime_ns))
+
+
+def forget_checksums(c):
+    """Leaves the volumes as an earlier release would have written them."""
+    for volume in c.volumes:
+        for folder in glob.glob(volume.dir + "/*/.larder/checksums"):
+            shutil.rmtree(folder)
+
+
+def files(c, key):
+    return [c.volume_of(place).dir + place[len(c.volume_of(place).address):] + file_path(key)
+            for place in c.places_with(key)]
+
+
+def strip(*paths):
+    """Leaves the files as `cp -r` would."""
+    for path in paths:
+        before = os.stat(path)
+        for name in os.listxattr(path):
+            os.removexattr(path, name)
+        while os.stat(path).st_ctime_ns == before.st_ctime_ns:  # The clock of files is coarse.
+            os.chmod(path, before.st_mode)
+
+
+def attributes(path):
+    return {name.rpartition(".")[2]: os.getxattr(path, name).decode() for name in os.listxattr(path)}
+
+
+def url_of(c, path):
+    volume = next(v for v in c.volumes if path.startswith(v.dir + "/"))
+    return volume.url + path[len(volume.dir):]
+
+
+def start(c):
+    """Starts a cluster whose volume servers know their master, and scrub only on demand."""
+    for volume in c.volumes:
+        volume.argv += ["--master", c.url, "--base", volume.url, "--scrub-days", "0"]
+    start_together(c.volumes)
+    c.start_master()
+    return c

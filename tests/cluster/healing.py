@@ -1,0 +1,75 @@
+"""Waits for the states of volumes, and for the master's repairs."""
+import os
+
+from harness import SLOW, poll, to_bytes
+from tool_cases import ToolTest
+
+SOON = 35 * SLOW  # for what the master does by itself
+
+
+def volume_states(c):
+    """{name: state} as the master sees it."""
+    page = c.admin("/admin/volumes")
+    rows = page["volumes"] if isinstance(page, dict) else page
+    return {row["name"]: row["state"] for row in rows}
+
+
+def wait_state(c, volume, *states):
+    poll("%s is %s" % (volume.name, " or ".join(states)), 20 * SLOW,
+         lambda: volume_states(c).get(volume.address) in states)
+
+
+class HealingTest(ToolTest):
+    def states(self, c):
+        return {v["name"]: v["state"] for v in c.admin("/admin/volumes")["volumes"]}
+
+    def wait_state(self, c, volume, *states):
+        poll("%s is %s" % (volume.name, " or ".join(states)), 20 * SLOW,
+             lambda: self.states(c).get(volume.address) in states, every=0.1)
+
+    def fill(self, c, count=20, size=3000):
+        values = {"/heal/%d" % i: os.urandom(size) for i in range(count)}
+        for key, value in values.items():
+            self.expect(c.put(key, value), 201)
+        return values
+
+    def wrong(self, c, values, copies, without=()):
+        """What is not yet as it should be: each key with so many good copies, and no other file.
+        None: nothing."""
+        known = {v.name: set() for v in c.volumes}
+        away = {v.address for v in without}
+        for key, value in values.items():
+            record = c.record(key)
+            if not record:
+                return "%s has no record" % key
+            places = [p for p in record["volumes"] if p.split("/")[0] not in away]
+            if len(places) != copies or len(record["volumes"]) != copies:
+                return "%s is on %s" % (key, record["volumes"])
+            for place in places:
+                path = self.path_at(c, place, key, record["generation"])
+                try:  # The file may be moved to the quarantine at any moment.
+                    with open(path, "rb") as f:
+                        if f.read() != to_bytes(value):
+                            return "%s is damaged on %s" % (key, place)
+                except FileNotFoundError:
+                    return "%s is not on %s" % (key, place)
+                volume = c.volume_of(place)
+                known[volume.name].add(os.path.relpath(path, volume.dir))
+        for volume in c.volumes:
+            more = set(c.files(volume)) - known[volume.name] if volume not in without else None
+            if more:
+                return "%s has also %s" % (volume.name, sorted(more)[:3])
+        return None
+
+    def wait_healed(self, c, values, copies, seconds=SOON, without=()):
+        last = []
+
+        def healed():
+            last[:] = [self.wrong(c, values, copies, without)]
+            return last[0] is None
+        try:
+            poll("all is healed", seconds, healed, every=0.2)
+        except AssertionError:
+            raise AssertionError("not healed within %g s: %s" % (seconds, last[0])) from None
+        for key, value in values.items():
+            self.assertEqual(self.expect(c.get(key), 200).body, to_bytes(value))

@@ -1,0 +1,78 @@
+"""Base classes for tests of objects whose MD5 is computed after their upload."""
+import os
+import threading
+
+from harness import SLOW, fetch, md5, poll
+from s3 import PART, S3Test, etag, files_of, joined_etag, text
+
+PARTS = [PART, PART[:3 << 20] + b"the end"]
+WHOLE = b"".join(PARTS)
+MD5 = etag(WHOLE).strip('"')
+
+
+class LateTest(S3Test):
+    def keep_busy(self, server):
+        """Sends requests until the returned event is set, which makes the janitor leave MD5s pending."""
+        stop = threading.Event()
+
+        def send():
+            while not stop.wait(0.05):
+                try:
+                    fetch("GET", server.url + "/nothing")
+                except (OSError, AssertionError):
+                    pass  # The test has stopped the master.
+        thread = threading.Thread(target=send)
+        thread.start()
+        self.addCleanup(thread.join)
+        self.addCleanup(stop.set)
+        return stop
+
+    def work(self, c, key):
+        """Returns the key's record if it has work. Unlike ?record, this does not ask for the MD5."""
+        return next((record for record in c.work_left() if record["key"] == key), {})
+
+    def pending(self, c, name="k", parts=PARTS):
+        key = "%s/%s" % (self.b, name)
+        self.assertEqual(text(self.put_in_parts(key, parts), "ETag"), joined_etag(parts))
+        self.assert_pending(c, key)
+        return key
+
+    def assert_pending(self, c, key):
+        record = self.work(c, key)
+        self.assertEqual((record.get("md5"), "md5_pending" in record), ("", True), record)
+
+    def assert_finished(self, c, key, replicas=2):
+        """Checks that the janitor finishes the work, and that every replica then has the MD5."""
+        poll("the key has no work", 30 * SLOW, lambda: not self.work(c, key))
+        record = c.record(key)
+        self.assertEqual((record["md5"], len(record["volumes"])), (MD5, replicas))
+        location = c.request("GET", key, follow=False).headers["location"]
+        for place in record["volumes"]:
+            answer = self.ok(fetch("GET", "http://%s/%s" % (place, location.split("/", 4)[4])))
+            self.assertEqual((answer.headers["etag"], etag(answer.body)), (etag(WHOLE), etag(WHOLE)))
+        self.has(key, WHOLE, {"etag": joined_etag(PARTS)})
+
+    def tool(self, c, *args):
+        result = c.larder(*args)
+        self.assertEqual(result.returncode, 0, result)
+        return result.stdout.decode()
+
+
+class EventTest(LateTest):
+    def stored_md5s(self, c, key):
+        """Returns the MD5 attribute of each of the key's files, or None for a file that has none."""
+        name = "user.larder.md5"
+        return [os.getxattr(path, name).decode() if name in os.listxattr(path) else None
+                for path in files_of(c, key)]
+
+    def assert_pending_everywhere(self, c, key):
+        self.assert_pending(c, key)
+        self.assertEqual(self.stored_md5s(c, key), [None, None])
+
+    def assert_intact(self, c, key):
+        """Checks the record and the responses, and then reads the files without larder's help."""
+        self.assert_finished(c, key)
+        self.assertEqual(self.stored_md5s(c, key), [MD5, MD5])
+        for path in files_of(c, key):
+            with open(path, "rb") as file:
+                self.assertEqual(md5(file.read()), MD5, path)

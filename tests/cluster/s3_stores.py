@@ -1,0 +1,76 @@
+"""Stores with credentials, several masters or shards behind their S3 endpoints."""
+import base64
+import json
+import tempfile
+
+from harness import free_port
+from masters import Masters
+from s3 import PART, S3Test, delete_document, texts, with_door
+from shards import Shards, ShardsTest, owner
+
+ROOT, ANN, READER = (("root", "the-secret-of-root"), ("ann", "the-secret-of-ann"),
+                     ("reader", "the-secret-of-reader"))
+FIELDS = {"content-type": "text/odd", "x-amz-meta-colour": "blue", "cache-control": "no-store"}
+
+
+def credentials(test):
+    file = tempfile.NamedTemporaryFile("w")
+    test.addCleanup(file.close)
+    file.write("%s %s admin\n%s %s read,write /home/ann/\n%s %s read\n" % (*ROOT, *ANN, *READER))
+    file.flush()
+    return ["--credentials", file.name]
+
+
+class Doors(Masters):
+    def plain_master(self, options, volumes):
+        master = super().plain_master(options, volumes)
+        master.argv += ["--s3", str(free_port())]
+        if "--credentials" in master.argv and "--secret" not in master.argv:
+            self.etcds[0].keep_log_for(master)  # It cannot fetch a checkpoint without a cluster secret.
+        return master
+
+
+def basic(account):
+    return {"Authorization": "Basic " + base64.b64encode(":".join(account).encode()).decode()}
+
+
+class Guarded(Shards):
+    def admin(self, path, server=None):
+        return json.loads(self.client.request("GET", (server or self).url + path, None, basic(ROOT)).body)
+
+
+class Door(S3Test, ShardsTest):
+    def sharded(self, shards, *options, volumes=1, **more):
+        """Only the first shard has a door."""
+        store = self.new_store(**with_door(*options, volumes=volumes, **more))
+        for _ in range(shards - 1):
+            store.join([])
+        self.enter(store.master)
+        return store
+
+    def keys_at(self, name, names):
+        return (key for key in map((self.b + "/k{:03}").format, range(999)) if owner(key, names) == name)
+
+    def use_all(self, names):
+        keys = [next(self.keys_at(name, names)) for name in names]
+        for key in keys:
+            self.refused(self.s3.get(key), 404, "NoSuchKey")
+            self.refused(self.s3.get(key, acl=""), 404, "NoSuchKey")
+            self.ok(self.s3.put(key, key.encode(), FIELDS))
+            self.refused(self.s3.put(key, b"x", {"If-None-Match": "*"}), 412, "PreconditionFailed")
+            self.ok(self.s3.get(key, acl=""))
+            self.has(key, key.encode(), FIELDS)
+        for source, key in zip(keys, keys[1:]):
+            self.ok(self.s3.copy(source, key))
+            self.has(key, keys[0].encode(), FIELDS)
+        for key in keys:
+            self.put_in_parts(key, [PART, b"end"], FIELDS)
+            self.has(key, PART + b"end", FIELDS)
+        short = sorted(key[len(self.b) + 1:] for key in keys)
+        self.assertEqual(texts(self.s3.get(self.b), "Contents/Key"), short)
+        self.refused(self.s3.delete(self.b), 409, "BucketNotEmpty")
+        answer = self.ok(self.s3.post(self.b, delete_document(short), delete=""))
+        self.assertEqual(sorted(texts(answer, "Deleted/Key")), short)
+        self.expect(self.s3.delete(self.b), 204)
+        for key in keys:
+            self.refused(self.s3.put(key, b"x"), 404, "NoSuchBucket")

@@ -1,0 +1,74 @@
+"""A base class for tests that send requests straight to a volume server."""
+import glob
+import os
+import random
+
+from harness import SLOW, ClusterTest, fetch, file_path, md5, poll
+
+MIB = 1024 * 1024
+DATA = random.Random(11).randbytes(5 * MIB + 77)
+PARTS = (DATA[:3 * MIB], DATA[3 * MIB:5 * MIB - 5], DATA[5 * MIB - 5:])
+JOINED = "0123456789abcdef0123456789abcdef-3 upload"
+
+
+class VolumeTest(ClusterTest):
+    """Sends requests straight to a volume server, from the address of its master."""
+
+    def start_volume(self, cluster, directory=None):
+        return cluster.new_volume(options=["--master", "127.0.0.1:%d" % cluster.port, "--reserve", "1M"],
+                                  directory=directory)
+
+    def path(self, name):
+        return file_path("/%s/%s" % (self._testMethodName, name))
+
+    def ask(self, method, path, headers=None, body=None):
+        return fetch(method, self.volume.url + path, body, {"Larder-Internal": "1", **(headers or {})})
+
+    def put(self, name, data):
+        self.expect(self.ask("PUT", self.path(name), {"x-amz-meta-from": "source"}, data), 201)
+        return self.path(name)
+
+    def copy(self, source, checksum, to, **headers):
+        headers = {"Larder-Copy-" + name: value for name, value in headers.items()}
+        return self.ask("PUT", to, {"Larder-Copy-From": "%s %s" % (checksum, source),
+                                    "Content-Type": "text/plain", "x-amz-meta-to": "copy", **headers})
+
+    def put_parts(self, parts=PARTS):
+        return [(md5(data), self.put("part%d" % i, data)) for i, data in enumerate(parts)]
+
+    def join(self, parts, to, later=True):
+        headers = {"Larder-Joined": JOINED, **({"Larder-MD5": "later"} if later else {})}
+        return self.ask("POST", to, headers, "\n".join("%s %s" % part for part in parts).encode())
+
+    def pending(self):
+        """Returns the path and digest of a new object whose MD5 is pending."""
+        path = self.path("joined")
+        response = self.expect(self.join(self.put_parts(), path), 201)
+        self.assertIsNone(response.headers.get("content-md5"))
+        return path, response.headers["larder-digest"]
+
+    def compute(self, path):
+        return self.ask("POST", path, {"Larder-MD5": "compute"})
+
+    def expect_content(self, path, data):
+        response = self.expect(self.ask("GET", path), 200)
+        self.assertTrue(response.body == data, path)
+        return response
+
+    def recomputations(self):
+        """A thread writes the log, so this first logs a failed copy and waits for that line."""
+        marker = file_path("/log-marker")
+        before = self.volume.log_text().count(marker)
+        self.expect(self.copy(self.path("none"), "-", marker), 404)
+        poll("the log is up to date", 20 * SLOW, lambda: self.volume.log_text().count(marker) > before)
+        return self.volume.log_text().count("verified against the")
+
+    def checksum_files(self):
+        return glob.glob(self.volume.dir + "/.larder/checksums/*/*")
+
+    def forget_checksums(self):
+        for name in self.checksum_files():
+            os.unlink(name)
+
+    def expect_quarantine(self, path):
+        poll("the file is in the quarantine", 20 * SLOW, lambda: not os.path.exists(self.volume.dir + path))
