@@ -1,0 +1,81 @@
+/* When changed files are due for a reload: real files, on a fake clock. */
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "common/base/file_watch.h"
+#include "tests/flow/fake_loop.h"
+
+static char paths[2][32];
+static int fds[2];
+static struct file_watch watch;
+
+static void setup(void)
+{
+    for (size_t i = 0; i < 2; i++) {
+        (void)snprintf(paths[i], sizeof paths[i], "/tmp/larder-watch.XXXXXX");
+        fds[i] = mkstemp(paths[i]);
+        ck_assert_int_ge(fds[i], 0);
+    }
+    watch = (struct file_watch){.paths = {paths[0], paths[1]}};
+    file_watch_mark(&watch);
+}
+
+static void teardown(void)
+{
+    for (size_t i = 0; i < 2; i++) {
+        (void)close(fds[i]);
+        (void)unlink(paths[i]);
+    }
+}
+
+static void append_to(size_t file)
+{
+    ck_assert_int_eq(write(fds[file], "x", 1), 1);
+    ck_assert(!file_watch_is_due(&watch));
+}
+
+static bool is_due_after(uint64_t ms)
+{
+    time_passes(ms);
+    return file_watch_is_due(&watch);
+}
+
+START_TEST(one_reload_follows_the_quiet_time)
+{
+    ck_assert(!is_due_after(FILE_WATCH_QUIET_MS));
+    append_to(0);
+    ck_assert(!is_due_after(FILE_WATCH_QUIET_MS - 1));
+    ck_assert(is_due_after(1));
+    file_watch_mark(&watch);
+    ck_assert(!is_due_after(FILE_WATCH_QUIET_MS));
+}
+END_TEST
+
+START_TEST(a_slow_writer_of_either_file_delays_the_reload)
+{
+    for (size_t i = 0; i < 10; i++) {
+        append_to(i % 2);
+        ck_assert(!is_due_after(FILE_WATCH_QUIET_MS - 1));
+    }
+    ck_assert(is_due_after(1));
+}
+END_TEST
+
+/* The server did not poll for a long time, so it cannot know how recent the change is. */
+START_TEST(a_stalled_server_waits_again)
+{
+    append_to(0);
+    fake_now += 60000;
+    append_to(0);
+    ck_assert(is_due_after(FILE_WATCH_QUIET_MS));
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{one_reload_follows_the_quiet_time, 1},
+                                   {a_slow_writer_of_either_file_delays_the_reload, 1},
+                                   {a_stalled_server_waits_again, 1},
+                                   {NULL, 0}};
+    return play_all("common_file_watch", tests, setup, teardown);
+}
