@@ -16,13 +16,13 @@ check()
         sed -n "s|^< |$1 lacks |p; s|^> |$1 lists an option that the program lacks: |p" | grep . && bad=1
 }
 commands=$("$bin/larder" help | sed -nE 's/^  ([a-z-]+) .*/\1/p' | grep -vx -e help -e bench -e console -e key -e server)
-check tools/larder/larder.1.md < <(for command in $commands; do "$bin/larder" "$command" --help; done)
-check tools/larder/larder-bench.1.md < <("$bin/larder" bench --help)
-check tools/larder/larder-console.1.md < <("$bin/larder" console --help)
-check tools/larder/larder-key.1.md < <("$bin/larder" key --help)
-check tools/larder/larder-server.8.md < <("$bin/larder" server --help)
-check master/larder-master.8.md < <("$bin/larder-master" --help)
-check volume/larder-volume.8.md < <("$bin/larder-volume" --help)
+check tools/manual/larder.1.md < <(for command in $commands; do "$bin/larder" "$command" --help; done)
+check tools/manual/larder-bench.1.md < <("$bin/larder" bench --help)
+check tools/manual/larder-console.1.md < <("$bin/larder" console --help)
+check tools/manual/larder-key.1.md < <("$bin/larder" key --help)
+check tools/manual/larder-server.8.md < <("$bin/larder" server --help)
+check tools/manual/larder-master.8.md < <("$bin/larder-master" --help)
+check tools/manual/larder-volume.8.md < <("$bin/larder-volume" --help)
 
 pages=$(find common master volume tools -name '*.[1-8].md')
 for named in $(grep -rhoE 'larder(-[a-z]+)?\([1-8]\)' README.md common master volume tools tests | sort -u); do

@@ -12,7 +12,7 @@ import procedures
 from clone import CloneTest
 from harness import ROOT
 
-RUNBOOKS = "tools/package/larder-runbooks.7.md"
+RUNBOOKS = "tools/manual/larder-runbooks.7.md"
 STORE_FILES = "larder put -r $TOP/clone/tools/package files/"
 COMPARE_FILES = "rm -rf f; larder get -r files/ f; diff -r f $TOP/clone/tools/package"
 

@@ -38,7 +38,7 @@ class InstallTest(CloneTest):
         doc = self.home / "root/usr/local/share/doc/larder"
         links = [page.parent / link for page in doc.rglob("*.md")
                  for link in re.findall(r"\]\(([^):#]+)[)#]", page.read_text())]
-        self.assertIn(doc / "tools/package/larder-production.7.md", links)
+        self.assertIn(doc / "tools/manual/larder-production.7.md", links)
         self.assertEqual([link for link in links if not link.is_file()], [])
         self.shell("make uninstall DESTDIR=~/root")
         self.assertFalse(doc.exists())
@@ -99,7 +99,7 @@ class InstallTest(CloneTest):
             self.assertRegex(said, "^larder-server.service cannot run next to %s, .*\n2\n$" % unit)
 
     def test_the_container_works_through_published_ports(self):
-        steps = procedures.steps("tools/package/larder-install.7.md", "Containers")
+        steps = procedures.steps("tools/manual/larder-install.7.md", "Containers")
         image = (self.clone / "tools/package/Containerfile").read_text()
         command = json.loads(re.search(r"^CMD (.*)", image, re.M)[1])
         self.assertEqual(shlex.split(steps[0][-1])[-len(command):], command)

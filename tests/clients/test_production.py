@@ -5,7 +5,7 @@ import re
 from harness import ROOT
 from machines import COMPARE_FILES, STORE_FILES, MachinesTest, access_runbooks, on, runbook
 
-PRODUCTION = "tools/package/larder-production.7.md"
+PRODUCTION = "tools/manual/larder-production.7.md"
 
 
 class ProductionTest(MachinesTest):

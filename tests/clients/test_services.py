@@ -3,7 +3,7 @@ import re
 
 from machines import COMPARE_FILES, STORE_FILES, MachinesTest, access_runbooks, on, runbook
 
-SERVICES = "tools/package/larder-services.7.md"
+SERVICES = "tools/manual/larder-services.7.md"
 
 
 class ServicesTest(MachinesTest):

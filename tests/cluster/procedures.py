@@ -11,7 +11,7 @@ A procedure is the numbered list below a heading. Its commands are in fenced blo
 
 A test supplies only what the page leaves to the reader:
 
-    procedures.run(cluster, "volume/larder-volume.8.md", "Retire a volume",
+    procedures.run(cluster, "tools/manual/larder-volume.8.md", "Retire a volume",
                    fill={"VOLUME": volume.address},
                    instead={"systemctl stop larder-volume": volume.stop, 3: swap_the_disk})
 """

@@ -8,7 +8,7 @@ from harness import key_of_path, poll
 from masters import have_etcd
 from shards import Groups, ShardsTest
 
-PAGE = "tools/larder/larder-recovery.7.md"
+PAGE = "tools/manual/larder-recovery.7.md"
 CHECK, REBUILD, RESTORE = "Is all well again?", "Rebuild", "Restore"
 REBUILD_SHARD, RESTORE_SHARD = "Rebuild one shard", "Restore shards from a backup"
 REBUILD_SEVERAL, REBUILD_ALL = "Rebuild several shards", "Rebuild all shards"

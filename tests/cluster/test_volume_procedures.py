@@ -8,7 +8,7 @@ import procedures
 import replicas
 from harness import ClusterTest, free_port, poll
 
-PAGE, RUNBOOKS = "volume/larder-volume.8.md", "tools/package/larder-runbooks.7.md"
+PAGE, RUNBOOKS = "tools/manual/larder-volume.8.md", "tools/manual/larder-runbooks.7.md"
 STOP, START = "systemctl stop larder-volume", "systemctl start larder-volume"
 
 

@@ -54,7 +54,7 @@ place "$top/lib/systemd/system/larder-volume@.service" 644 unit volume "volume %
 place "$top/lib/sysusers.d/larder.conf" 644 cat $here/sysusers.conf
 # The pages keep their paths, so that the links in the README and between the pages resolve.
 place "$doc/README.md" 644 sed -E '/^\| \[Tests\]/d; s|\[([^]]*)\]\(tests/README.md\)|\1|' README.md
-for page in $PAGES tools/larder/console/console.png; do
+for page in $PAGES tools/manual/console.png; do
     place "$doc/$page" 644 cat "$page"
 done
 place "$doc/copyright" 644 cat LICENSE
