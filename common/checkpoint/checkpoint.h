@@ -9,6 +9,32 @@
  * order or from another checkpoint as soon as it reaches that block. To resume an interrupted
  * download, a client sends the last digest that it has received, and the master continues the chain
  * from there.
+ *
+ * In the layout below, sizes in parentheses are in bytes, and numbers are big-endian binary.
+ *
+ *   stream = "LARDERCP" VERSION(4) H-block D-block... E-block
+ *   block  = TYPE(1) LENGTH(4) PAYLOAD CHAIN(16)
+ *
+ * VERSION is 1, or 2 if versioning has been used. LENGTH is the size of the payload, which is at
+ * most 16 MiB. TYPE is one of these letters, which determines the payload:
+ *
+ *   H  ID(32) STORE(32) SEQUENCE(8) MADE(8)
+ *   D  one or more entries, each KEYLEN(2) VALUELEN(4) KEY VALUE
+ *   E  ENTRIES(8) BYTES(8)
+ *
+ * In the H block, ID identifies the checkpoint and STORE is the ID in the index's "!mid". Both are
+ * hexadecimal text. SEQUENCE is the number of the last change that the checkpoint contains, and
+ * MADE is when it was taken, in Unix milliseconds.
+ *
+ * The D blocks contain the entries of the index, in ascending order of their keys across the whole
+ * stream.
+ *
+ * In the E block, ENTRIES is the number of entries, and BYTES is the total size of their keys and
+ * values. A stream is complete only if it ends with an E block whose counts are correct.
+ *
+ * CHAIN is the MD5 of the previous block's CHAIN followed by this block's TYPE, LENGTH and PAYLOAD.
+ * For the first block, the previous CHAIN is one byte with the value VERSION minus 1, followed by
+ * 15 zero bytes.
  */
 #ifndef LARDER_COMMON_CHECKPOINT_H
 #define LARDER_COMMON_CHECKPOINT_H

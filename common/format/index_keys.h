@@ -18,6 +18,41 @@
  * it reaches every master of a cluster, but it is never written to LevelDB. */
 #define INDEX_EVENT "!e"
 
+/*
+ * The value of INDEX_VOLUME NAME is a JSON object. Fields other than `id` and `added` are omitted
+ * if they do not apply. Times are in Unix milliseconds.
+ *
+ *   id                 The volume's ID.
+ *   added              When the volume was added.
+ *   address            Its address, if that differs from its name.
+ *   draining, removed  true if the volume is in that state.
+ *   fresh              true until the store first takes ownership of the volume. It stays true for
+ *                      an nginx volume, which has no ID.
+ *   zone               The volume's zone, in lower case.
+ *   weight_millionths  Its weight times 1,000,000.
+ *   replaced           The time of the last `larder add-volume --replace`.
+ *   given_up           The names of the disks that `larder remove-volume --lost` declared lost.
+ *   replaced_seen      The last value of `replaced` that this index acted on.
+ *   disks              An object with a field for each disk that was ever replaced.
+ *
+ * Each shard has its own `replaced_seen` and `disks`, and the other fields are the same in all
+ * shards. The volume server's own directory, DIR, counts as a disk whose name is the empty string.
+ * If DIR is replaced, all the volume's disks count as replaced. A disk in `disks` has these fields,
+ * which master/volumes/disks.h explains further:
+ *
+ *   replacements  How often the disk has been replaced.
+ *   mark          A hexadecimal string derived from the new disk's ID.
+ *   stamp         The new disk's stamp when the master detected the replacement.
+ *   unswept       true from the disk's replacement until the end of the sweep.
+ *   swept         When the last sweep ended.
+ *
+ * The value of INDEX_DISKS NAME is a JSON object with a field for each disk of the volume. Each
+ * master writes this entry itself, without advancing the sequence number. A disk's field holds the
+ * `mark` and `stamp` that this master last saw, and a count, `replacements`. That count is the sum
+ * of how often the disk and DIR had been replaced when the field was written. If the sum has since
+ * changed, the master ignores the field as outdated.
+ */
+
 /* Entries with this prefix describe the index itself, and may differ between the masters of a
  * cluster. */
 #define INDEX_LOCAL "!m"
@@ -27,6 +62,22 @@
 
 /* --- Single entries --- */
 
+/*
+ * A store has the ID of its first index. An index that was created by `larder restore`, `larder
+ * rebuild` or --join has an ID of its own, so it keeps the store's ID in INDEX_STORE.
+ *
+ * INDEX_SEQUENCE is written with every batch of changes. Two rules make sure that a number is never
+ * used twice:
+ *
+ * - When a single master starts after an unclean shutdown, it skips 2^20 numbers, because a power
+ *   failure may have lost changes that were numbered but not synced.
+ * - When an index is rebuilt or restored, its sequence number is set to the current Unix time in
+ *   microseconds. That is higher than any number that the lost index assigned.
+ *
+ * A master in a cluster resumes applying the log from INDEX_SYNCED. The entries under INDEX_EPOCHS
+ * are never removed.
+ */
+
 #define INDEX_ID       "!mid"       /* The ID of this index. */
 #define INDEX_STORE    "!mstore"    /* The ID of the store, if it differs from INDEX_ID. */
 #define INDEX_BORN     "!mborn"     /* When the index was created, in Unix milliseconds. */
@@ -35,7 +86,9 @@
 #define INDEX_EPOCH    "!mturn"     /* The ID of the current or most recent epoch. */
 #define INDEX_OWNING   "!mowning"   /* When the first epoch began, in Unix milliseconds. */
 /* The --volumes list, saved when larder first opened an index from minikeyvalue or from an early
- * release. Those indexes do not record their volumes; see index_listed(). */
+ * release. Those indexes do not record their volumes; see index_listed(). Each name is followed
+ * by a comma. The master treats those volumes as belonging to this store. The value is empty for a
+ * new index, and never changes. */
 #define INDEX_LISTED  "!mlisted"
 #define INDEX_CLUSTER "!mcluster" /* Present if the index has followed a cluster's log. */
 #define INDEX_SYNCED  "!msynced"  /* In a cluster, the last sequence number that is on disk. */
@@ -44,12 +97,20 @@
 #define INDEX_RESTORED "!mrestored"
 
 /* Follows the ID in the value of INDEX_ID once versioning has been used. Releases without
- * versioning would destroy versions, and refuse an index whose ID has the wrong length. In a
- * restored index, the value is only this suffix until a master has chosen an ID. */
+ * versioning would destroy versions, and refuse an index whose ID has the wrong length. They
+ * also refuse its backups and its cluster's log. In a restored index, the value is only this suffix
+ * until a master has chosen an ID. */
 #define INDEX_ID_VERSIONS " versions"
 
-/* The value of INDEX_RESTORED if the index turned out to be an outdated copy. larder-files(5),
- * 'Index', lists the other values. */
+/*
+ * INDEX_RESTORED has one of three values:
+ *
+ * - {"made":MS,"sequence":N} if the index was restored from a backup with that time and sequence
+ *   number.
+ * - {"requested":true} during `larder verify --repair --adopt`.
+ * - INDEX_OUTDATED if a master found the index to be an outdated copy. `larder rebuild` also writes
+ *   this value if it rebuilds a shard while another shard is down or outdated.
+ */
 #define INDEX_OUTDATED "{}"
 
 /* An empty entry that sorts after all internal entries and before the keys of objects. It gives a

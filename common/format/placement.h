@@ -1,7 +1,8 @@
 /*
  * Placement decides which volumes store an object. It uses rendezvous hashing. Each volume gets the
  * score MD5(key + volume name). Without zones and weights, the N volumes with the highest scores
- * store the N replicas, exactly as in minikeyvalue. larder-placement(7) describes the general case.
+ * store the N replicas, exactly as in minikeyvalue. larder-design(7), 'Placement', describes the
+ * general case.
  */
 #ifndef LARDER_COMMON_PLACEMENT_H
 #define LARDER_COMMON_PLACEMENT_H

@@ -10,7 +10,7 @@
  *
  * - The entry "!w" KEY, such as "!w/a.jpg", describes the key's "work": garbage to remove, a
  *   tombstone, replicas to repair, or an MD5 to compute. It exists only while there is work, so the
- * janitor can find all work by scanning the prefix "!w".
+ *   janitor can find all work by scanning the prefix "!w".
  *
  * A "place" is a replica location: a volume server and one of its disks. A "generation" is the
  * number of a version. A "tombstone" records that all generations up to a given one are deleted.
@@ -41,7 +41,8 @@ enum { LATE_MD5_SIZE_MIN = 8 * 1024 * 1024 };
 
 /* A key normally goes through these states in order, and then becomes absent again; record_move()
  * has all transitions. A PENDING key has no readable version, but files may exist. An UNLINKED key
- * is hidden, but its object is kept. A DELETED key still has files to be removed. */
+ * is hidden, but its object is kept. A DELETED key still has files to be removed. An existing
+ * key keeps its state while a new version is being written. */
 enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
 
 /*
@@ -78,7 +79,13 @@ struct garbage_list {
     size_t count;
 };
 
-/* Replicas that are known to be bad. Bit N stands for the record's place N. */
+/*
+ * Replicas that are known to be bad. Bit N stands for the record's place N.
+ *
+ * A replica is marked when the janitor cannot replace it, or when `larder verify` reports it. Every
+ * master can therefore tell when an object has no good replica left. A report from `larder verify`
+ * starts no repair until an operator runs `larder repair`.
+ */
 struct bad_replicas {
     /* The file is absent. A file for which the volume reports a different MD5 is not this version,
      * and also counts as missing. */

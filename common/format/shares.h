@@ -1,7 +1,21 @@
 /*
  * This module corrects the weights for placement. Weighted rendezvous hashing is only proportional
  * if it chooses one volume. If it chooses several, light volumes get too much, because a heavy one
- * cannot be chosen twice. The "effective weights" make up for that; see larder-placement(7).
+ * cannot be chosen twice. The "effective weights" make up for that. See larder-design(7),
+ * 'Placement'.
+ *
+ * Within the limits that the zones set, every volume gets its share to within about 5%. A volume
+ * that is down or draining does not change where the other replicas belong.
+ *
+ * Adding or removing a volume can change the effective weights of the others, so a rebalance may
+ * also move replicas between them. That never happens with one replica, with as many zones as
+ * replicas before and after the change, or with equal weights in one zone or without zones. In
+ * simulations of 4 to 12 volumes with weights from 1 to 10, a rebalance moves this multiple of the
+ * new volume's share:
+ *
+ *   The volume joins the only zone, or there are none   1.04 on average, and up to 1.2
+ *   It joins a new zone                                 1.05 on average, and up to 1.3
+ *   It joins one of several zones                       1.12 on average, and up to 1.6
  */
 #ifndef LARDER_COMMON_SHARES_H
 #define LARDER_COMMON_SHARES_H

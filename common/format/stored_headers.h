@@ -14,7 +14,7 @@
 
 #define STORED_USER_PREFIX "x-amz-meta-" /* The prefix of S3's user-defined metadata. */
 /* Marks an object from a multipart upload. The value is the object's ETag, the upload's ID and the
- * sizes of the parts, separated by spaces; see larder-files(5). */
+ * sizes of the parts, separated by spaces; see larder-files(5), 'Attributes'. */
 #define STORED_MULTIPART "Larder-Joined"
 /* Holds an S3 checksum; see common/access/stored_checksum.h. */
 #define STORED_CHECKSUM "Larder-Checksum"

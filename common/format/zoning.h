@@ -1,6 +1,6 @@
 /*
- * A volume's "zoning" is its zone and its weight; see larder-placement(7). This module parses both
- * as people write them, and converts them to and from JSON.
+ * A volume's "zoning" is its zone and its weight; see larder-disks(7), 'Zones and weights'. This
+ * module parses both as people write them, and converts them to and from JSON.
  */
 #ifndef LARDER_COMMON_ZONING_H
 #define LARDER_COMMON_ZONING_H

@@ -1,8 +1,8 @@
 /*
- * This file connects the index to the shared log of a master cluster (larder-design(7)). The
- * database is the result of applying the log's entries in order. On the leader, the committer
- * appends each entry and then applies it. Followers apply the entries that they fetch. An entry
- * that has already been applied is ignored.
+ * This file connects the index to the shared log of a master cluster (larder-design(7), 'Several
+ * masters'). The database is the result of applying the log's entries in order. On the leader, the
+ * committer appends each entry and then applies it. Followers apply the entries that they fetch. An
+ * entry that has already been applied is ignored.
  */
 #include <stdlib.h>
 #include <string.h>

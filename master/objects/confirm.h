@@ -2,6 +2,17 @@
  * A restored or outdated index may list objects that have since been deleted, unlinked or replaced.
  * Before such an index serves an object, the volume servers must confirm that the object is still
  * current.
+ *
+ * Only the volumes on which the index lists a replica are asked, so the check misses these changes:
+ *
+ * - A change that reached only other volumes, or only volumes that are now down.
+ * - New metadata on an object whose bytes are the same.
+ * - On plain WebDAV volumes, an unlink, or a new object under the same file name.
+ *
+ * An object that lacks some replicas may in fact have been deleted, because a delete leaves
+ * replicas behind on volumes that are down. An outdated index therefore does not serve it. A
+ * restored index serves it unless a disk that lacks a replica has a tombstone for it, or that
+ * disk's list of tombstones cannot be read or exceeds about 1 MiB.
  */
 #ifndef LARDER_MASTER_CONFIRM_H
 #define LARDER_MASTER_CONFIRM_H

@@ -316,22 +316,20 @@ static const struct {
      "'larder remove-volume --lost "
      "HOST:PORT' to re-replicate its objects. With 'larder server', use its --replace or --forget "
      "for a lost disk",
-     "Mount the disk again, or follow 'Replace a failed disk' in larder-runbooks(7). To give up "
+     "Mount the disk again, or follow 'Replace a disk' in larder-disks(7). To give up "
      "only that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
      "HOST:PORT/svXX'"},
     {ROOT_DOWN, "down",
      "The volume server is running, but its directory is missing, emptied or unreadable. Mount the "
      "disk again. If it is lost, restart 'larder server' with --replace DIR, or follow 'Replace a "
-     "failed disk' in larder-runbooks(7)",
+     "disk' in larder-disks(7)",
      NULL},
     {STALLED, "stalled because syncs do not complete",
      "Check the disk and the kernel log on that machine. The disk is used again automatically when "
      "syncs complete",
      NULL},
     {VOLUME_FOREIGN, "foreign to this store",
-     "Check which server is running there; see 'Replaced' in larder-volume(8), or 'Replace a disk' "
-     "in larder-server(8)",
-     NULL},
+     "Check which server is running there; see 'A volume is foreign' in larder-recovery(7)", NULL},
     {VOLUME_READ_ONLY, "read-only",
      "Check the volume server's log. Remount or replace the disk, then restart the server", NULL},
     {VOLUME_FULL, "full", ADD_VOLUME_ADVICE ", or free up space", NULL},

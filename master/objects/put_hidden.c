@@ -13,11 +13,16 @@
  * 5. put_remove_staged() removes the staged files, after the final commit.
  *
  * If one of steps 2 to 4 fails, put_keep_staged() makes the staged generation live instead, and the
- * PUT ends there.
+ * PUT ends there. That also happens if the copy has fewer replicas than the staged object.
  *
  * The staged generation must never be made live first and then replaced by generation 0. A backup
  * of the index could be taken between those two commits. After restoring that backup, the master
  * would treat the files of generation 0 as an older version, and remove them.
+ *
+ * From step 1 until the final commit, the index lists the files of both objects as garbage. After a
+ * crash or a change of leader in that interval, the PUT has failed and the janitor removes both.
+ * The hidden object gets no tombstone, because that would cover generation 0 too. If the index is
+ * rebuilt before the janitor has removed the files, either object may therefore come back.
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -179,7 +179,8 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
 /* --- working on keys, on the event loop --- */
 
 /* The requests for small objects are batched, and get cheaper the more of them are in progress.
- * Large objects must not be started at that rate, because each needs buffers and a thread. */
+ * Large objects must not be started at that rate, because each needs buffers and a thread.
+ * CONCURRENCY_BUSY is chosen to leave clients about four fifths of their throughput. */
 static void set_concurrency(struct janitor *janitor)
 {
     size_t slots = MIN(CONCURRENCY * janitor->worker->master->worker_count, CONCURRENCY_MAX);

@@ -6,6 +6,9 @@
  *
  * A sweep runs when such a change occurs, or when an operator requests one. Call these functions on
  * the worker's event loop unless stated otherwise.
+ *
+ * A sweep also runs when a zone joins or accepts objects again. Another one runs after the
+ * master starts, if the store has several zones and one of them has several volumes.
  */
 #ifndef LARDER_MASTER_SWEEP_H
 #define LARDER_MASTER_SWEEP_H

@@ -613,6 +613,7 @@ static void check_disk(struct subvolume *sub)
         if (check.first) {
             clear_temp(fd, sub->home->temp_prefix);
             check.quarantined = count_quarantined(fd, 0);
+            /* A process that crashed may have renamed files without syncing their directories. */
             if (sub->home->sync && syncfs(fd))
                 (void)subvolume_sync_error(sub, "-", "syncfs", directory_name(sub), errno);
         }

@@ -7,6 +7,8 @@
  * backfill. Any of them may run the next step, and no thread waits for another. If the result
  * cannot be saved, for example on a read-only disk, it stays in memory for later requests.
  *
+ * A read that has started a backfill finishes it even if its client disconnects.
+ *
  * These functions may be called on any thread. Only backfill_step() blocks.
  */
 #ifndef LARDER_VOLUME_BACKFILL_H

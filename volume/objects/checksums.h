@@ -1,10 +1,24 @@
 /*
  * This module computes, encodes and compares the block checksums of large objects. They allow any
- * range of an object to be verified without reading the rest. larder-files(5) describes the format.
+ * range of an object to be verified without reading the rest. Nothing here touches the disk.
  *
- * The encoded checksums are a sequence of pages, followed by a trailer that holds the MD5 and size
- * of the object. Each page has a checksum of its own, so a reader can distinguish corrupt checksums
- * from a corrupt object. Nothing here touches the disk.
+ * An object's checksum file is `.larder/checksums/X/HASH` on the same disk. HASH is the XXH3-128
+ * hash of the object's path (aa/bb/NAME) in 32 hexadecimal digits, and X is its first digit. For an
+ * object of 4 MiB or more, the file takes less than 0.1% extra space, even when rounded up to file
+ * system blocks of 4 KiB.
+ *
+ * The file consists of 512-byte pages and a trailer. Each page covers 63 blocks of the object, of
+ * 32 KiB each. The page's first 504 bytes hold the XXH3-64 hashes of those blocks. Its last 8 bytes
+ * hold the XXH3-64 hash of the first 504, seeded with the page number (counted from 0), so a reader
+ * can distinguish corrupt checksums from a corrupt object. Hashes are big-endian, and unused
+ * entries are zero. The trailer is this line, which ties the file to the object's content:
+ *
+ *   larder-checksums 1 MD5 SIZE
+ *
+ * If an object was joined from parts and its MD5 is still pending, the trailer holds the object's
+ * block digest (block_digest.h) instead, and is followed by the line "pending". When the MD5 is
+ * known, a second trailer with the MD5 replaces that line. Such a file is synced before the join is
+ * acknowledged.
  */
 #ifndef LARDER_VOLUME_CHECKSUMS_H
 #define LARDER_VOLUME_CHECKSUMS_H

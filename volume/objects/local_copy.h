@@ -6,6 +6,8 @@
  * - The two files share blocks on the disk, and the new object inherits the source's checksums of
  *   those blocks. Nothing is read in that case.
  *
+ * Hard links are never used, because both keys would share their attributes.
+ *
  * The functions block.
  */
 #ifndef LARDER_VOLUME_LOCAL_COPY_H

@@ -9,6 +9,10 @@
  *
  * All functions may be called on any thread, and wait only for other threads' lookups. `now_ms` is
  * the current value of loop_now_ms().
+ *
+ * Before Linux 6.13, the ctime advances in steps of about 4 ms. If another program changes a small
+ * object within 4 ms of its PUT, the file can look unchanged, and reads do not verify it for a
+ * minute.
  */
 #ifndef LARDER_VOLUME_VERIFIED_CACHE_H
 #define LARDER_VOLUME_VERIFIED_CACHE_H

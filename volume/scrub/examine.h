@@ -5,6 +5,10 @@
  * and its MD5 if that is pending. Nothing else on the disk is changed.
  *
  * examine_object() blocks. It may run on several threads at once if each has its own buffer.
+ *
+ * If no master is available to supply a missing MD5, the scrub reports the file as skipped. A large
+ * file that has lost its attributes but not its block checksums gets its attributes back only here,
+ * because reads verify it with those checksums and never compute its MD5.
  */
 #ifndef LARDER_VOLUME_EXAMINE_H
 #define LARDER_VOLUME_EXAMINE_H

@@ -8,6 +8,10 @@
  *   ID.untold       the note (JSON with the path, reason and time), not yet reported
  *   ID.reason       the same note, after a master has received the report
  *
+ * The note has this form, in which MS is the Unix time in milliseconds:
+ *
+ *   {"path": "aa/bb/NAME", "reason": "TEXT", "found": MS}
+ *
  * The note is durable before the replica is moved, so a crash cannot prevent the report. If a crash
  * leaves a note without its replica, the replica is still at its original path and must be examined
  * again.

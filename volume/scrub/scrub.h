@@ -2,9 +2,20 @@
  * The scrub reads every object in the background and compares it with its MD5. One pass over a disk
  * is called a round. Rounds repeat periodically, and an operator can force one at any time.
  *
- * The scrub also examines suspects, which are objects that failed verification during a request. It
- * moves corrupt replicas to the quarantine, and reports them to a master. See larder-design(7),
- * 'Scrub'.
+ * The scrub also examines suspects, which are objects that failed verification during a request.
+ * If a replica cannot be read or does not match its attributes, and a second read fails too, the
+ * volume server takes these steps:
+ *
+ * 1. It writes a note to the disk's quarantine directory and syncs it.
+ * 2. It renames the file into the quarantine, provided that it is still the file that was examined.
+ * 3. If there was an I/O error, it marks the disk as failed. This step must follow the rename,
+ *    because a failed disk is read-only.
+ * 4. It reports the replica to a master, and retries until one responds.
+ * 5. It marks the note as reported.
+ *
+ * After a crash before step 2, the replica is examined again at the next start. After a crash
+ * before step 5, the report is sent again. If the disk accepts no writes, the replica stays where
+ * it is, but it is still reported.
  *
  * Except for scrub_stop(), these functions do not wait for a disk and may be called on any thread.
  */

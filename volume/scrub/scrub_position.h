@@ -6,8 +6,13 @@
  *   scrub 1 / running 0|1 / forced 0|1 / rate N / started MS / finished MS / values N / bytes N /
  *   damaged N / total N / after PATH
  *
+ * The first line is the format version. struct scrub_position explains the others.
+ *
  * The point at which to resume (`after`) is a path, not a directory offset. Files are visited in
  * sorted order, so a round can resume after any path, even if that file has since been deleted.
+ *
+ * --scrub-days 0 disables only the periodic rounds. A forced round still runs, and resumes after a
+ * restart.
  */
 #ifndef LARDER_VOLUME_SCRUB_POSITION_H
 #define LARDER_VOLUME_SCRUB_POSITION_H
