@@ -37,7 +37,7 @@ static void refilled(void *arg, enum status st)
         log_event(LOG_ERROR, "buckets",
                   "event=settings-unavailable bucket=\"%s\" error=\"%s\" advice=\"requests for "
                   "this bucket are refused until its settings can be read from a volume; see "
-                  "larder-buckets(7)\"",
+                  "larder-recovery(7)\"",
                   refill->bucket, status_text(st));
     }
     refill->running = false;
