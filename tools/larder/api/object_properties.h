@@ -1,4 +1,4 @@
-/* Reads the tags, the retention and the legal hold of an object (larder-locks(7)). */
+/* Reads the tags, the retention and the legal hold of an object. */
 #ifndef LARDER_TOOLS_OBJECT_PROPERTIES_H
 #define LARDER_TOOLS_OBJECT_PROPERTIES_H
 

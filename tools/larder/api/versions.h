@@ -1,6 +1,6 @@
 /*
  * Reads the versions of one object, and makes an earlier version current again
- * (larder-versions(7)). These functions print nothing.
+ * (larder-buckets(7)). These functions print nothing.
  */
 #ifndef LARDER_TOOLS_VERSIONS_H
 #define LARDER_TOOLS_VERSIONS_H

@@ -303,7 +303,7 @@ int add_volume_run(int argc, char **argv)
         "Adds a volume server to the store. New objects are stored on it immediately; run\n"
         "'larder rebalance' to move existing ones.\n\n"
         "--zone and --weight also change a volume that is already in the store, unless the volume\n"
-        "server has these options itself; see larder-placement(7).\n\n"
+        "server has these options itself; see larder-disks(7).\n\n"
         "A volume whose disks were lost or swapped is 'foreign' in 'larder status' and is not\n"
         "used. With --replace, the master accepts it and copies back the replicas that it lacks.\n"
         "'larder repair --wait' waits for that to finish.\n"
