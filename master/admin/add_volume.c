@@ -33,6 +33,11 @@
  * 6. join_settle() waits briefly until the master has claimed the volume's disks, which makes it
  *    their owner.
  * 7. join_finish() sends the response.
+ *
+ * An empty ?zone removes the zone, and an invalid value gets 400. The response is 409 if the
+ * address is the name of another volume, if the server there is a master, or if ?replace finds a
+ * server of another store. A volume is added even if the master may not claim its disks, and the
+ * response then explains the problem.
  */
 #include <stdarg.h>
 #include <stdio.h>
@@ -320,11 +325,12 @@ static void add(struct join *join)
         if (differs && requests_zoning(join))
             join_finish(join, ST_CONFLICT,
                         "the server at this address has a different identity and is not used; see "
-                        "'Replaced' in larder-volume(8)");
+                        "larder-recovery(7), 'A volume is foreign'");
         else if (differs)
             join_finish(join, ST_OK,
                         "the volume is already in the store, but the server at its address has a "
-                        "different identity and is not used; see 'Replaced' in larder-volume(8)");
+                        "different identity and is not used; "
+                        "see larder-recovery(7), 'A volume is foreign'");
         else
             keep(join);
     } else if (volumes_facts(volumes, join->address, &facts) && !facts.removed) {

@@ -5,6 +5,9 @@
  * The server reserves some connections for /admin/ (ADMIN_RESERVE in server.c), so that an
  * overloaded master can still be inspected. These handlers do not block the event loop, except to
  * wait for the lock on the volume table.
+ *
+ * The digest of /admin/digest covers the whole index except the entries that begin with "!m", which
+ * may differ between the masters of a cluster.
  */
 #include "master/admin/admin.h"
 
@@ -38,8 +41,9 @@ void admin_health(struct worker *worker UNUSED, struct http_request *req)
     http_reply_status(req, ST_OK, NULL);
 }
 
-/* Responds with 200 if this master would accept a PUT, and with 503 otherwise. Load balancers use
- * this route. */
+/* Responds with 200 if this master would accept a PUT, and with 503 otherwise, as before it has
+ * joined its store. If another shard is down or this shard has been removed, the status is 200 and
+ * the body mentions the problem. Load balancers use this route. */
 void admin_ready(struct worker *worker, struct http_request *req)
 {
     struct health health;

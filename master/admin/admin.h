@@ -1,6 +1,6 @@
 /*
  * The handlers of the administrative routes, which router.c calls. A handler takes over the request
- * and responds to it, at once or later. larder-master(8) describes the routes.
+ * and responds to it, at once or later. larder-protocol(7) describes the routes.
  */
 #ifndef LARDER_MASTER_ADMIN_H
 #define LARDER_MASTER_ADMIN_H

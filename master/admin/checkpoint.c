@@ -19,6 +19,11 @@
  * 4. checkpoint_block_sent() starts the pause.
  * 5. checkpoint_due() returns to step 2 after the pause, or handles a send timeout.
  * 6. checkpoint_finish() releases the snapshot.
+ *
+ * To resume, `after` is the last key of the last complete block, `entries` and `bytes` are the
+ * totals up to there, and `chain` is the CHAIN checksum at the end of that block. The response is
+ * 410 if the snapshot is gone, and the client must then start over. It is 503 if SNAPSHOTS_MAX
+ * snapshots are already being read.
  */
 #include <inttypes.h>
 #include <stdlib.h>

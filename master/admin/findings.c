@@ -6,6 +6,9 @@
  *
  * The report replaces any earlier one in the key's record. It does not start a repair. The janitor
  * acts on the report only when an operator requests a repair.
+ *
+ * The response is 204 once the report is durable. The master then counts the keys again, and
+ * `census.whole` in its status is false until that count has finished.
  */
 #include "common/base/buf.h"
 #include "common/http/http_server.h"

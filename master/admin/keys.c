@@ -119,7 +119,7 @@ static void add_available(const struct master *master, struct buf *out, const st
 }
 
 /* Appends a record as a JSON object. Optional fields are omitted if they are empty or false. See
- * larder-protocol(7). */
+ * larder-protocol(7), 'Master requests'. */
 static void add_record(const struct master *master, struct buf *out, const struct key *key,
                        const struct record *rec)
 {

@@ -17,6 +17,15 @@
  * In a store with shards, the first shard makes all changes. Its count_on_shards() sends
  * /admin/volume-keys?own to every shard, each shard counts its own keys, and member_summed() adds
  * up the results before step 4.
+ *
+ * If a string is one volume's name and another's address, it means the name. With shards, the first
+ * shard responds when all shards that are up know of the change, or after 4 seconds.
+ *
+ * /admin/volume-keys?work waits for changes in progress, and adds `work`: the number of keys for
+ * which the volume has a tombstone, or a replica that is being written or removed. A shard's
+ * response also has `draining`. In the sum over all shards, a key that is moving may count twice.
+ * The response is 503 if a shard is down or restored, or if a move started or ended during the
+ * count.
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -477,8 +486,8 @@ static void member_recorded(void *arg, enum status st)
     if (member->disk && volumes_keeping(master->volumes) <= master->config->replicas)
         member_finish(member, ST_OK,
                       "the disk is given up, but its objects cannot be re-replicated: every other "
-                      "volume already has a replica. Replace the disk as larder-runbooks(7) "
-                      "describes, or add a volume");
+                      "volume already has a replica. Replace the disk, or add a volume; "
+                      "see larder-disks(7), 'Replace a disk'");
     else if (health.count)
         member_finish(member, ST_OK, "%s\nBut %s. %s", done[member->action].text,
                       health.list[0].what, health.list[0].advice);

@@ -11,6 +11,10 @@
  * - ?end clears the mark. If this master is a shard, it first drops the entries of other shards'
  *   keys, in batches, and responds with 202 if the request must be repeated.
  * - ?renew and ?leave extend and release the lease that is described below.
+ *
+ * Client writes that started before ?begin may still be in progress afterwards. They have finished
+ * when `queues.locked_keys` and `queues.commits` in the status are both 0. A body gets 204, 400 or
+ * 409, and any request gets 409 while another repair holds the lease.
  */
 #include <pthread.h>
 #include <stdio.h>

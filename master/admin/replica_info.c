@@ -1,11 +1,15 @@
 /*
  * This file handles PUT /admin/replica-info, with which a volume server asks for the MD5 and
- * metadata of a file that has lost its attributes (see 'Missing attributes' in larder-protocol(7)).
+ * metadata of a file that has lost its attributes (larder-protocol(7), 'Missing attributes').
  * The volume server quarantines a file that does not match the response. The master therefore
  * returns the MD5 only if its index is up to date and the record refers to exactly that file.
  *
  * The request changes nothing. It is a PUT so that it reaches the leader: a follower may still have
  * the record of an earlier object with the same file name.
+ *
+ * The response is 204 if the index has no MD5 for the key, or if the record does not name this
+ * replica and generation. It is 503 if the index may be outdated, the identity is unknown, or the
+ * shard or its leader is unavailable.
  */
 #include "master/admin/replica_info.h"
 

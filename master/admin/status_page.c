@@ -2,6 +2,48 @@
  * This file handles GET /admin/status, which returns JSON, and GET /admin/metrics, which returns
  * the Prometheus text format. Both query the master's thread-safe modules one after another, so
  * their numbers are not a consistent snapshot.
+ *
+ * larder-protocol(7), 'Status', lists the top-level members. A problem's `refuses` is "nothing",
+ * "some reads", "some writes", "some reads and writes" (only with shards), "writes" or "all".
+ *
+ * `survives` has these members:
+ *
+ * - `text` is the statement that `larder status` prints, and `notes` has the sentences below it.
+ * - `zones`, `disks` and `volumes` each say how many may fail at once. `zones` is null if a volume
+ *   has no zone, and `disks` if a volume does not report its file systems. All three are null if
+ *   `known` is false.
+ * - `machines`, `crowded` and `single_master` are as in survival.h. `crowded` includes internal
+ *   keys.
+ *
+ * `census` has these members:
+ *
+ * - `keys` and `unlinked` count visible and unlinked keys. The last element of `copies` includes
+ *   keys with more replicas. `wanted` is the configured number, and `below` counts keys with fewer.
+ * - `doubtful` counts keys with a replica that was lost or corrupted on a working disk. `copies`
+ *   does not count such a replica as available.
+ * - `reported` counts keys with a bad replica that is not being repaired. Either `larder verify`
+ *   reported it and no repair has been requested, or it is corrupt and the index has no MD5.
+ * - `own`, `own_below`, `own_doubtful` and `own_reported` count internal keys separately: buckets,
+ *   multipart uploads, parts, noncurrent versions, delete markers and sidecars.
+ * - `age_seconds` is the age of the count. While `whole` is false, `unlinked`, `copies` and `below`
+ *   cover only the keys examined so far, `counted` is the number of visible keys among those, and
+ *   `keys` may come from the last complete count.
+ *
+ * `repair.unrepairable` counts keys in the repair queue that have no known intact replica.
+ *
+ * `room` has `total`, `free` and `values_estimate`, the size of one replica of every object.
+ * `exact` is true if that is the sum of the actual sizes, and `at_most` if it is only an upper
+ * bound.
+ *
+ * `cluster` has `role`, `address`, `writer`, `term`, `members` and three sequence numbers: `head`
+ * is the last change in the log, `applied` the last in this index, and `synced` the last that this
+ * master has synced. `lag` is `head` minus `applied`. `role` is one of these:
+ *
+ * - "writer": this master is the leader.
+ * - "follower": its index follows the log.
+ * - "attaching": its index has not been compared with the log yet.
+ * - "joining": its index is empty or outdated, and needs a checkpoint from another master.
+ * - "refused": its index does not belong to this log.
  */
 #include <inttypes.h>
 #include <stdlib.h>

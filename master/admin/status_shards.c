@@ -1,6 +1,20 @@
 /*
  * This file combines the statuses of all shards into one /admin/status response. It also writes the
  * extra fields that each shard reports for that purpose.
+ *
+ * `problems`, `census`, `work`, `settled`, `repair`, `sweep`, `audit` and the size of the objects
+ * are combined. `rounds` and `finished` are the lowest values of any shard. The other members, such
+ * as `ready` and `restored`, describe this master. When keys start to move, `census.whole` is false
+ * until all shards have counted again. These members are added:
+ *
+ * - `shard` is this master's shard, or 0 if it has not joined or was removed.
+ * - `partial` means that the counts are inaccurate, because a shard is down or restored.
+ * - Each entry of `shards` has `name`, `state` ("up", "joining", "leaving", "down" or "restored")
+ *   and `masters`, with the leader first. If the shard responded, it also has `keys`, `list` (the
+ *   version of its shard list) and `rounds` (of repair).
+ * - `move` appears while keys are moving. `joins`, `leaves` and `awaited` name the shard that is
+ *   joining, leaving or being waited for, or are 0. `passed` keys have been examined, out of about
+ *   `total`, and `moved` have moved.
  */
 #include "master/admin/status_shards.h"
 

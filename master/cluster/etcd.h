@@ -37,7 +37,8 @@ bool etcd_problem(char text[ETCD_PROBLEM_MAX]);
  * etcd_problem() returns ETCD_EMPTIED. */
 #define ETCD_EMPTIED "etcd no longer has the log of this store, so it was emptied or replaced"
 #define ETCD_EMPTIED_ADVICE                                                                        \
-    "Start a new log from the most recent index, as larder-cluster(7) describes"
+    "Start a new log from the most recent index; "                                                 \
+    "see larder-recovery(7), 'etcd was lost or rolled back'"
 void etcd_note_emptied(bool emptied);
 /* Returns true if etcd responds but has lost that log. */
 bool etcd_is_emptied(void);

@@ -5,6 +5,18 @@
  * to date (see shards_submit()), and then responds with rows in key order. A row is a key and a
  * value, encoded as an operation of entry.h. The last row has no value. Its key is the start of the
  * shard's next page, or is empty if the shard has no more rows.
+ *
+ * These paths return rows:
+ *
+ * - /PREFIX?list and /PREFIX?unlinked return each key with an empty value.
+ * - /admin/keys returns each key with its record.
+ * - /admin/catalog?prefix=&delimiter=&tail= returns each key with "SIZE TIME MD5,ETAG", or with "/"
+ *   for a folder. `tail` is the number of bytes at the end of each key to ignore when matching the
+ *   prefix and delimiter, such as an upload ID. &names returns only the keys, and &hidden includes
+ *   internal keys.
+ * - /admin/versions?prefix=&delimiter= does the same for versions and delete markers. A row's key
+ *   is the object's key, the byte 0x01, the inverted generation in hex, and "v", "d", "n" or "0" (a
+ *   null version). Its value starts with "+" if the shard has no newer version of the object.
  */
 #ifndef LARDER_MASTER_MERGE_H
 #define LARDER_MASTER_MERGE_H

@@ -6,6 +6,15 @@
  * Reports can arrive late and out of order. Conclusions are therefore drawn only from numbers that
  * never decrease: the version of the list, a shard's incarnation, and the positions within one
  * version and incarnation.
+ *
+ * In a report, `versions` is true if the sender's release supports object versions, and
+ * `old_master` names a master of its cluster whose release does not. While any bucket has
+ * versioning, a master without `versions` cannot join, and no keys move if a shard lacks it.
+ *
+ * If the first shard receives an outdated digest of the volume list, it includes the list in its
+ * response. `buckets` is the digest of all bucket settings. A new or rebuilt shard serves no bucket
+ * and is not ready until that digest has matched that of a shard that is ready, or those of all
+ * other shards.
  */
 #include <string.h>
 

@@ -20,6 +20,16 @@
  * the commit in step 5 fails: the sender allows locks again, and a client locks a key. When the
  * index is then reopened, the failed commit may take effect after all, which puts the locked key in
  * flight.
+ *
+ * Until the destination's position has passed KEY%02, it grants no lock on such an object's key, so
+ * writes to the key wait. A version can be read there only if the position has passed both its
+ * record and the key of its sidecar, which may hold newer tags, a lock or an ACL. Other reads get
+ * 503.
+ *
+ * An upload to a key of the batch holds up the move until it ends. An S3 upload that sends nothing
+ * for 5 seconds lets the move go ahead, and gets 503 if it then continues.
+ *
+ * While its clients are busy (BUSY_RATE), a source sends smaller batches and pauses after each one.
  */
 #include <stdlib.h>
 #include <string.h>

@@ -4,6 +4,11 @@
  * The shard that stores a bucket's settings sends each change to all others. Heartbeats carry a
  * digest of all copies, and two shards whose digests differ send each other everything. The copy
  * with the higher number wins, so the order of arrival does not matter.
+ *
+ * The body of PUT /admin/settings/BUCKET is a JSON object with the new document of each setting
+ * that changes, or "" to remove it. ?clear removes all settings first. The response is 204 once
+ * every shard has the change, and otherwise JSON with `code` and `message`. The body of PUT
+ * /admin/settings-copies has the lines of settings_copies.h, and the response is 204.
  */
 #include "master/shards/settings_copies.h"
 

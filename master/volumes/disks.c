@@ -1,6 +1,25 @@
 /*
  * This file detects replaced disks and converts the facts about disks to and from JSON. disks.h
  * defines the terms and describes the steps that follow a replacement.
+ *
+ * These cases go unnoticed until a read, the audit or `larder verify` finds the missing replicas:
+ *
+ * - The disk was replaced or restored before the master and the volume server were upgraded to a
+ *   release that records identities and stamps.
+ * - The disk was replaced within a second of its very first write, before the master had recorded
+ *   its identity.
+ * - The older copy has the very stamp that the master remembers. That happens if the disk was
+ *   copied while the volume server ran, and either side stopped before the master saw a newer
+ *   stamp.
+ * - The volume server was started twice on the older copy before the master checked it. The first
+ *   start gave the copy a current stamp.
+ * - The volume server was started on the older copy with its clock set to before the last write, so
+ *   the new stamp is also earlier than the remembered one.
+ * - The index was restored or rebuilt after the replacement. Backups contain no identities or
+ *   stamps, but a restore is followed by `larder verify --repair`.
+ * - In a cluster, the current leader had never seen the old disk or its last stamp. If only a
+ *   follower reports the replacement, `larder add-volume --replace VOLUME` records it.
+ * - The disk belongs to a WebDAV volume.
  */
 #include "master/volumes/disks.h"
 

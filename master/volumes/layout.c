@@ -113,9 +113,9 @@ void layout_check(struct volume *volume, unsigned subvolumes)
         find_unused(volume, subvolumes, &unused);
     }
     update(&volume->warnings[0], "objects-on-root-disk", &spill,
-           "Give every subvolume a disk, or a symbolic link to a directory on one; see 'Disks' in "
-           "larder-volume(8)");
+           "Give every subvolume a disk, or a symbolic link to a directory on one; "
+           "see larder-volume(8), 'Disks'");
     update(&volume->warnings[1], "unused-disks", &unused,
            "Disk names are hexadecimal: sv09 is followed by sv0A, not by sv10. Mount each disk "
-           "under a name that is used; see 'Disks' in larder-volume(8)");
+           "under a name that is used; see larder-volume(8), 'Disks'");
 }

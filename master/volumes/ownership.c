@@ -1,6 +1,16 @@
 /*
- * This file implements the rules for who may claim a disk, which are listed in larder-protocol(7),
- * 'Owners'.
+ * This file implements the rules for who may claim a disk, which larder-protocol(7), 'Owners',
+ * summarizes.
+ *
+ * There are two special cases:
+ *
+ * - An index from minikeyvalue or an older larder has never had an epoch. Its master claims the
+ *   volumes that the index already uses and those in --volumes, even if they have objects.
+ * - If the PLACE in a disk's owner line has been removed from the store, the disk may be mounted
+ *   anywhere.
+ *
+ * A master that stops cleanly releases its disks, so that the next start need not wait a second for
+ * the owner to become inactive.
  */
 #include "master/volumes/ownership.h"
 

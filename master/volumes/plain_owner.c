@@ -13,6 +13,16 @@
  * last write wins. Each master reads the file again a second later, when both writes have finished,
  * and uses the volume only if it finds its own claim. A master claims a volume or renews its claim
  * only if it has read the file within FRESH_MS. A release has no such limit.
+ *
+ * The file has the usual owner line, followed by 0 to 63 spaces. An owner whose file has not
+ * changed for two seconds counts as inactive. Because of step 2, a volume is still recognized if
+ * nginx takes over the directory of a larder-volume, or vice versa.
+ *
+ * With shards, the files have the same names as on a larder-volume. To find all owners, read
+ * `owner`, and then `owner.N` for each shard N other than 1 in the shard list. `owner` also records
+ * the volume's store, so it remains when shard 1 leaves. Another shard that finds it missing first
+ * writes a placeholder line, which is marked as released and has a TURN of all zeros. The
+ * placeholder keeps no index of that store from claiming the volume.
  */
 #include "master/volumes/plain_owner.h"
 

@@ -2,6 +2,10 @@
  * This file sends health checks and parses the responses. A larder-volume identifies itself in a
  * JSON body. Any other HTTP server that responds with a status below 500 counts as a WebDAV volume
  * that is up; nginx, for example, returns 404.
+ *
+ * Larder-Master has the form HOST:PORT, or only :PORT if the master does not know its host name.
+ * The master reads at most 1 MiB plus 64 KiB of a response, which allows for 4,096 disks of 256
+ * bytes each.
  */
 #include "master/volumes/probe.h"
 

@@ -1,6 +1,15 @@
 /*
  * This file compares the shard list and the other shards' owners on a volume with this master's
  * shard map. See sharing.h.
+ *
+ * A master that owns the volume's own directory sends its list if the volume's list differs and is
+ * not newer.
+ *
+ * An index without shards can replace the indexes of a store that had shards, as after `larder
+ * rebuild` of the whole store. The former shards then still own disks. The master claims such a
+ * volume only if those owners are inactive and the index knows all their epochs, as a rebuilt index
+ * does. It first posts the list `STORE 0 LAST 1=`, which declares that all shards except shard 1
+ * have left. Shards that join later get names above LAST.
  */
 #include "master/volumes/sharing.h"
 

@@ -1,6 +1,6 @@
 /*
  * This module chooses the replica locations of a key from its placement order, so that they are
- * spread over the zones as evenly as possible; see larder-placement(7).
+ * spread over the zones as evenly as possible; see larder-design(7), 'Placement'.
  */
 #ifndef LARDER_MASTER_SPREAD_H
 #define LARDER_MASTER_SPREAD_H

@@ -22,6 +22,9 @@
  * - After the first write, it assumes that the store is new. It doubts the index again if volumes
  *   turn out to belong to another store (see find_doubt()).
  * - If it still has no volumes after REGISTER_MS, it assumes that the store is new and empty.
+ *
+ * A doubted index returns 503 instead of 404, and refuses listings. If it is empty and a volume
+ * belongs to another store, it refuses all reads and writes.
  */
 #include "master/volumes/trust.h"
 

@@ -573,12 +573,11 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
                           "it is another volume of this store under a second name");
     } else if (facts->id[0] && strcmp(facts->id, report->id) != 0) {
         volumes->loss_count += volume->state != VOLUME_FOREIGN; /* Its replicas are gone. */
-        volumes_set_state(
-            volume, VOLUME_FOREIGN,
-            report->id[0] ? "its directory has a different identity; see 'Replaced' in "
-                            "larder-volume(8), or 'Replace a disk' in larder-server(8)"
-                          : "the server at its address is not a larder-volume; see 'Replaced' in "
-                            "larder-volume(8)");
+        volumes_set_state(volume, VOLUME_FOREIGN,
+                          report->id[0] ? "its directory has a different identity; "
+                                          "see larder-recovery(7), 'A volume is foreign'"
+                                        : "the server at its address is not a larder-volume; "
+                                          "see larder-recovery(7), 'A volume is foreign'");
     } else if (report->foreign) { /* The identity is right, but the volume must not be used. */
         memcpy(facts->id, report->id, sizeof facts->id);
         volumes_set_state(volume, VOLUME_FOREIGN, report->why);

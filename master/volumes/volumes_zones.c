@@ -1,6 +1,6 @@
 /*
- * This file answers questions about zones (larder-placement(7)): which zone a volume is in, and
- * whether the replicas of a key could be spread over the zones more evenly.
+ * This file answers questions about zones (larder-design(7), 'Placement'): which zone a volume is
+ * in, and whether the replicas of a key could be spread over the zones more evenly.
  */
 #include <string.h>
 

@@ -1,6 +1,10 @@
 /*
  * Asks a master for the MD5 and stored headers of a file that has lost its extended attributes (see
  * lookup.h). Lookups have their own thread pool, so a slow master does not occupy a disk's threads.
+ *
+ * A file without an MD5 attribute may have been truncated. The response to a GET or HEAD therefore
+ * has `Larder-Unverified: size` if no master gave a definite response, or if the index has the MD5
+ * but no size and the whole file has not been verified.
  */
 #include "volume/masters/lookup.h"
 

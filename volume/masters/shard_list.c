@@ -1,6 +1,15 @@
 /*
  * Stores the list of the store's shards, and applies it to the disks' owners and to the access list
  * (see shard_list.h).
+ *
+ * The list has at most 512 KiB. When a shard has left, its owner line is removed from every disk
+ * that another shard is using. On the remaining disks the line is marked as released, so that they
+ * still record their store.
+ *
+ * A master whose index has no shards may post the list `STORE 0 LAST 1=`
+ * (master/volumes/sharing.c). That list would normally be refused, because its NUMBER is 0 and the
+ * sender is not an owner. It is accepted if the volume belongs to STORE and no other owner is
+ * active.
  */
 #include "volume/masters/shard_list.h"
 

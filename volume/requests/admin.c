@@ -1,6 +1,39 @@
 /*
  * Handles the admin routes that concern the volume server as a whole: /admin/scrub, /admin/health,
  * /admin/name, /admin/owner and /admin/shards. larder-protocol(7) describes their formats.
+ *
+ * The health report also has these members:
+ *
+ * - `name` and `master` are "" if they are not known.
+ * - `zone` and `weight_millionths` (the weight times 1,000,000) appear with --zone and --weight.
+ * - `free` and `total` cover the file systems of the svXX directories, or that of the volume's own
+ *   directory if it has none.
+ * - "secret":true appears with a cluster secret. An unsigned request then gets only `server` and
+ *   `secret`, or 403 if it has Larder-Internal.
+ * - A disk has "attributes":false if its file system has no extended attributes.
+ *
+ * ?owners adds `host`, the machine's host name. Each disk gets its `id`, which may be empty, and
+ * `device`, which is equal for disks on one file system of a machine. These members concern shards:
+ *
+ * - `shards` lists all shards that own some disk, such as [1,2].
+ * - A disk's `owner` is the line of the shard that asks, or "". If it has none, `other` is another
+ *   shard's line. `heard` refers to whichever is present.
+ * - `others` appears if the request has no Larder-Shard and a shard other than 1 owns a disk. It
+ *   has the form [{"owner":LINE,"heard":false},…], and lists each epoch once.
+ * - `tell` asks a known master to send the shard list again (shard_list.h).
+ *
+ * The scrub's state has `running`, `forced`, `values`, `bytes`, `damaged`, `started`, `finished`
+ * and `total_bytes_estimate`, which scrub_position.h describes, the last as `total`. `untold`
+ * counts the corrupt objects that no master has been told about. `skipped` counts the files that
+ * the current or last round could not verify, and a restart resets it.
+ *
+ * A claim without ?disk applies to the volume's own directory. It succeeds even if the disk is too
+ * full to store the line, so that the new owner can remove garbage. The file then still names the
+ * previous owner. A new, empty disk needs no claim: its first object gives it the owner of the
+ * volume's own directory. An epoch that has released its disks cannot claim any again.
+ *
+ * `Larder-Owner: none` also removes the lines of inactive shards. Requests without an epoch stay
+ * restricted until every shard has released the disk.
  */
 #include <fcntl.h>
 #include <inttypes.h>

@@ -8,6 +8,8 @@
  * - With `Larder-Tombstone: GENERATION`, DELETE first writes a tombstone, so that a replica that
  *   turns up later cannot bring the key back. It then returns 204 even if there is no such object.
  * - With `Larder-Tombstone: drop`, DELETE removes only the tombstone.
+ *
+ * A DELETE of a directory gets 409. Directories that become empty are not removed.
  */
 #include <string.h>
 

@@ -24,6 +24,14 @@
  *
  * - A small object is still verified in a chunk, but is sent from the page cache with sendfile().
  * - A large object is sent in chunks of only one block.
+ *
+ * Only regular files are served, and a symbolic link in the last component of the path is not
+ * followed. A request for several ranges gets the whole object. A file of the wrong size counts as
+ * missing.
+ *
+ * The response for a large object has `Larder-Verified: blocks`. Concurrent requests share the
+ * computation of its block checksums, and one that has waited for WAIT_MAX_MS gets 503. An object
+ * is not verified if its MD5 is unknown, or if the request has `Larder-Check: none`.
  */
 #include <stdlib.h>
 #include <string.h>

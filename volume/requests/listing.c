@@ -10,6 +10,10 @@
  * listing, one level deep, until the response has grown too large or taken too long. A nested
  * listing is optional. It is omitted for a symbolic link or an unreadable directory, and the client
  * then requests that directory separately.
+ *
+ * An entry's `type` is "file", "directory" or "other". Each byte of a name that is not valid UTF-8
+ * is written as \udcXX. A file that the server may not open is marked `unreadable`, and has only
+ * its size and time. A file whose MD5 is pending has "pending":true and `digest` instead of `md5`.
  */
 #include "volume/requests/listing.h"
 

@@ -8,6 +8,15 @@
  *
  * The computation is a backfill, so concurrent requests share it, and its MD5 counts only if the
  * same bytes match the block digest.
+ *
+ * The computation continues if the client disconnects. Larder-Digest is optional with "compute".
+ * The response is 200 once the MD5 is durable, with Content-MD5, and with Larder-Digest if the MD5
+ * was ever pending. The errors are:
+ *
+ * - 403 if the sender supplies an MD5 but is not a known master.
+ * - 404 if the file is missing.
+ * - 409 if it has neither an MD5 nor a digest.
+ * - 422 if it is corrupt, or has a different digest or MD5.
  */
 #include "volume/requests/md5.h"
 

@@ -18,6 +18,16 @@
  *
  * A master that abandons a pull sends a DELETE. That cancels all pulls of the same path, so the
  * file cannot appear afterwards.
+ *
+ * A local copy may give "-" for an unknown MD5. It fails with 404 if the source is missing, and
+ * with 422 if the source is corrupt. If the file system shares blocks, a corrupt source may be
+ * copied without an error, and the copy then fails verification too. A range outside the source
+ * gets 416. A remote source must verify a range, or the copy fails with 502. The response always
+ * has the Content-MD5 of the new object.
+ *
+ * The response to a join has the block digest in Larder-Digest, and no Content-MD5 if the MD5 is
+ * left pending. `Larder-MD5: later` has no effect on a single part, on an object of up to 1 MiB, or
+ * on a disk without extended attributes. A server that is too old to join parts returns 405.
  */
 #include <inttypes.h>
 #include <pthread.h>

@@ -21,6 +21,13 @@
  *
  * Even the smallest write goes through a job. On the event loop, a disk that hangs would block the
  * clients of all other disks.
+ *
+ * Besides the errors in larder-protocol(7), 'Volume requests', a PUT can get these:
+ *
+ * - 400 if it has Content-Range, because partial writes are not supported. Also if Larder-Trailer
+ *   is not "md5", or if a body with a trailer is chunked or too short.
+ * - 431 if the headers to be stored are too long.
+ * - 501 if the body is aws-chunked, or the file system cannot store the headers.
  */
 #include <malloc.h>
 #include <stdlib.h>

@@ -1,7 +1,8 @@
 /*
- * Finds the shard that owns a key, and sends requests to other shards (larder-shards(7)). This
- * module also records whether the volume servers have confirmed this master's index. shard_map.h
- * defines the terms that the shard code uses, such as shard list, move, position and incarnation.
+ * Finds the shard that owns a key, and sends requests to other shards (larder-shard-protocol(7)).
+ * This module also records whether the volume servers have confirmed this master's index.
+ * shard_map.h defines the terms that the shard code uses, such as shard list, move, position and
+ * incarnation.
  *
  * Functions that take a worker must be called on its event loop. The others may be called from any
  * thread.
