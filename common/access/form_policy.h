@@ -1,6 +1,7 @@
 /*
  * Checks the fields of an upload form against its policy, a JSON document in base64 that says what
- * the form may contain (larder-forms(7)). The function does not block, and may run on any thread.
+ * the form may contain (larder-s3(7), 'Uploads from HTML forms'). The function does not block, and
+ * may run on any thread.
  */
 #ifndef LARDER_COMMON_FORM_POLICY_H
 #define LARDER_COMMON_FORM_POLICY_H

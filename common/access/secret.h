@@ -4,7 +4,8 @@
  *
  * The secret signs the requests that the programs send to each other. It also signs tickets. A
  * ticket is the last query parameter of a redirect URL, and authorizes anyone who has the URL to
- * make that request for a limited time. larder-security(7) describes both formats.
+ * make that request for a limited time. larder-protocol(7), 'Signatures and tickets', describes
+ * both formats.
  *
  * After secret_setup(), the functions may be called from any thread.
  */

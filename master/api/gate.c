@@ -1,6 +1,6 @@
 /*
- * Decides when a member of a master cluster may handle a request (see 'Requests' in
- * larder-cluster(7)).
+ * Decides when a member of a master cluster may handle a request (see 'Several masters' in
+ * larder-api(7)).
  *
  * A write is handled only by the leader, and a follower redirects it there. A read can be handled
  * by any member, but first waits for the read index: the position in the cluster's log that the

@@ -1,6 +1,6 @@
 /*
  * A bucket's lifecycle rules, whose document is S3's <LifecycleConfiguration>
- * (larder-lifecycle(7)). lifecycle.c parses them, and lifecycle_match.c applies them.
+ * (larder-s3(7), 'Lifecycle rules'). lifecycle.c parses them, and lifecycle_match.c applies them.
  */
 #ifndef LARDER_MASTER_BUCKETS_LIFECYCLE_H
 #define LARDER_MASTER_BUCKETS_LIFECYCLE_H

@@ -1,4 +1,4 @@
-/* The object lock configuration of a bucket (larder-locks(7)). */
+/* The object lock configuration of a bucket (larder-buckets(7)). */
 #ifndef LARDER_MASTER_BUCKETS_OBJECT_LOCK_H
 #define LARDER_MASTER_BUCKETS_OBJECT_LOCK_H
 

@@ -5,6 +5,10 @@
  * shard's versions and then its upload markers, a page at a time, and pauses after each page. A
  * complete pass runs every hour. When a bucket's settings change in between, a pass visits only
  * that bucket.
+ *
+ * The log line after a pass counts the buckets and the versions and uploads that were examined
+ * (`buckets`, `checked`), and the current objects, noncurrent versions, delete markers and uploads
+ * that were removed (`expired`, `noncurrent`, `markers`, `uploads`).
  */
 #include "master/s3/lifecycle_job.h"
 

@@ -1,4 +1,4 @@
-/* The background job that carries out the buckets' lifecycle rules (larder-lifecycle(7)). */
+/* The background job that carries out the buckets' lifecycle rules (larder-buckets(7)). */
 #ifndef LARDER_MASTER_S3_LIFECYCLE_JOB_H
 #define LARDER_MASTER_S3_LIFECYCLE_JOB_H
 

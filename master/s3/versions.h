@@ -1,4 +1,4 @@
-/* What the S3 operations share in order to act on one version of an object (larder-versions(7)). */
+/* What the S3 operations share in order to act on one version of an object (larder-s3(7)). */
 #ifndef LARDER_MASTER_S3_VERSIONS_H
 #define LARDER_MASTER_S3_VERSIONS_H
 
