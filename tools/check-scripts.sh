@@ -1,6 +1,7 @@
 #!/bin/sh
-# Checks the scripts with shellcheck, and with ruff as configured in tests/ruff.toml. If ruff is missing, it
-# is installed from PyPI into build/ruff. If that fails, the script prints a warning and skips ruff.
+# Checks the shell scripts with shellcheck, and the Python code with ruff as configured in tests/ruff.toml.
+# The Python code in tools/ must also pass mypy --strict. If ruff is missing, it is installed from PyPI into
+# build/ruff. If that fails, the script prints a warning and skips ruff.
 cd "$(dirname "$0")/.." && mkdir -p build || exit 1
 failed=0
 # SC1007 is excluded because `CDPATH= cd` is intentional. Notes below the level of a warning are ignored.
@@ -15,7 +16,14 @@ ruff=$(command -v ruff) || ruff=build/ruff/bin/ruff
 [ -x "$ruff" ] || { python3 -m venv build/ruff && build/ruff/bin/pip --quiet install ruff; } >build/ruff.log 2>&1
 if [ -x "$ruff" ]; then
     "$ruff" check --quiet --no-cache tests || failed=1
+    "$ruff" check --quiet --no-cache --config tests/ruff.toml tools || failed=1
 else
     echo "check-scripts.sh: skipped ruff, which is neither here nor to be had from PyPI (build/ruff.log)"
+fi
+
+if command -v mypy >/dev/null; then
+    mypy --strict --no-error-summary --cache-dir build/mypy tools || failed=1
+else
+    echo "check-scripts.sh: skipped mypy, which is not installed (tools/deps.sh test)"
 fi
 exit "$failed"

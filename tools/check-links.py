@@ -1,0 +1,183 @@
+#!/usr/bin/env python3
+"""Checks the links in Markdown files, and the references to the manual in all files.
+
+These forms are checked, also if they are wrapped over lines, comments or adjacent string literals:
+
+    larder-api(7)                                    the page must exist
+    larder-concepts(7), 'Terms'                      the page must have this heading
+    larder-concepts(7), 'Terms' and 'DESCRIPTION'    the page must have both
+    'Terms' in larder-concepts(7)
+
+In a Markdown file, a link must lead to a file and to its anchor, and any other text in single quotes outside
+code must be a heading of that file. The manual's index must link to every page.
+"""
+
+import argparse
+import bisect
+import functools
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from urllib.parse import unquote
+
+ROOT = Path(__file__).resolve().parent.parent
+SOURCES = ("README.md", "Makefile", "common", "master", "tests", "tools", "volume")
+MANUAL = ROOT / "tools/manual"
+INDEX = MANUAL / "README.md"
+INDEX_NAME = "larder-manual.7"
+MOVED = MANUAL / "moved.txt"
+
+# A quotation may contain apostrophes, as in 'The master's disk'.
+QUOTED = r"(?<!\w)'(?:[^'\n]|(?<=\w)'(?=\w))+'(?!\w)"
+HEADINGS = rf"{QUOTED}(?:(?:,|,? and|,? or) (?='[A-Z])(?!{QUOTED} (?:in|of) \[?larder){QUOTED})*"
+REFERENCE = re.compile(
+    rf"(?:(?P<before>{HEADINGS}) (?:in|of) \[?)?"
+    r"(?<![\w-])(?P<name>larder(?:-[a-z0-9]+)*)\((?P<section>[1-8])\)(?:\]\((?P<target>[^)]*)\))?"
+    rf"(?:(?:,|:|,? under|, section) (?!{QUOTED} (?:in|of) \[?larder)(?P<after>{HEADINGS}))?"
+)
+LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)")
+CODE_BLOCK = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
+CODE_SPAN = re.compile(r"`[^`\n]*`")
+COMMENT_MARK = re.compile(r"^(?:/?\*+|//|#+)(?: +|$)")
+LITERAL_END = re.compile(r'(?:\\n)?" *[\\+]?$')
+LITERAL_START = re.compile(r'^(?:\+ *|f)?"')
+
+Problem = tuple[int, str]  # a line number and a message
+
+
+class Unwrapped:
+    """The text of a file, with each paragraph, comment and sequence of string literals on one line."""
+
+    def __init__(self, text: str, markdown: bool) -> None:
+        pieces: list[str] = []
+        for line in map(str.strip, text.split("\n")):
+            if not markdown:
+                line = COMMENT_MARK.sub("", line)
+                if pieces and LITERAL_START.match(line) and (end := LITERAL_END.search(pieces[-1][:-1])):
+                    pieces[-1] = pieces[-1][: end.start()] + (" " if end[0].startswith("\\n") else "")
+                    line = LITERAL_START.sub("", line)
+            pieces.append(line + " " if line else "\n")
+        self.text = "".join(pieces)
+        self._starts = [0]
+        for piece in pieces:
+            self._starts.append(self._starts[-1] + len(piece))
+
+    def line(self, offset: int) -> int:
+        return bisect.bisect_right(self._starts, offset)
+
+
+def blank(pattern: re.Pattern[str], text: str) -> str:
+    """Replaces each match with spaces, so that offsets and line numbers stay the same."""
+    return pattern.sub(lambda match: re.sub(r".", " ", match[0]), text)
+
+
+@functools.cache
+def headings(page: Path) -> list[str]:
+    text = blank(CODE_BLOCK, page.read_text(encoding="utf-8"))
+    return re.findall(r"^#+ +(.*?) *$", text.replace("`", ""), re.MULTILINE)
+
+
+def anchors(page: Path) -> set[str]:
+    """Returns the anchors that GitHub gives to the headings. It numbers those that are repeated."""
+    names = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings(page)]
+    return {f"{name}-{n}" if n else name for name in names for n in range(names.count(name))}
+
+
+def missing_headings(page: Path, quotations: str) -> list[str]:
+    found = re.findall(QUOTED, quotations.replace("`", ""))
+    return [quoted for quoted in found if quoted[1:-1] not in headings(page)]
+
+
+def page_file(name: str) -> Path:
+    return INDEX if name == INDEX_NAME else MANUAL / f"{name}.md"
+
+
+def check_references(path: Path, source: Unwrapped) -> Iterator[Problem]:
+    for match in REFERENCE.finditer(source.text):
+        line = source.line(match.start("name"))
+        title = f"{match['name']}({match['section']})"
+        page = page_file(f"{match['name']}.{match['section']}")
+        if not page.is_file():
+            yield line, f"there is no page {title}"
+            continue
+        if match["target"] and (path.parent / match["target"].partition("#")[0]).resolve() != page:
+            yield line, f"the link {title} leads to {match['target']}"
+        for quoted in missing_headings(page, f"{match['before'] or ''} {match['after'] or ''}"):
+            yield line, f"{title} has no heading {quoted}"
+
+
+def check_own_headings(path: Path, prose: Unwrapped) -> Iterator[Problem]:
+    text = blank(REFERENCE, prose.text)
+    for match in re.finditer(QUOTED, blank(CODE_SPAN, text)):
+        for quoted in missing_headings(path, text[match.start() : match.end()]):
+            yield prose.line(match.start()), f"this file has no heading {quoted}"
+
+
+def check_links(path: Path, prose: Unwrapped) -> Iterator[Problem]:
+    for match in LINK.finditer(blank(CODE_SPAN, prose.text)):
+        if re.match(r"[a-z]+:", match[1]):
+            continue
+        name, _, anchor = unquote(match[1]).partition("#")
+        target = path.parent / name if name else path
+        if not target.exists():
+            yield prose.line(match.start()), f"there is no file {name}"
+        elif anchor and target.suffix == ".md" and anchor not in anchors(target):
+            yield prose.line(match.start()), f"{target.name} has no anchor #{anchor}"
+
+
+def check_index(text: str) -> Iterator[Problem]:
+    linked = {link.partition("#")[0] for link in LINK.findall(text)}
+    for page in sorted(MANUAL.glob("*.[1-8].md")):
+        if page.name not in linked:
+            yield 1, f"the index has no link to {page.name}"
+
+
+def check_moved(text: str) -> Iterator[Problem]:
+    for line, row in enumerate(text.splitlines(), 1):
+        names = row.partition("#")[0].split()
+        if not names:
+            continue
+        if len(names) != 2:
+            yield line, "expected the name of a former page and that of its successor"
+        elif page_file(names[0]).exists():
+            yield line, f"the page {names[0]} still exists"
+        elif not page_file(names[1]).exists():
+            yield line, f"there is no page {names[1]}"
+
+
+def check_file(path: Path) -> Iterator[Problem]:
+    try:
+        text = path.read_text(encoding="utf-8")
+    except UnicodeDecodeError:
+        return  # an image, or an input for a fuzzer
+    markdown = path.suffix == ".md"
+    yield from check_references(path, Unwrapped(text, markdown))
+    if markdown:
+        prose = Unwrapped(blank(CODE_BLOCK, text), markdown)
+        yield from check_links(path, prose)
+        yield from check_own_headings(path, prose)
+    if path == INDEX:
+        yield from check_index(text)
+    if path == MOVED:
+        yield from check_moved(text)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("paths", nargs="*", type=Path, metavar="PATH", help="check only this file or folder")
+    paths: list[Path] = parser.parse_args().paths
+    for path in paths:
+        if not path.exists():
+            parser.error(f"{path} does not exist")
+    failed = False
+    for top in paths or [ROOT / name for name in SOURCES]:
+        for path in filter(Path.is_file, [top, *sorted(top.rglob("*"))]):
+            for line, message in sorted(check_file(path.resolve())):
+                print(f"{path if paths else path.relative_to(ROOT)}:{line}: {message}")
+                failed = True
+    return int(failed)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
