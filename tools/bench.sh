@@ -4,7 +4,7 @@
 #   FULL=1           the large rows, too: half an hour, and 25 GB of disk
 #   BASE=COMMIT      instead: beside larder as of that commit (or in that directory), in nine turns
 #   PEER=URL         another server of this API (minikeyvalue, say), measured in the same turns
-#   PEERS=DIR        compare with the programs minio, garage and weed in DIR instead; see larder-bench(1)
+#   PEERS=DIR        compare with the programs minio, garage and weed in DIR instead; see tests/bench/README.md
 #   BENCH_TURNS      of each comparison (3; FULL: 5)
 #   BENCH_SECONDS    of each measurement (1; FULL: 3)
 #   TMPDIR           where the servers' directories are: its disk is what is measured

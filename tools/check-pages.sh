@@ -1,9 +1,9 @@
 #!/bin/bash
 # Checks the manual pages:
 # - The options in a page's tables are exactly those in the --help of its program.
-# - Every page that is mentioned anywhere, as in larder-api(7), exists.
 # - Every page has NAME, SYNOPSIS and DESCRIPTION, and formats in 80 columns without warnings.
 # LARDER_BIN is the directory of the programs (default: bin/). Needs lowdown and groff.
+# check-links.py checks the links and the references to pages.
 cd "$(dirname "$0")/.." || exit 1
 bin=${LARDER_BIN:-bin}
 bad=0
@@ -24,17 +24,12 @@ check tools/manual/larder-server.8.md < <("$bin/larder" server --help)
 check tools/manual/larder-master.8.md < <("$bin/larder-master" --help)
 check tools/manual/larder-volume.8.md < <("$bin/larder-volume" --help)
 
-pages=$(find common master volume tools -name '*.[1-8].md')
-for named in $(grep -rhoE 'larder(-[a-z]+)?\([1-8]\)' README.md common master volume tools tests | sort -u); do
-    file=$(echo "$named" | sed 's/(\(.\))/.\1.md/')
-    echo "$pages" | grep -q "/$file$" || { echo "there is no page $named ($file)"; bad=1; }
-done
-
 formatted=$(mktemp -d)
 trap 'rm -rf "$formatted"' EXIT
-tools/man.sh "$formatted" $pages || exit 1
-for page in $pages; do
+tools/man.sh "$formatted" || exit 1
+for page in tools/manual/*.md; do
     name=$(basename "$page" .md)
+    [ "$name" != README ] || name=larder-manual.7
     head -n 1 "$page" | grep -q "^# ${name%.*} - ." ||
         { echo "$page must start with '# ${name%.*} - SUMMARY', which becomes its NAME section"; bad=1; }
     for section in SYNOPSIS DESCRIPTION; do

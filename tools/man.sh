@@ -1,23 +1,47 @@
 #!/bin/bash
-# Converts Markdown pages to manual pages, which `man -M DIR` can then find. Needs lowdown.
-# Usage: man.sh DIR PAGE.SECTION.md...
+# Converts tools/manual to manual pages, which `man -M DIR` can then find, or removes them from DIR. The index
+# becomes larder-manual(7), and each name in moved.txt leads to its successor. Converting needs lowdown.
+# Usage: man.sh [--remove] DIR
 set -euo pipefail
-if ! command -v lowdown >/dev/null; then
+remove=
+if [ "${1-}" = --remove ]; then
+    remove=yes
+    shift
+elif ! command -v lowdown >/dev/null; then
     echo "man.sh: lowdown is missing (apt-get install lowdown)" >&2
     exit 1
 fi
+dir=${1:?Usage: man.sh [--remove] DIR}
+manual=$(dirname "$0")/manual
 version=$(sed -n 's/^#define LARDER_VERSION "\(.*\)"/\1/p' "$(dirname "$0")/../common/base/version.h")
-dir=$1
-shift
-# The last sed turns off hyphenation, which would split names. It also removes the frames of lowdown's
-# tables, and gives the remaining width to their last column.
-for page; do
-    name=$(basename "$page" .md) section=${page%.md}
-    section=${section##*.}
-    sed '1s/^# /## NAME\n\n/' "$page" |
+
+# convert FILE NAME.SECTION: prints the manual page. The last sed turns off hyphenation, which would split
+# names. It also removes the frames of lowdown's tables, and gives the remaining width to their last column.
+convert()
+{
+    sed '1s/^# /## NAME\n\n/' "$1" |
         lowdown -s -Tman --out-no-smarty --nroff-nolinks -mshiftheadinglevelby=-1 \
-            -mtitle="${name%.*}" -msection="$section" -msource="larder $version" |
+            -mtitle="${2%.*}" -msection="${2##*.}" -msource="larder $version" |
         sed -e '/^\.TH/a .ds AD l\n.ad l\n.nr HY 0' -e 's/^tab(|) expand allbox;/tab(|);/' \
-            -e 's/^l l\.$/lw(24n) lx./' -e 's/^l l l\.$/lw(24n) lw(12n) lx./' |
-        install -D -m 644 /dev/stdin "$dir/man$section/$name"
+            -e 's/^l l\.$/lw(24n) lx./' -e 's/^l l l\.$/lw(24n) lw(12n) lx./'
+}
+
+# place NAME.SECTION COMMAND...: installs the output of the command as that page, or removes the page.
+place()
+{
+    local target=$dir/man${1##*.}/$1
+    if [ "$remove" ]; then
+        rm -f "$target"
+    else
+        "${@:2}" | install -D -m 644 /dev/stdin "$target"
+    fi
+}
+
+place larder-manual.7 convert "$manual/README.md" larder-manual.7
+for page in "$manual"/*.[1-8].md; do
+    name=$(basename "$page" .md)
+    place "$name" convert "$page" "$name"
+done
+sed '/^#/d; /^$/d' "$manual/moved.txt" | while read -r name successor; do
+    place "$name" echo ".so man${successor##*.}/$successor"
 done

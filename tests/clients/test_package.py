@@ -39,9 +39,23 @@ class InstallTest(CloneTest):
         links = [page.parent / link for page in doc.rglob("*.md")
                  for link in re.findall(r"\]\(([^):#]+)[)#]", page.read_text())]
         self.assertIn(doc / "tools/manual/larder-production.7.md", links)
+        self.assertIn(doc / "tools/manual/README.md", links)
         self.assertEqual([link for link in links if not link.is_file()], [])
+        self.assertIn("all tests (`tests/README.md` in the source tree)", (doc / "README.md").read_text())
         self.shell("make uninstall DESTDIR=~/root")
         self.assertFalse(doc.exists())
+
+    def test_the_name_of_a_former_page_leads_to_its_successor(self):
+        self.shell("""make deb install DESTDIR=~/root PREFIX=/usr
+                      dpkg-deb -x larder_*.deb ~/deb; gunzip ~/deb/usr/share/man/*/*""")
+        table = (self.clone / "tools/manual/moved.txt").read_text()
+        moved = re.findall(r"^(larder\S+) +(\S+)$", table, re.M)
+        self.assertIn(("larder-runbooks.7", "larder-disks.7"), moved)
+        for name, successor in [*moved, ("larder-manual.7", "larder-manual.7")]:
+            for top in "root", "deb":
+                # Like man, soelim resolves .so from the top of the manual's tree.
+                page = self.shell("cd ~/%s/usr/share/man; soelim man%s/%s" % (top, name[-1], name))
+                self.assertRegex(page, r'(?m)^\.TH "?%s"? ' % successor[:-2].replace("-", r"\\?-"))
 
     def test_a_changed_configuration_stays(self):
         self.shell("""mkdir -p ~/root/etc/larder; echo 'db = mine' >~/root/etc/larder/master.conf

@@ -86,7 +86,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Disk {{ $labels.instance }}/{{ $labels.subvolume }} is {{ $labels.state }}"
-          description: "Check the volume server's log, and see larder-volume(8)."
+          description: "Check the volume server's log, and see larder-disks(7), 'Disk states'."
 
       - alert: LarderValuesDamaged
         expr: increase(larder_volume_damaged_values_total[1h]) > 0

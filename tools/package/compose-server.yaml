@@ -1,4 +1,5 @@
-# A store in one container, with credentials and TLS; see larder-install(7). To start it, run:
+# A store in one container, with credentials and TLS; see larder-install(7), 'Containers'.
+# To start it, run:
 #   docker compose -f tools/package/compose-server.yaml up -d --wait
 name: larder-server
 

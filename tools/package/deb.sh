@@ -1,6 +1,6 @@
 #!/bin/bash
 # Implements `make deb`: packages the files of `make install` for the running release of Debian.
-# Usage: deb.sh DIR, with BIN and PAGES from the Makefile. DEBFULLNAME and DEBEMAIL name the maintainer.
+# Usage: deb.sh DIR, with BIN from the Makefile. DEBFULLNAME and DEBEMAIL name the maintainer.
 set -euo pipefail
 umask 022
 for tool in dpkg-shlibdeps lowdown; do

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Implements `make install` and `make uninstall`. Both use the list of files at the end.
-# Usage: install.sh install|uninstall, with BIN, PAGES, DESTDIR, PREFIX and SYSCONFDIR from the Makefile
+# Usage: install.sh install|uninstall, with BIN, DESTDIR, PREFIX and SYSCONFDIR from the Makefile
 set -euo pipefail
 shopt -s nullglob
 umask 022
@@ -39,6 +39,13 @@ unit()
         -e "s|@PREFIX@|${PREFIX// /\\\\x20}|g; s|@SYSCONFDIR@|${SYSCONFDIR// /\\\\x20}|" $here/larder.service.in
 }
 
+# document FILE: prints a Markdown file. The tests are not installed, so a link into tests/ becomes text.
+document()
+{
+    sed -E -e 's@\[`?(tests/[^]`]*)`?\]\((\.\./)*tests/[^)]*\)@`\1` in the source tree@g' \
+        -e 's@\[([^]]*)\]\((\.\./)*(tests/[^)#]*)[^)]*\)@\1 (`\3` in the source tree)@g' "$1"
+}
+
 for program in larder larder-master larder-volume; do
     place "$top/bin/$program" 755 cat "$BIN/$program"
     place "$top/share/bash-completion/completions/$program" 644 cat $here/completion.bash
@@ -53,13 +60,13 @@ place "$top/lib/systemd/system/larder-volume.service" 644 unit volume volume vol
 place "$top/lib/systemd/system/larder-volume@.service" 644 unit volume "volume %i" volume-%i
 place "$top/lib/sysusers.d/larder.conf" 644 cat $here/sysusers.conf
 # The pages keep their paths, so that the links in the README and between the pages resolve.
-place "$doc/README.md" 644 sed -E '/^\| \[Tests\]/d; s|\[([^]]*)\]\(tests/README.md\)|\1|' README.md
-for page in $PAGES tools/manual/console.png; do
-    place "$doc/$page" 644 cat "$page"
+for page in README.md tools/manual/*.md; do
+    place "$doc/$page" 644 document "$page"
 done
+place "$doc/tools/manual/console.png" 644 cat tools/manual/console.png
 place "$doc/copyright" 644 cat LICENSE
 for example in "$here"/{server,master,volume}.conf tools/monitoring/*; do
-    [[ -d $example || $example == *.[1-8].md ]] || place "$doc/examples/${example##*/}" 644 cat "$example"
+    [ -d "$example" ] || place "$doc/examples/${example##*/}" 644 cat "$example"
 done
 # This file tells the larder command where the configuration is.
 [ "$SYSCONFDIR" = /etc ] && [ "$action" = install ] ||
@@ -69,14 +76,11 @@ configuration master.conf
 configuration volume.conf
 
 if [ "$action" = uninstall ]; then
-    for page in $PAGES; do
-        page=$(basename "$page" .md)
-        rm -f "$top/share/man/man${page##*.}/$page"
-    done
+    tools/man.sh --remove "$top/share/man"
     find "$doc" -type d -empty -delete 2>/dev/null || true
     rmdir "$etc" "$top/share/larder" "$top/lib/larder" 2>/dev/null || true
 elif command -v lowdown >/dev/null; then
-    tools/man.sh "$top/share/man" $PAGES
+    tools/man.sh "$top/share/man"
 else
     echo "The manual pages were not installed, because lowdown is missing (apt-get install lowdown)."
 fi
