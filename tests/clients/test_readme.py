@@ -1,9 +1,17 @@
-"""The README's ```sh blocks, tools/start.sh and tools/demo.sh. Blocks marked ```bash are not run."""
+"""The README's ```sh blocks, tools/start.sh, tools/demo.sh and tools/check-links.py.
+
+Blocks marked ```bash are not run.
+"""
 import os
+import pathlib
 import re
+import shutil
 import subprocess
+import tempfile
+import unittest
 
 from clone import CloneTest
+from harness import ROOT
 from store import VENV
 
 # `start COMMAND...` stands for a second terminal, in which a store runs until `stop`.
@@ -19,10 +27,6 @@ stop() { kill $store; wait $store; }
 DEMO = TERMINAL + """
 start tools/demo.sh
 eval "$(sed -n '/^Try/,$s/^  //p' store.log)"
-"""
-# A person types the next command only after the volume servers have had time to start.
-AWAIT_VOLUMES = """
-for n in 1 2 3 4; do until curl -fso /dev/null localhost:300$n/admin/health; do sleep 0.05; done; done
 """
 
 
@@ -42,6 +46,7 @@ class ReadmeTest(CloneTest):
 
     def test_first_screen(self):
         self.assertLessEqual(sum(len(line) // 100 + 1 for line in self.first_screen.splitlines()), 25)
+        self.assertIn("`make check`", self.first_screen)
         self.assertIn("`tools/test.sh`", self.first_screen)
         # These curl commands exit with 0 after any response, so the test looks at the statuses.
         said = self.apart(TERMINAL + "curl() { command curl -sS -w '[%{http_code}]' \"$@\"; }\n"
@@ -50,7 +55,6 @@ class ReadmeTest(CloneTest):
 
     def test_all_sections(self):
         disks, use, separate = self.scripts.values()
-        separate = separate.replace("& done\n", "& done" + AWAIT_VOLUMES)
         said = self.apart(TERMINAL + "make install; mount -t tmpfs none /mnt; mkdir /mnt/disk{1,2,3}\n"
                           + disks + "larder --store /mnt/disk1/larder key list; stop\n"
                           + "start tools/start.sh\n"
@@ -105,3 +109,48 @@ class ReadmeTest(CloneTest):
         said = self.apart(DEMO + "tools/demo.sh --once")
         self.assertEqual(sorted(re.findall(r"Port (\d+) is taken: \w+ is on \d+", said)),
                          ["3000", "3001", "3002", "3003", "3080", "9000"])
+
+
+class LinkCheckerTest(unittest.TestCase):
+    """In these examples, @ stands for "larder-", so that the checker does not report this file."""
+
+    def problems(self, name, text):
+        """Returns what the checker prints for a small tree with this file added or replaced."""
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (root / "tools/manual").mkdir(parents=True)
+        files = {"manual/README.md": "[@a(7)](@a.7.md)\n",
+                 "manual/@a.7.md": "## The master's disk\n## Use `ls`\n```\n# Comment\n```\n", name: text}
+        for path, content in files.items():
+            (root / "tools" / path.replace("@", "larder-")).write_text(content.replace("@", "larder-"))
+        script = shutil.copy(os.path.join(ROOT, "tools/check-links.py"), root / "tools")
+        done = subprocess.run(["python3", script], capture_output=True, text=True, timeout=60)
+        self.assertEqual(done.stderr, "")
+        # The checker's own help text refers to pages that this tree lacks.
+        lines = done.stdout.replace("larder-", "@").splitlines()
+        return [line for line in lines if "check-links" not in line]
+
+    def test_every_spelling_of_a_reference_to_a_section(self):
+        for name, text in [("a.c", "/* See @a(7),\n * 'The master's\n * WORD'. */"),
+                           ("a.c", 'f("see @"\n  "a(7), \'The mas" \\\n  "ter\'s WORD\'");'),
+                           ("a.c", 'f("see \'The master\'s\\n"\n  "WORD\' in @a(7)");'),
+                           ("a.js", 'f("see @a(7), " +\n  "\'The master\'s WORD\'");'),
+                           ("a.conf", "# See @a(7), 'Use ls' and\n# 'The master's WORD'."),
+                           ("a.md", "See [@a(7)](manual/@a.7.md), 'The master's WORD'."),
+                           ("a.md", "# The master's disk\nSee 'The master's WORD', not `echo 'A'`.")]:
+            with self.subTest(text):
+                self.assertEqual(self.problems(name, text.replace("WORD", "disk")), [])
+                self.assertRegex("\n".join(self.problems(name, text.replace("WORD", "disc"))),
+                                 r"^tools/a\.\w+:\d: .* has no heading 'The master's disc'$")
+
+    def test_missing_pages_files_and_anchors(self):
+        for name, text, problem in [
+                ("a.c", "\n\n// @b(7)", "a.c:3: there is no page @b(7)"),
+                ("a.c", "// @a(7), 'Comment'", "a.c:1: @a(7) has no heading 'Comment'"),
+                ("a.md", "[web](https://example.org) [b](b.md)", "a.md:1: there is no file b.md"),
+                ("a.md", "[a](manual/@a.7.md#use-ls) [b](#b)", "a.md:1: a.md has no anchor #b"),
+                ("a.md", "[@a(7)](a.md)", "a.md:1: the link @a(7) leads to a.md"),
+                ("manual/@b.7.md", "", "manual/README.md:1: the index has no link to @b.7.md"),
+                ("manual/moved.txt", "@b.7 @c.7", "manual/moved.txt:1: there is no page @c.7"),
+                ("manual/moved.txt", "@a.7 @a.7", "manual/moved.txt:1: the page @a.7 still exists")]:
+            with self.subTest(text):
+                self.assertEqual(self.problems(name, text), ["tools/" + problem])
