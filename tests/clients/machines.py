@@ -12,7 +12,9 @@ import procedures
 from clone import CloneTest
 from harness import ROOT
 
-RUNBOOKS = "tools/manual/larder-runbooks.7.md"
+PAGES = ["tools/manual/larder-%s.7.md" % name for name in ("disks", "recovery", "services")]
+SECURITY = "tools/manual/larder-security.7.md"
+SERVER = {"SERVICE": "larder-server", "INDEX": "/mnt/disk1/larder/index"}
 STORE_FILES = "larder put -r $TOP/clone/tools/package files/"
 COMPARE_FILES = "rm -rf f; larder get -r files/ f; diff -r f $TOP/clone/tools/package"
 
@@ -22,16 +24,19 @@ def on(host, commands):
 
 
 def runbook(host, heading, **fill):
-    text = "\n".join(line for step in procedures.steps(RUNBOOKS, heading) for line in step)
-    for word, value in fill.items():
+    """Returns a script with the procedure below a heading. By default, it is for `larder server`."""
+    page, = [page for page in PAGES if heading in procedures.headings(page)]
+    text = "\n".join(line for step in procedures.steps(page, heading) for line in step)
+    for word, value in {**SERVER, **fill}.items():
         text = text.replace(word, value)
     return on(host, text)
 
 
 def access_runbooks(directory):
-    """Returns a script with the procedures of 'Access'. The last step waits for the change to apply."""
+    """Returns a script with the procedures for access keys. The last step waits for the change to apply."""
     steps = [step for heading in ("Give an application its own access key", "Make a bucket public",
-                                  "Rotate an access key") for step in procedures.steps(RUNBOOKS, heading)]
+                                  "Rotate a secret key", "Rotate an access key")
+             for step in procedures.steps(SECURITY, heading)]
     wait = 'while curl -fs -o /dev/null --cacert ca.pem -u "shop:$old" https://store1:9000/invoices; do'
     steps.insert(-1, [wait, "sleep 0.1; done"])
     return on("store1", "\n".join(["cd " + directory, *(line for step in steps for line in step)]))

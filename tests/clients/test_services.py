@@ -1,9 +1,11 @@
-"""Follows larder-services(7) and its runbooks on three simulated machines."""
+"""Follows larder-services(7) and larder-recovery(7) on three simulated machines."""
 import re
 
 from machines import COMPARE_FILES, STORE_FILES, MachinesTest, access_runbooks, on, runbook
 
 SERVICES = "tools/manual/larder-services.7.md"
+MASTER = {"SERVICE": "larder-master", "INDEX": "/var/lib/larder/index"}
+OPTIONS = "--replicas 3 --subvolumes 2 --secret /etc/larder/secret --tls-ca /etc/larder/ca.pem"
 
 
 class ServicesTest(MachinesTest):
@@ -11,13 +13,14 @@ class ServicesTest(MachinesTest):
         said = self.apart(
             self.follow(SERVICES)
             + on("store1", STORE_FILES)
-            + runbook("store2", "Replace a failed disk", DIR="/var/lib/larder/volume", DISK="sv01",
+            + runbook("store2", "Swap the disk of a subvolume", DIR="/var/lib/larder/volume", DISK="sv01",
                       DEVICE=self.new_disk(None))
-            + runbook("store1", "Restore the index")
+            + runbook("store1", "Restore the index from a backup", **MASTER)
             + self.swap_machine(SERVICES, 3, "larder-volume")
             + on("store3", "cp -a $TOP/saved3/. /etc/larder; systemctl start larder-volume")
-            + runbook("store3", "Replace a dead machine", VOLUME="store3:3001")
-            + runbook("store1", "Rebuild the index")
+            + runbook("store3", "Refill an empty volume", VOLUME="store3:3001")
+            + runbook("store1", "Rebuild the index of a separate master", **MASTER, OPTIONS=OPTIONS,
+                      VOLUMES="store1:3001,store2:3001,store3:3001")
             + self.swap_machine(SERVICES, 1, "larder-master larder-volume")
             + on("store1", "cp -a $TOP/saved1/. /etc/larder")
             + runbook("store1", "Replace the master's machine")

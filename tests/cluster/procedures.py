@@ -2,7 +2,7 @@
 
 A procedure is the numbered list below a heading. Its commands are in fenced blocks within the steps:
 
-    ### Retire a volume
+    ### Remove a volume
     1. Move its replicas to the other volumes.
 
        ```sh
@@ -11,7 +11,7 @@ A procedure is the numbered list below a heading. Its commands are in fenced blo
 
 A test supplies only what the page leaves to the reader:
 
-    procedures.run(cluster, "tools/manual/larder-volume.8.md", "Retire a volume",
+    procedures.run(cluster, "tools/manual/larder-services.7.md", "Remove a volume",
                    fill={"VOLUME": volume.address},
                    instead={"systemctl stop larder-volume": volume.stop, 3: swap_the_disk})
 """
@@ -56,12 +56,18 @@ def _shell(cluster, line, url):
     return done.stdout
 
 
+def _quote(value):
+    return shlex.quote(value) if isinstance(value, str) else shlex.join(value)
+
+
 def run(cluster, page, heading, fill=None, instead=None, master=None):
     """Runs every command in the cluster's directory, and returns the output of the last one.
 
     Every command must exit with 0, and the last step must have one.
 
-    fill:    placeholders, which are whole words in capitals, and their values.
+    A command that the page runs as the user `larder` runs as the test's user, who owns the cluster.
+
+    fill:    placeholders, which are whole words in capitals, and their values. A list is several arguments.
     instead: functions for what a test cannot run. The key is either a command line as the page has it,
              or the number of a step that has no command. Each `systemctl` line needs one, so that no
              test touches the services of the machine that it runs on.
@@ -80,7 +86,8 @@ def run(cluster, page, heading, fill=None, instead=None, master=None):
             assert commands and "systemctl" not in line, \
                 "the test has nothing to do for step %d of '%s': %s" % (number, heading, commands)
             filled = re.sub(r"\b[A-Z][A-Z0-9_]*\b",
-                            lambda word: shlex.quote(fill[word[0]]) if word[0] in fill else word[0], line)
+                            lambda word: _quote(fill[word[0]]) if word[0] in fill else word[0],
+                            line.removeprefix("runuser -u larder -- "))
             output = _shell(cluster, filled, master or cluster.url)
     assert not unused, "'%s' no longer has these steps: %s" % (heading, unused)
     return output

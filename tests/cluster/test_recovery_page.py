@@ -9,14 +9,27 @@ from masters import have_etcd
 from shards import Groups, ShardsTest
 
 PAGE = "tools/manual/larder-recovery.7.md"
-CHECK, REBUILD, RESTORE = "Is all well again?", "Rebuild", "Restore"
-REBUILD_SHARD, RESTORE_SHARD = "Rebuild one shard", "Restore shards from a backup"
-REBUILD_SEVERAL, REBUILD_ALL = "Rebuild several shards", "Rebuild all shards"
-STOP, START = "systemctl stop larder-master", "systemctl start larder-master"
+CHECK, SHARD = "Check that all is well", "A shard's index is lost"
+RESTORE, REBUILD = "Restore the index from a backup", "Rebuild the index of a separate master"
+REBUILD_SERVER = "Rebuild the index from the objects"  # clients/test_production.py runs this one.
+ETCD = ["etcd has reached its quota", "etcd was lost or rolled back"]  # No test follows their text.
 
 
 def index_of(master):
     return master.argv[master.argv.index("--db") + 1]
+
+
+def follow(store, heading, master, start, skip=(), shard="2"):
+    """Runs a procedure for one master, without the commands that contain a string in `skip`."""
+    instead = {}
+    for line in (line for step in procedures.steps(PAGE, heading) for line in step):
+        if line.startswith("systemctl "):
+            instead[line] = {"stop": master.stop, "start": start}[line.split()[1]]
+        elif any(text in line for text in ("scp ", *skip)):  # The backup is already here.
+            instead[line] = lambda: None
+    fill = {"INDEX": index_of(master), "VOLUMES": ",".join(store.names()), "URL": store.url,
+            "NAME": shard, "OPTIONS": []}
+    return procedures.run(store, PAGE, heading, fill, instead)
 
 
 class RecoveryPageTest(ShardsTest):
@@ -34,17 +47,16 @@ class RecoveryPageTest(ShardsTest):
         store.wait_idle()
         return store
 
-    def recover(self, store, heading, master):
+    def recover(self, store, heading, master, skip=()):
         store.lose_index(master)
 
         def start():  # systemctl returns when the master is ready, or after five seconds
             master.start()
-            if heading in (REBUILD, REBUILD_SHARD, REBUILD_ALL):
+            if heading == REBUILD or "larder restore" in skip:
                 poll("the master is ready", 30, lambda: store.admin("/admin/status", master)["ready"])
                 store.wait_connected()
 
-        fill = {"DIR": index_of(master), "VOLUMES": ",".join(store.names()), "URL": store.url, "NAME": "2"}
-        self.confirm(store, procedures.run(store, PAGE, heading, fill, {STOP: master.stop, START: start}))
+        self.confirm(store, follow(store, heading, master, start, skip))
 
     def confirm(self, store, output):
         self.assertTrue(output.rstrip().endswith("all is well"), output)
@@ -58,8 +70,7 @@ class RecoveryPageTest(ShardsTest):
                                  for key, data in self.objects.items()})
 
     def test_every_procedure_is_tested(self):
-        self.assertEqual(procedures.headings(PAGE), [
-            CHECK, REBUILD, RESTORE, REBUILD_SHARD, REBUILD_SEVERAL, REBUILD_ALL, RESTORE_SHARD])
+        self.assertEqual(procedures.headings(PAGE), [RESTORE, REBUILD_SERVER, REBUILD, SHARD, *ETCD, CHECK])
 
     def test_one_index(self):
         store = self.used_store(1)
@@ -84,13 +95,13 @@ class RecoveryPageTest(ShardsTest):
             for master in store.masters:
                 store.lose_index(master)
                 master.argv += ["--cluster-prefix", "/" + heading]
-            fill = {"DIR": index_of(first), "VOLUMES": ",".join(store.names())}
-            self.confirm(store, procedures.run(store, PAGE, heading, fill, {STOP: first.stop, START: start}))
+            self.confirm(store, follow(store, heading, first, start))
 
     def test_shards(self):
         store = self.used_store(2)
-        self.recover(store, RESTORE_SHARD, store.shards[1])
-        self.recover(store, REBUILD_SHARD, store.shards[1])
+        self.recover(store, SHARD, store.shards[1], skip=["larder rebuild"])
+        # If only one shard is lost, its rebuilt index must be complete even without step 4.
+        self.recover(store, SHARD, store.shards[1], skip=["larder restore", "--repair"])
 
     def test_several_shards(self):
         store = self.used_store(3)
@@ -98,17 +109,13 @@ class RecoveryPageTest(ShardsTest):
         for master in second, third:
             store.lose_index(master)
         # Steps 1 to 3 are done for each shard. The first round skips the later steps.
-        later = {line: lambda: None for step in procedures.steps(PAGE, REBUILD_SEVERAL)[3:] for line in step}
-        for name, master, skipped in ("2", second, later), ("3", third, {}):
-            fill = {"DIR": index_of(master), "URL": store.url, "NAME": name}
-            output = procedures.run(store, PAGE, REBUILD_SEVERAL, fill,
-                                    {STOP: master.stop, START: master.start, **skipped})
-        self.confirm(store, output)
+        follow(store, SHARD, second, second.start, ["larder restore", "larder verify"])
+        self.confirm(store, follow(store, SHARD, third, third.start, ["larder restore"], shard="3"))
 
     def test_all_shards(self):
         store = self.used_store(2)
         store.lose_index(store.shards[1])
-        self.recover(store, REBUILD_ALL, store.master)
+        self.recover(store, REBUILD, store.master)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Runs every procedure of larder-volume(8), and three of larder-runbooks(7), and then looks at the disks."""
+"""Runs the procedures for volumes in larder-services(7), and then looks at the disks."""
 import os
 import re
 import shutil
@@ -8,12 +8,13 @@ import procedures
 import replicas
 from harness import ClusterTest, free_port, poll
 
-PAGE, RUNBOOKS = "tools/manual/larder-volume.8.md", "tools/manual/larder-runbooks.7.md"
+PAGE = "tools/manual/larder-services.7.md"
 STOP, START = "systemctl stop larder-volume", "systemctl start larder-volume"
-
-
-def test_name(heading):
-    return "test_" + heading.lower().replace(" ", "_")
+DISABLE = "systemctl disable --now larder-volume"
+ADD, REMOVE, GIVE_UP = "Add a volume", "Remove a volume", "Give up a lost volume or disk"
+SWAP, MOVE_DISK = "Swap the disk of a subvolume", "Move a subvolume to another disk"
+MOVE, REFILL = "Move or rename a volume", "Refill an empty volume"
+REPLACE_MASTER = "Replace the master's machine"  # clients/test_services.py runs this one.
 
 
 class ProceduresTest(ClusterTest):
@@ -25,49 +26,49 @@ class ProceduresTest(ClusterTest):
         self.fill = {"VOLUME": self.volume.address, "DIR": self.volume.dir, "DISK": "sv01"}
         return self.c, self.volume
 
-    def follow(self, instead=None, without=None, **fill):
-        """Runs the procedure that this test is named after. `without` is a volume that has left."""
-        (page, heading), = [(p, h) for p in (PAGE, RUNBOOKS) for h in procedures.headings(p)
-                            if test_name(h) == self._testMethodName]
-        output = procedures.run(self.c, page, heading, dict(self.fill, **fill), instead)
+    def follow(self, heading, instead=None, without=None, **fill):
+        """Runs a procedure, and checks the replicas. `without` is a volume that has left."""
+        output = procedures.run(self.c, PAGE, heading, dict(self.fill, **fill), instead)
         replicas.confirm(self.c, self.objects, [v for v in self.c.volumes if v is not without])
         return output
 
     def test_no_procedure_is_left_out(self):
-        self.assertEqual([h for h in procedures.headings(PAGE) if not hasattr(self, test_name(h))], [])
+        headings = procedures.headings(PAGE)
+        self.assertEqual(headings[:headings.index("Several masters")],
+                         [ADD, REMOVE, GIVE_UP, SWAP, MOVE_DISK, MOVE, REFILL, REPLACE_MASTER])
 
     def test_add_a_volume(self):
         c, _ = self.store(2)
         new = c.new_volume(start=False)
-        self.follow({1: new.start}, NEW=new.address)
+        self.follow(ADD, {1: new.start}, NEW=new.address)
         self.assertTrue(c.files(new))
 
     def test_retire_a_machine(self):
         _, volume = self.store()
-        output = self.follow({"systemctl disable --now larder-volume": volume.stop}, without=volume)
+        output = self.follow(REMOVE, {DISABLE: volume.stop}, without=volume)
         self.assertNotIn(volume.address, output)
 
     def test_give_up_a_lost_volume(self):
         _, volume = self.store()
         volume.kill()
-        self.assertNotIn(volume.address, self.follow(without=volume))
+        self.assertNotIn(volume.address, self.follow(GIVE_UP, without=volume))
 
     def test_replace_a_failed_disk(self):
         c, volume = self.store()
         os.rename(volume.dir + "/sv01", c.path("failed"))  # The volume may be writing its stamp there.
         self.assertTrue(replicas.short(c, self.objects))
         os.mkdir(volume.dir + "/sv01")
-        # The commands that format and mount a device run only in clients/test_production.py.
-        skipped = {line: lambda: None for step in procedures.steps(RUNBOOKS, "Replace a failed disk")
+        # The commands that format and mount a device run only in clients/test_services.py.
+        skipped = {line: lambda: None for step in procedures.steps(PAGE, SWAP)
                    for line in step if not line.startswith(("larder ", "rm DIR/"))}
-        self.follow({**skipped, STOP: volume.stop, START: volume.start})
+        self.follow(SWAP, {**skipped, STOP: volume.stop, START: volume.start})
 
     def test_give_up_a_failed_disk(self):
         c, volume = self.store()
         kept = [path for path in c.files(volume) if path.startswith("sv00/")]
         os.rename(volume.dir + "/sv01", c.path("failed"))
         poll("the disk is down", 20, lambda: re.search(rb"/sv01 +down", c.larder("status").stdout), every=0.1)
-        self.assertRegex(self.follow(), r"/sv01 +given-up")
+        self.assertRegex(self.follow(GIVE_UP, VOLUME=volume.address + "/sv01"), r"/sv01 +given-up")
         self.assertEqual(c.files(volume), kept)
         c.wait_idle()  # Nothing waits for the disk any more.
         c.master.stop()
@@ -78,32 +79,34 @@ class ProceduresTest(ClusterTest):
 
     def test_move_a_subvolume_to_another_disk(self):
         c, volume = self.store()
-        self.follow({STOP: volume.stop, START: volume.start}, TARGET=c.path("disk"))
+        self.follow(MOVE_DISK, {STOP: volume.stop, START: volume.start}, TARGET=c.path("disk"))
         self.assertNotIn("disk-replaced", c.master.log_text())
 
     def test_move_a_volume_to_another_machine(self):
         c, volume = self.store()
         new = c.new_volume(start=False)
-        output = self.follow({STOP: volume.stop, 3: new.start}, volume, TARGET=new.dir, NEW=new.address)
+        output = self.follow(MOVE, {STOP: volume.stop, 2: new.start}, volume,
+                             TARGET=new.dir, NEW=new.address)
         self.assertIn("at " + new.address, output)
 
     def test_change_the_address_of_a_volume(self):
         _, volume = self.store()
         new = "127.0.0.2:%d" % free_port()
 
-        def restart():
-            volume.stop()
+        def start():
             volume.argv += ["--listen", "127.0.0.2", "--port", new.split(":")[1], "--base", new]
             volume.url = "http://" + new
             volume.start()
-        self.assertIn("at " + new, self.follow({1: restart}, NEW=new))
+        output = self.follow(MOVE, {STOP: volume.stop, "cp -a DIR TARGET": lambda: None, 2: start}, NEW=new)
+        self.assertIn("at " + new, output)
 
     def test_move_an_nginx_volume(self):
         if not shutil.which("nginx") and not os.path.exists("/usr/sbin/nginx"):
             self.skipTest("needs nginx")
         c, volume = self.store(2, nginx=True)
         new = c.new_volume(nginx=True, start=False)
-        self.follow({1: new.start}, volume, NEW=new.address)
+        self.follow(ADD, {1: new.start}, NEW=new.address)
+        self.follow(REMOVE, {DISABLE: volume.stop}, volume)
 
     def test_replace_a_dead_machine(self):
         c, volume = self.store(2)
@@ -113,7 +116,7 @@ class ProceduresTest(ClusterTest):
         def start():
             volume.start()
             poll("it is foreign", 20, lambda: b"foreign" in c.larder("status").stdout, every=0.1)
-        self.follow({1: start})
+        self.follow(REFILL, {1: start})
 
 
 if __name__ == "__main__":

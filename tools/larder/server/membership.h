@@ -1,7 +1,8 @@
 /*
  * The membership record, which every directory of `larder server` keeps in members.json. It lists
  * this machine's disks and the volumes of the whole store, so that any one directory is enough to
- * tell which others are missing. larder-server(8), 'Files', describes the format.
+ * tell which others are missing. The format is described in larder-files(5),
+ * 'Membership record and token'.
  */
 #ifndef LARDER_TOOLS_MEMBERSHIP_H
 #define LARDER_TOOLS_MEMBERSHIP_H
