@@ -26,8 +26,8 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    /* An edit changes at most two version keys and one sidecar. */
-    SLOTS_MAX = 3,
+    /* An edit changes at most three version keys and one sidecar. */
+    SLOTS_MAX = 4,
     RETRY_MS = 5,
     WAIT_MS = 15000 /* A repair keeps a version locked while it copies the file. */
 };
@@ -176,12 +176,12 @@ static enum status clear_version(struct record *rec)
     return st;
 }
 
-static enum status move_garbage(struct record *to, struct record *from)
+static enum status move_garbage(struct record *to, struct record *from, uint64_t generation)
 {
     enum status st = ST_OK;
     for (size_t i = from->garbage.count; i-- > 0 && !st;) {
         const struct garbage_entry *file = &from->garbage.list[i];
-        if (file->generation == from->generation &&
+        if (file->generation == generation &&
             !(st = record_add_late_garbage(to, file->generation, file->naming, file->place,
                                            file->due)))
             record_drop_garbage(from, file->generation, file->place);
@@ -212,7 +212,7 @@ static enum status move_version(const struct edit *edit, struct record *to, stru
     if (to->place_count || !from->place_count) /* The index violates invariant 1. */
         return ST_CORRUPT;
     enum status st = record_set_places(to, (const char *const *)from->places, from->place_count);
-    if (st || (st = move_garbage(to, from)))
+    if (st || (st = move_garbage(to, from, from->generation)))
         return st;
     to->state = from->state;
     to->generation = from->generation;
@@ -250,7 +250,7 @@ static enum status move_to_history(struct edit *edit, struct slot *slot)
  */
 static enum status discard_null(struct edit *edit, struct record *from, uint64_t due)
 {
-    enum status st = from == &edit->rec ? ST_OK : move_garbage(&edit->rec, from);
+    enum status st = from == &edit->rec ? ST_OK : move_garbage(&edit->rec, from, from->generation);
     for (size_t i = 0; i < from->place_count && !st; i++)
         st = record_add_late_garbage(&edit->rec, from->generation, from->naming, from->places[i],
                                      due);
@@ -325,6 +325,29 @@ enum status history_file_marker(struct edit *edit, const struct meta *meta)
     struct slot *slot = find_slot(edit, id_of(&edit->rec));
     slot->meta = (struct meta){.time_ms = meta->time_ms, .headers = ""};
     return move_to_history(edit, slot);
+}
+
+enum status history_want_abandoned(struct edit *edit, struct version_id id)
+{
+    return want(edit, id);
+}
+
+enum status history_entomb_abandoned(struct edit *edit, struct version_id id,
+                                     struct edit_version **version)
+{
+    struct slot *slot = find_slot(edit, id);
+    struct record *rec = &slot->version.rec;
+    *version = NULL;
+    /* Once the janitor has removed the files, another write may reuse the ID. */
+    if (rec->place_count)
+        return ST_OK;
+    enum status st = move_garbage(rec, &edit->rec, id.generation);
+    if (st || !rec->garbage.count)
+        return st;
+    st = record_entomb(rec, id.generation);
+    settle(rec);
+    *version = &slot->version;
+    return st;
 }
 
 /* --- Destroying a version --- */

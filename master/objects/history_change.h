@@ -25,6 +25,14 @@ enum status history_displace(struct edit *edit, enum naming naming) MUST_CHECK;
 /* Moves the delete marker that edit->rec has just received to its version key. */
 enum status history_file_marker(struct edit *edit, const struct meta *meta) MUST_CHECK;
 
+/* Makes history_lock_for_put_eager() also lock a version that the write has abandoned. */
+enum status history_want_abandoned(struct edit *edit, struct version_id id) MUST_CHECK;
+/* Moves that version's files from the garbage of edit->rec to its version key, and gives it a
+ * tombstone. Sets *version to its record, or to NULL if it has no files. Call this after
+ * history_displace(). */
+enum status history_entomb_abandoned(struct edit *edit, struct version_id id,
+                                     struct edit_version **version) MUST_CHECK;
+
 /* Locks what must change if edit->named is destroyed, or the current object if none is named. */
 void history_lock_for_delete_eager(struct edit *edit, history_locked *locked);
 /* Marks edit->named as deleted. If it was the newest version and the next one is an object, that

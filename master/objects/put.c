@@ -9,7 +9,8 @@
  *    dropped. While the source pauses, put_yield.c may unlock the key.
  * 4. If the key was unlinked, put_hidden.c replaces the hidden object.
  * 5. put_publish.c commits the new record, which makes the object visible.
- * 6. put_end() reports the result.
+ * 6. If the write had to start over, put_abandoned.c deletes the files of its earlier version ID.
+ * 7. put_end() reports the result.
  *
  * These files share put_state.h. A delete marker is stored by the same steps (put_marker.c).
  *

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "common/base/md5.h"
+#include "common/format/version.h"
 
 struct buf;
 struct checksum_value;
@@ -56,6 +57,9 @@ struct put_operation {
     const char *parts;
     const struct record *parts_at;
     bool late_md5; /* The MD5 of the joined parts may be left for later (repair/late_md5.h). */
+    /* The version that an earlier, failed attempt of the same request was writing, if any. Its
+     * files are deleted if this attempt succeeds (put_abandoned.c). */
+    struct version_id abandoned;
 };
 
 /* Sets the type and the stored headers of `put` to those of the object `original`. Both then point

@@ -50,7 +50,7 @@ static enum status update_record(struct put *put)
     size_t kept = 0;
     enum status st =
         put_is_versioned(put) ? history_displace(&put->edit, put->naming) : retire_old_version(put);
-    if (st)
+    if (st || (st = put_entomb_abandoned(put)))
         return st;
     for (size_t i = 0; i < put->candidate_count; i++) {
         const char *place = put->candidates[i];
@@ -158,6 +158,8 @@ void put_replicated(void *arg, enum status st)
         put_to_next_generation(put);
     } else if (put->reader) {
         put_publish(put);
+    } else if ((st = put_want_abandoned(put))) {
+        put_end(put, st);
     } else {
         history_lock_for_put_eager(&put->edit, put_is_versioned(put), put->generation, put->naming,
                                    put_history_locked);
@@ -178,7 +180,7 @@ static void put_committed(void *arg, enum status st)
     else if (put->reader)
         put_remove_staged(put);
     else
-        put_succeeded(put);
+        put_purge_abandoned(put);
 }
 
 /* Tags that only the index has would not survive a rebuild, so they are also put in a sidecar. */

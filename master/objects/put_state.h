@@ -9,6 +9,9 @@
 #include "master/objects/put.h"
 #include "master/volumes/spread.h"
 
+/* A write can abandon two versions: `op.abandoned` and `overtaken_id`. */
+enum { ABANDONED_MAX = 2 };
+
 struct put {
     struct edit edit;
     struct put_operation op;
@@ -46,7 +49,12 @@ struct put {
     /* If the PUT was `overtaken`, the volumes copy the file that was just written to a new
      * generation. This names that file, as a list of parts (replicate.h) with one entry. */
     struct buf part;
-    struct record part_at; /* the locations of the files in `part` */
+    struct record part_at;          /* the locations of the files in `part` */
+    struct version_id overtaken_id; /* the version that those files belong to */
+    /* The locked records of the abandoned versions that have files, or NULL (put_abandoned.c). The
+     * first `purged` entries are finished. */
+    struct edit_version *abandoned[ABANDONED_MAX];
+    size_t purged;
     /* The following members are used only for replacing a hidden object (put_hidden.c). */
     struct stored *staged; /* the new object, as first stored under a later generation */
     enum replica_end staged_ends[RECORD_REPLICAS_MAX]; /* each candidate's result for `staged` */
@@ -93,6 +101,11 @@ bool put_should_stage(const struct put *put) MUST_CHECK;
 bool put_has_fewer_replicas_than_staged(const struct put *put) MUST_CHECK;
 void put_staged(struct put *put);
 void put_remove_staged(struct put *put);
+
+/* --- put_abandoned.c --- */
+enum status put_want_abandoned(struct put *put) MUST_CHECK;
+enum status put_entomb_abandoned(struct put *put) MUST_CHECK;
+void put_purge_abandoned(struct put *put);
 
 /* --- put_publish.c --- */
 void put_publish(struct put *put);

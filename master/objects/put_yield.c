@@ -124,6 +124,7 @@ void put_to_next_generation(struct put *put)
     put->ranked = NULL;
     put->candidate_count = 0;
     put->overtaken = false;
+    put->overtaken_id = version_id_of(put->generation, put->naming);
     put->length = (int64_t)put->received;
     put->op.parts = put->part.data;
     put->op.parts_at = &put->part_at;

@@ -295,6 +295,7 @@ static void joined(void *arg, enum status st, const char *why, const char *md5)
                   http_request_id(complete->s3->req));
         complete->put.parts = NULL;
         complete->put.late_md5 = false;
+        complete->put.abandoned = complete->s3->changed.id;
         s3_edit(complete->s3, &complete->s3->key, &complete->put, stored, complete);
     }
 }

@@ -82,6 +82,17 @@ enum status history_file_marker(struct edit *edit UNUSED, const struct meta *met
     return ST_INTERNAL;
 }
 
+enum status history_want_abandoned(struct edit *edit UNUSED, struct version_id id UNUSED)
+{
+    return ST_INTERNAL;
+}
+
+enum status history_entomb_abandoned(struct edit *edit UNUSED, struct version_id id UNUSED,
+                                     struct edit_version **version UNUSED)
+{
+    return ST_INTERNAL;
+}
+
 struct edit_version *history_record(const struct edit *edit UNUSED, size_t i UNUSED)
 {
     return NULL;

@@ -1,0 +1,81 @@
+"""A write that starts over under a second version ID must be one version, even after a rebuild.
+
+In each test, a volume stores the file of the first ID and is then killed. It stays offline until the
+index has been lost, so nothing can remove that file."""
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import poll
+from s3 import S3Test, files_of, texts
+
+ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+DATA = b"written once"
+
+
+class AbandonedVersionsTest(S3Test):
+    def versioned_store(self, volumes, *options):
+        c = self.store("--voltimeout", "60s", *options, volumes=volumes, replicas=3)
+        self.ok(self.s3.put(self.b, ENABLED, versioning=""))
+        return c, self.b + "/k"
+
+    def holders(self, c, prefix):
+        """Returns the volumes on which a key with this prefix has a file that holds DATA."""
+        def has_data(path):
+            with open(path, "rb") as file:
+                return file.read() == DATA
+        paths = list(filter(has_data, files_of(c, prefix)))
+        return [volume for volume in c.volumes if any(path.startswith(volume.dir + "/") for path in paths)]
+
+    def versions_after_rebuild(self, c):
+        c.master.kill()
+        shutil.rmtree(c.path("index"))
+        for volume in c.volumes:
+            if not volume.running():
+                volume.start()
+        done = c.larder("rebuild", "--db", c.path("index"), "--replicas", "3", "--subvolumes", "2",
+                        "--volumes", ",".join(c.names()), master=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        c.start_master()
+        return texts(self.patiently(lambda: self.s3.get(self.b, versions=""), 200), "Version/VersionId")
+
+    def complete_after_failed_join(self):
+        """Returns the store, the key and the version ID."""
+        c, key = self.versioned_store(5, "--min-replicas", "3")
+        upload = self.upload(key, [DATA])
+        frozen, away, _ = self.holders(c, "")
+        frozen.pause()
+        with ThreadPoolExecutor(1) as pool:
+            completing = pool.submit(self.s3.complete, key, upload, [DATA])
+            poll("a volume has joined the parts", 20, lambda: away in self.holders(c, key))
+            away.kill()
+            frozen.kill()
+            answer = self.ok(completing.result())
+        self.assertIn("event=parts-through-master", c.master.log_text())
+        self.assertTrue(texts(answer, "ETag"), answer)
+        version, = texts(self.ok(self.s3.get(self.b, versions="")), "Version/VersionId")
+        return c, key, version
+
+    def test_failed_join(self):
+        c, _, version = self.complete_after_failed_join()
+        self.assertEqual(self.versions_after_rebuild(c), [version])
+        c.wait_idle()
+        self.assertEqual(len(files_of(c, self.b + "/k")), 3)
+
+    def test_deleted_key_stays_deleted(self):
+        c, key, version = self.complete_after_failed_join()
+        self.expect(self.s3.delete(key, versionId=version), 204)
+        self.versions_after_rebuild(c)
+        self.refused(self.s3.get(key), 404, "NoSuchKey")
+
+    def test_overtaken_put(self):
+        c, key = self.versioned_store(3)
+        away, frozen, _ = c.volumes
+        with self.held(key, DATA) as connection:
+            first = self.ok(self.s3.put(key, b"overtakes")).headers["x-amz-version-id"]
+            frozen.pause()
+            connection.send(DATA[-1:])
+            poll("a volume has stored the paused PUT", 20, lambda: away in self.holders(c, key))
+            away.kill()
+            frozen.resume()
+            last = self.ok(connection.answer("PUT")).headers["x-amz-version-id"]
+        self.assertEqual(self.versions_after_rebuild(c), [last, first])
