@@ -1,12 +1,13 @@
 """Full disks, no inodes, read-only disks, few descriptors, little memory, small files only."""
 import os
 import random
-import re
 import tempfile
 import unittest
 
 import means
 from means import run
+
+import copies
 from store import FaultTest, poll
 
 
@@ -135,13 +136,9 @@ class SpaceTest(FaultTest):
                 poll("the disk turns read-only", 20, lambda d=disk: disks.turn(d, "ro"), every=0.001)
                 load.more(100)
                 disks.turn(disk, "rw")
-        store.settle()
         # If the disk turns read-only between the close of a temporary file and its rename, the file
-        # cannot be removed either. It stays until the server starts again.
-        for volume in store.volumes:
-            if re.search('doing="remove the temp file" .* error="Read-only', volume.log_text()):
-                volume.stop()
-                volume.start()
+        # cannot be removed either. The next check of the writable disk removes it.
+        poll("the temporary files are gone", 20, lambda: not copies.left_over(store))
         self.end(store, "a disk of a volume remounted read-only, and back", rounds)
 
 

@@ -36,6 +36,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "volume/disk/disk.h"
@@ -80,6 +81,7 @@ struct subvolume {
     bool stamp_failed; /* a failed stamp update was logged; cleared when the stamp next changes */
     uint64_t checking_since; /* loop_now_ms() when the current check began, or 0 */
     enum subvolume_state state;
+    struct buf leftovers; /* the paths of temporary files to remove, each followed by a NUL */
 };
 
 struct subvolume *subvolume_new(const struct subvolume_home *home, unsigned index,
@@ -106,6 +108,7 @@ void subvolume_free(struct subvolume *sub)
     if (!sub)
         return;
     disk_owner_destroy(&sub->owner);
+    buf_free(&sub->leftovers);
     (void)pthread_mutex_destroy(&sub->lock);
     (void)pthread_mutex_destroy(&sub->check_lock);
     (void)pthread_mutex_destroy(&sub->small_files);
@@ -153,6 +156,34 @@ int subvolume_make_temp(struct subvolume *sub, int root, char name[SUBVOLUME_TEM
     (void)disk->mkdir(root, ".larder", 0755); /* the open below reports any failure */
     (void)disk->mkdir(root, ".larder/tmp", 0755);
     return disk->open(root, name, flags, 0644);
+}
+
+/* If memory runs out, the file stays until the next start. */
+void subvolume_remove_temp_later(struct subvolume *sub, const char *name)
+{
+    (void)pthread_mutex_lock(&sub->lock);
+    buf_add(&sub->leftovers, name, strlen(name) + 1);
+    (void)pthread_mutex_unlock(&sub->lock);
+}
+
+/* Tries again to remove the files of subvolume_remove_temp_later(). A name is never used twice, so
+ * this cannot hit an upload in progress. A failure was logged the first time, and is not again. */
+static void remove_leftovers(struct subvolume *sub, int root)
+{
+    (void)pthread_mutex_lock(&sub->lock);
+    struct buf names = sub->leftovers;
+    sub->leftovers = (struct buf)BUF_INIT;
+    (void)pthread_mutex_unlock(&sub->lock);
+    unsigned removed = 0;
+    for (size_t at = 0; at < names.len; at += strlen(names.data + at) + 1) {
+        if (sub->home->disk->unlink(root, names.data + at) == 0)
+            removed++;
+        else if (errno != ENOENT)
+            subvolume_remove_temp_later(sub, names.data + at);
+    }
+    if (removed > 0)
+        log_event(LOG_INFO, "subvolume", "temp_files_removed=%u", removed);
+    buf_free(&names);
 }
 
 void subvolume_lock(struct subvolume *sub)
@@ -486,20 +517,25 @@ static void examine(const struct subvolume *sub, struct check *check, int fd)
 }
 
 /* Removes the temporary files of earlier processes. This process's files are kept, because a disk
- * can reappear while a PUT is writing to it. Failures are only logged. */
-static void clear_temp(int fd, const char *own_prefix)
+ * can reappear while a PUT is writing to it. After a failure, a later check tries again. */
+static void clear_temp(struct subvolume *sub, int fd)
 {
+    const char *own_prefix = sub->home->temp_prefix;
+    char path[sizeof ".larder/tmp/" + NAME_MAX];
     DIR *dir = disk_list(fd, ".larder/tmp", 0);
     unsigned removed = 0;
     const struct dirent *entry;
     while (dir && (entry = readdir(dir))) {
         if (entry->d_name[0] == '.' || !strncmp(entry->d_name, own_prefix, strlen(own_prefix)))
             continue;
-        if (unlinkat(dirfd(dir), entry->d_name, 0))
+        (void)snprintf(path, sizeof path, ".larder/tmp/%s", entry->d_name);
+        if (sub->home->disk->unlink(fd, path)) {
             log_event(LOG_WARN, "subvolume", "doing=\"remove temp file %s\" error=\"%s\"",
                       entry->d_name, strerror(errno));
-        else
+            subvolume_remove_temp_later(sub, path);
+        } else {
             removed++;
+        }
     }
     if (removed > 0)
         log_event(LOG_INFO, "subvolume", "temp_files_removed=%u", removed);
@@ -611,7 +647,7 @@ static void check_disk(struct subvolume *sub)
     if (check.result == IDENTITY_MATCH) {
         check.first = check.directory.st_dev != sub->device || check.directory.st_ino != sub->inode;
         if (check.first) {
-            clear_temp(fd, sub->home->temp_prefix);
+            clear_temp(sub, fd);
             check.quarantined = count_quarantined(fd, 0);
             /* A process that crashed may have renamed files without syncing their directories. */
             if (sub->home->sync && syncfs(fd))
@@ -674,7 +710,8 @@ static void probe_sync(struct subvolume *sub)
         (void)subvolume_sync_error(sub, "probe", "fsync", name, err);
     if (fd >= 0) {
         (void)disk->close(fd);
-        (void)disk->unlink(root, name);
+        if (disk->unlink(root, name))
+            subvolume_remove_temp_later(sub, name);
     }
     (void)disk->close(root);
 }
@@ -704,10 +741,10 @@ static void update_stamp(struct subvolume *sub, int root)
                   sub->name, status_text(st));
 }
 
-/* Saves the write stamp and the owners' epoch numbers, which needs syncs. A disk whose syncs hang
- * must remain readable, but a hung check makes the disk count as missing. So this function runs
- * after the check, without check_lock. */
-static void save_progress(struct subvolume *sub)
+/* Removes leftover temporary files. Also saves the write stamp and the owners' epoch numbers, which
+ * needs syncs. A disk whose syncs hang must remain readable, but a hung check makes the disk count
+ * as missing. So this function runs after the check, without check_lock. */
+static void write_pending(struct subvolume *sub)
 {
     struct disk_queue *queue = subvolume_queue(sub);
     if (disk_queue_stalled_ms(queue) || subvolume_state(sub) >= SUBVOLUME_READ_ONLY)
@@ -716,6 +753,7 @@ static void save_progress(struct subvolume *sub)
     if (root < 0)
         return;
     if (subvolume_is_at(sub, root)) {
+        remove_leftovers(sub, root);
         update_stamp(sub, root);
         if (disk_queue_stamp_begin(queue)) {
             disk_owner_save(&sub->owner, queue, root, false);
@@ -767,7 +805,7 @@ bool subvolume_check(struct subvolume *sub, bool wait)
     if (!wait && subvolume_device(sub) && disk_queue_needs_probe(queue))
         probe_sync(sub);
     if (!wait)
-        save_progress(sub);
+        write_pending(sub);
     return true;
 }
 

@@ -89,7 +89,8 @@ void subvolume_free(struct subvolume *sub);
  *
  * Without `wait`, it returns false at once if another thread is checking the subvolume or the disk
  * hangs. Otherwise, after the check, it tests the disk with an uncached read, and saves the write
- * stamp (write_stamp.h) and the owners' epoch numbers (owner.h).
+ * stamp (write_stamp.h) and the owners' epoch numbers (owner.h). It also removes the files that
+ * were passed to subvolume_remove_temp_later().
  */
 bool subvolume_check(struct subvolume *sub, bool wait);
 
@@ -160,6 +161,9 @@ enum { SUBVOLUME_TEMP_NAME = 64 };
 int subvolume_make_temp(struct subvolume *sub, int root, char name[SUBVOLUME_TEMP_NAME]) MUST_CHECK;
 /* Chooses a unique path for a temporary file, without creating the file. */
 void subvolume_name_temp(struct subvolume *sub, char name[SUBVOLUME_TEMP_NAME]);
+/* Hands over a temporary file that the caller no longer uses, but could not remove. A later
+ * subvolume_check() removes it once the disk is writable. */
+void subvolume_remove_temp_later(struct subvolume *sub, const char *name);
 
 /* Subtracts a newly written object from the free space, without waiting for the next check. */
 void subvolume_note_written(struct subvolume *sub, uint64_t bytes);

@@ -160,16 +160,15 @@ bool checksum_file_commit(struct checksum_draft *draft, const struct store_op *o
     return !draft->failed;
 }
 
-/* If the temporary file cannot be removed here, the next start of the volume server removes it. */
 void checksum_file_discard(struct checksum_draft *draft, const struct store_op *op)
 {
-    struct subvolume *sub;
+    struct subvolume *sub = NULL;
     enum status st;
     int root = draft->temp[0] ? store_enter(op, SUBVOLUME_READ, &sub, &st) : -1;
-    if (root >= 0) {
-        (void)unlinkat(root, draft->temp, 0);
+    if (sub && (root < 0 || unlinkat(root, draft->temp, 0)))
+        subvolume_remove_temp_later(sub, draft->temp);
+    if (root >= 0)
         (void)subvolume_disk(sub)->close(root);
-    }
     draft->temp[0] = '\0';
 }
 

@@ -166,8 +166,10 @@ static enum status update_tombstone(const struct store_op *op, const struct key 
         st = writes ? write_temp(&tomb) : ST_OK;
         if (!st)
             st = change(&tomb, writes ? replace : drop, writes);
-        if (tomb.temp[0] && subvolume_disk(tomb.sub)->unlink(tomb.root, tomb.temp))
+        if (tomb.temp[0] && subvolume_disk(tomb.sub)->unlink(tomb.root, tomb.temp)) {
             (void)failed(&tomb, "remove the temp file", errno);
+            subvolume_remove_temp_later(tomb.sub, tomb.temp);
+        }
         (void)subvolume_disk(tomb.sub)->close(tomb.root);
     }
     buf_free(&path);

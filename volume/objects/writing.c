@@ -492,8 +492,10 @@ void writing_abort(struct writing *w)
         return;
     if (w->fd >= 0)
         (void)w->disk->close(w->fd); /* The file is being discarded, so an error does not matter. */
-    if (w->has_temp && w->disk->unlink(w->root, w->temp))
+    if (w->has_temp && w->disk->unlink(w->root, w->temp)) {
         (void)failed(w, "remove the temp file", errno);
+        subvolume_remove_temp_later(w->sub, w->temp);
+    }
     if (w->root >= 0)
         (void)w->disk->close(w->root);
     checksum_file_discard(&w->sums_file, w->op);
