@@ -228,7 +228,7 @@ START_TEST(zero_days_means_only_on_request)
     runs_to_the_walk(well);
     walk_ends();
     ck_assert(report().keys == 2 && report().rounds == 1);
-    time_passes(2 * ROUND_MS);
+    time_passes(ROUND_MS + ROUND_MS);
     ck_assert(!fake_pool.job && !report().running);
 }
 END_TEST
