@@ -26,6 +26,7 @@
 #include "common/format/stored_headers.h"
 #include "common/http/http_batch_format.h"
 #include "common/http/http_client.h"
+#include "master/config.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/copies/replicate.h"
@@ -37,7 +38,9 @@ enum {
      * the master's connections are already open, whereas each target would have to connect to the
      * source. */
     SMALL_OBJECT = 64 * 1024,
-    STALL_MS = 3000, /* A source that sends nothing for this long is abandoned. */
+    /* A source is abandoned if it sends nothing for this long, or for --voltimeout if that is
+     * longer. */
+    STALL_MS = 3000,
     /* The master waits for a direct fetch for FETCH_MS plus one millisecond per KiB. That is 30
      * seconds longer than the target allows for the transfer (volume/requests/pull.c), so the
      * target has time to finish and respond. */
@@ -98,6 +101,8 @@ static enum status call_source(struct copy_job *job)
 {
     static const char *const headers[] = {"Larder-Check: none", NULL};
     uint64_t verify_ms = job->spec.md5[0] ? 0 : job->spec.length / VERIFY_BYTES_PER_MS;
+    unsigned voltimeout_ms = job->spec.worker->master->config->voltimeout_ms;
+    unsigned stall_ms = voltimeout_ms > STALL_MS ? voltimeout_ms : STALL_MS;
     const struct http_call_spec spec = {.method = "GET",
                                         .headers = job->spec.md5[0] ? headers : NULL,
                                         .small = job->spec.md5[0] &&
@@ -106,7 +111,7 @@ static enum status call_source(struct copy_job *job)
                                         .pause_after_write = true,
                                         .done = copy_source_ended,
                                         .arg = job,
-                                        .stall_ms = STALL_MS + (unsigned)verify_ms};
+                                        .stall_ms = stall_ms + (unsigned)verify_ms};
     job->next_source++;
     job->call = reach_call(job->spec.worker, source(job), buf_text(&job->path), &spec);
     return job->call ? ST_OK : ST_NO_MEMORY;

@@ -49,6 +49,17 @@ START_TEST(without_an_md5_the_source_verifies)
 }
 END_TEST
 
+START_TEST(a_long_voltimeout_gives_the_source_more_time)
+{
+    fake_config.voltimeout_ms = _i ? 60000 : 1000;
+    struct http_call *call = start_copy();
+    ck_assert_uint_eq(call->spec.stall_ms, _i ? 60000 : 3000);
+    ck_assert(call_brings(call, "value"));
+    call_ends(call, ST_OK, 200);
+    upload_ends(ST_OK, "SS");
+}
+END_TEST
+
 START_TEST(one_target_is_enough)
 {
     struct http_call *call = start_copy();
@@ -230,6 +241,7 @@ int main(void)
     const struct played tests[] = {{copies_to_all_targets, 1},
                                    {another_kind_of_volume_has_it_checked_here, 1},
                                    {without_an_md5_the_source_verifies, 1},
+                                   {a_long_voltimeout_gives_the_source_more_time, 2},
                                    {one_target_is_enough, 1},
                                    {targets_that_fail_end_it, 1},
                                    {a_full_window_pauses_the_source, 1},
