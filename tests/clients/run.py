@@ -1,6 +1,6 @@
 """Runs the tests with real S3 clients, by the cluster tests' runner: "clients: N passed, N failed".
 
-Usage: run.py [test_NAME[.CLASS[.METHOD]]]...
+Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]]]...   (--help lists the options)
 """
 import os
 import sys

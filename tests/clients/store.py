@@ -50,8 +50,7 @@ class Store(Cluster):
         credentials = pathlib.Path(self.path("credentials"))
         credentials.touch(0o600)
         credentials.write_text("%s %s admin\n" % (KEY, SECRET))
-        self.master.argv += ["--s3", self.s3_address, "--credentials", str(credentials),
-                             "--voltimeout", "30s"]
+        self.master.argv += ["--s3", self.s3_address, "--credentials", str(credentials)]
         self.start()
 
     def start(self):

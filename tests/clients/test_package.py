@@ -5,7 +5,6 @@ import re
 import shlex
 import signal
 import socket
-import time
 from unittest import mock
 
 import procedures
@@ -161,13 +160,12 @@ class NotifyTest(ClusterTest):
             self.assertEqual(manager.recv(100), b"STOPPING=1")
 
     def test_a_master_waits_for_a_volume_that_starts_after_it(self):
-        manager, began = self.manager(self.c.path("notify")), time.monotonic()
+        manager = self.manager(self.c.path("notify"))
         self.start(self.c.master, self.c.path("notify"))
         self.c.master.wait_ready()
         self.c.volumes[0].start(wait=False)
         self.assertEqual(manager.recv(100), b"READY=1")
-        if time.monotonic() - began < 5:  # else it has given up
-            self.expect(self.c.put("/k", "x"), 201)
+        self.expect(self.c.put("/k", "x"), 201)
 
     def test_not_ready_where_the_start_fails(self):
         manager = self.manager(self.c.path("notify"))

@@ -1,4 +1,4 @@
-"""Credentials and secrets for tests; signatures and tickets as larder-security(7) describes them."""
+"""Credentials and secrets for tests; signatures and tickets as larder-protocol(7) describes them."""
 import atexit
 import base64
 import hashlib

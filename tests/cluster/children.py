@@ -5,6 +5,7 @@ import concurrent.futures
 import ctypes
 import json
 import os
+import re
 import resource
 import shutil
 import signal
@@ -13,11 +14,25 @@ import sys
 import tempfile
 import threading
 import time
+import unittest
 
 # Most files wait most of the time: for timers, disks and each other.
-JOBS = 2 * (os.cpu_count() or 1)
+JOBS = 4 * len(os.sched_getaffinity(0))
 
 _running, _lock, _ending = set(), threading.Lock(), False
+
+
+class TimedResult(unittest.TextTestResult):
+    """Notes the duration of a slow test. One that takes a minute usually lacks @real_timeouts."""
+
+    def startTest(self, test):
+        self.began = time.monotonic()
+        super().startTest(test)
+
+    def stopTest(self, test):
+        if time.monotonic() - self.began > 10:
+            self.stream.writeln("slow: %s took %.0f s" % (test.id(), time.monotonic() - self.began))
+        super().stopTest(test)
 
 
 def processor_seconds():
@@ -67,9 +82,11 @@ def run(script, name, limit, env=None):
             with _lock:
                 _running.discard(child)
         text = open(result.name).read()
-    counts = json.loads(text) if text else {"passed": 0, "failed": 1, "skipped": 0}
+    counts = json.loads(text) if text else {"passed": 0, "failed": 1, "skipped": 0, "names": []}
     if child.returncode != 0 and not counts["failed"]:
         counts["failed"] = 1
+    if counts["failed"] and not counts["names"]:
+        counts["names"] = [name]
     return counts, out.decode(errors="replace"), time.monotonic() - began
 
 
@@ -122,16 +139,16 @@ def choose(names, found, alone):
 
 def in_turns(names, jobs, first, play, report):
     """play(name) for all of them, so many at a time, those of the files in `first` before the others;
-    report(name, result) in the order of `names`."""
+    report(name, result) as each ends. A name may occur several times."""
     def turn(name):
         stem = name.split(".")[0]
         return first.index(stem) if stem in first else len(first)
 
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         try:
-            running = {n: pool.submit(play, n) for n in sorted(names, key=turn)}
-            for name in names:
-                report(name, running[name].result())
+            running = {pool.submit(play, n): n for n in sorted(names, key=turn)}
+            for ended in concurrent.futures.as_completed(running):
+                report(running[ended], ended.result())
         except BaseException:
             end_all()
             raise
@@ -149,4 +166,6 @@ def tell(name, result, total, says_all):
         print("     skipped: %s" % why)
     if counts["failed"] or says_all:
         print(out)
+    elif os.environ.get("TEST_SPEED_LIMITS"):
+        print(*("     " + line for line in re.findall(r"speed: .*", out)), sep="\n")
     sys.stdout.flush()

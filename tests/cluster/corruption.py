@@ -54,7 +54,7 @@ def url_of(c, path):
 def start(c):
     """Starts a cluster whose volume servers know their master, and scrub only on demand."""
     for volume in c.volumes:
-        volume.argv += ["--master", c.url, "--base", volume.url, "--scrub-days", "0"]
+        volume.argv += ["--master", c.url, "--base", volume.url]
     start_together(c.volumes)
     c.start_master()
     return c

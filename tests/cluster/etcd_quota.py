@@ -53,6 +53,7 @@ class QuotaCases:
         for i in range(20):
             c.put_soon(c.masters[0], "/before/%d" % i, "value")
         c.put_soon(c.masters[0], "/before", "value")
+        c.settle()  # At the quota, no master can publish its position after a later change.
         self.wait_told(c)
         self.fill(c)
         poll("writes get 507", 20 * SLOW,

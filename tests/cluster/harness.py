@@ -20,6 +20,9 @@ import tempfile
 import unittest
 
 import http11
+import settling
+import stalls
+import timing
 # Tests find all that they need here.
 from http11 import Answer, Client, Raw, curl, fetch, patience, poll, quote, raw  # noqa: F401
 from layout import file_path, key_of_path, md5, mkv_path, placement, to_bytes  # noqa: F401
@@ -71,6 +74,38 @@ def free_port():
 
 # --- processes ---
 
+# With these options, a slow machine does not look like a failure, and no background job changes files
+# or counters by itself. A test of these mechanisms passes its own options, or has @timing.real_timeouts.
+PATIENT = {"larder-master": ["--voltimeout=60s", "--session-ttl=60s"], "larder-volume": []}
+QUIET = {"larder-master": ["--audit-days=0"], "larder-volume": ["--scrub-days=0"]}
+
+
+def default_options(program):
+    return QUIET[program] + ([] if timing.wants_real_timeouts() else PATIENT[program])
+
+
+def server_command(program, *options):
+    """Returns the command line of a master or volume server. The options override the defaults."""
+    return [BIN + "/" + program, *default_options(program), *options]
+
+
+def from_release(programs, argv):
+    """Returns a command line for the programs in another directory, without the defaults that they lack."""
+    program = os.path.basename(argv[0])
+    usage = subprocess.run([programs + "/" + program, "--help"], capture_output=True, text=True).stdout
+    defaults = default_options(program)
+    return [programs + "/" + program, *[o for o in defaults if o.partition("=")[0] in usage],
+            *[o for o in argv[1:] if o not in defaults]]
+
+
+def seed(fixed):
+    """Returns the seed for a random test, and prints it. CLUSTER_SEED is a number, or "new"."""
+    wanted = os.environ.get("CLUSTER_SEED") or fixed
+    number = random.SystemRandom().randrange(10 ** 9) if wanted == "new" else int(wanted)
+    print("CLUSTER_SEED=%d" % number)
+    return number
+
+
 def scheme(options):
     return "https://" if "--tls-cert" in options else "http://"
 
@@ -82,6 +117,7 @@ class Server:
         self.name, self.argv, self.port, self.ready, self.log = name, argv, port, ready, log
         self.process = None
         self.asked = False  # to end
+        self.paused = False  # by the test
         self.problems = []
         self.address = "127.0.0.1:%d" % port
         self.url = scheme(argv) + self.address
@@ -89,7 +125,8 @@ class Server:
     def start(self, wait=True):
         def prepare():  # the process ends with us, however we end
             ctypes.CDLL(None).prctl(1, signal.SIGKILL)
-        self.asked = False
+        self.asked = self.paused = False
+        stalls.watch(self)
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(self.argv, stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=log, preexec_fn=prepare)
@@ -103,7 +140,7 @@ class Server:
                 raise AssertionError("%s ended with %s at its start:\n%s" % (
                     self.name, self.process.returncode, self.log_tail()))
             try:
-                return fetch("GET", self.url + self.ready, timeout=10).status in (200, 404, 403)
+                return fetch("GET", self.url + self.ready, timeout=30).status in (200, 404, 403)
             except OSError:
                 return False
         poll("%s is ready" % self.name, seconds * SLOW, is_ready)
@@ -154,13 +191,16 @@ class Server:
 
     def pause(self, wait=True):
         """Returns when it stands: on a busy machine its threads go on for a while."""
-        self.process.send_signal(signal.SIGSTOP)
+        self.paused = True
+        with stalls.suspended():
+            self.process.send_signal(signal.SIGSTOP)
         flags = os.WSTOPPED | os.WEXITED | os.WNOWAIT | os.WNOHANG
         if wait:
             poll("%s stands" % self.name, 60, lambda: os.waitid(os.P_PID, self.pid, flags),
                  every=0.001)
 
     def resume(self):
+        self.paused = False
         self.process.send_signal(signal.SIGCONT)
 
     def peak_memory(self):
@@ -274,8 +314,8 @@ class Cluster:
         if nginx:
             server = nginx_server(name, self.dir, directory, port)
         else:
-            argv = [BIN + "/larder-volume", "--port", str(port), "--dir", directory,
-                    *self.volume_options, *options]
+            argv = server_command("larder-volume", "--port", str(port), "--dir", directory,
+                                  *self.volume_options, *options)
             server = Server(name, argv, port, "/admin/health", self.path(name + ".log"))
         server.dir = directory
         self.volumes.append(server)
@@ -285,29 +325,33 @@ class Cluster:
 
     def new_master(self, options=None, volumes=None):
         names = self.names() if volumes is None else volumes
-        argv = [BIN + "/larder-master", "--port", str(self.port), "--db", self.path("index"),
-                "--replicas", str(self.replicas), "--subvolumes", str(self.subvolumes)]
+        argv = server_command("larder-master", "--port", str(self.port), "--db", self.path("index"),
+                              "--replicas", str(self.replicas), "--subvolumes", str(self.subvolumes))
         if names:
             argv += ["--volumes", ",".join(names)]
         argv += self.master_options if options is None else list(options)
         return Server("master", argv, self.port, "/admin/health", self.path("master.log"))
 
     def start_master(self, ready=True):
+        """A new store is ready once it has a volume for each replica, but tests count on all volumes."""
         first = not os.path.exists(self.master.log)
         self.master.start()
         if ready:
             self.wait_master_ready()
-        if ready and first and len(self.volumes) > self.replicas:
-            poll("all volumes are claimed", 30 * SLOW, self._are_claimed)
+        if ready and first:
+            self.settle()
 
-    def _are_claimed(self):
-        """A new store is ready with as many volumes as it wants copies; tests count on all of them."""
-        answer = fetch("GET", self.url + "/admin/volumes")
-        if answer.status in (401, 403):
-            return True
-        running = [v.address for v in self.volumes if v.running()]
-        return not any(v["state"] in ("unknown", "read-only") and v["address"] in running
-                       for v in json.loads(answer.body)["volumes"])
+    def running_masters(self):
+        return [s for s in self.servers() if s.running() and "--db" in s.argv]
+
+    def settle(self, seconds=60):
+        """Waits until the masters agree, the running volumes are claimed, and no work is queued."""
+        settling.wait(self.running_masters(), [v.address for v in self.volumes if v.running()],
+                      self.admin_page, seconds * SLOW)
+
+    def admin_page(self, server, path):
+        """Returns the response of an /admin/ page. A store with credentials may override this."""
+        return fetch("GET", server.url + path)
 
     def wait_master_ready(self):
         poll("the master can write", 30 * SLOW,

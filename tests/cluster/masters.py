@@ -126,10 +126,13 @@ class Masters(Cluster):
         return server
 
     def start_master(self, ready=True):
+        first = not os.path.exists(self.master.log)
         for master in self.masters:  # the first one makes the store, where there is none yet
             master.start()
         if ready:
             self.wait_master_ready()
+        if ready and first:
+            self.settle()
 
     def wait_master_ready(self):
         for master in self.masters:
@@ -143,7 +146,7 @@ class Masters(Cluster):
     def state(self, master):
         """What it says of the cluster; None where it does not answer."""
         try:
-            return json.loads(fetch("GET", master.url + "/admin/status", timeout=2 * SLOW).body)["cluster"]
+            return json.loads(fetch("GET", master.url + "/admin/status", timeout=10 * SLOW).body)["cluster"]
         except (OSError, ValueError, KeyError):
             return None
 
@@ -164,21 +167,21 @@ class Masters(Cluster):
     def url_at(self, master, key, query=""):
         return master.url + harness.quote(key) + ("?" + query if query else "")
 
-    def put_at(self, master, key, value, follow=True, timeout=10):
+    def put_at(self, master, key, value, follow=True, timeout=60):
         return fetch("PUT", self.url_at(master, key), harness.to_bytes(value), follow=follow,
                      timeout=timeout)
 
-    def get_at(self, master, key, query="", headers=None, follow=True, timeout=10):
+    def get_at(self, master, key, query="", headers=None, follow=True, timeout=60):
         return fetch("GET", self.url_at(master, key, query), headers=headers or {}, follow=follow,
                      timeout=timeout)
 
-    def put_soon(self, master, key, value, seconds=10):
-        """Puts until it is taken; the last answer."""
+    def put_soon(self, master, key, value, seconds=10, timeout=60):
+        """Puts until it is taken; the last answer. A PUT that timed out may have been stored too."""
         last = []
 
         def taken():
             try:
-                last[:] = [self.put_at(master, key, value, timeout=3)]
+                last[:] = [self.put_at(master, key, value, timeout=timeout)]
             except (OSError, socket.timeout):
                 return False
             return last[0].status == 201

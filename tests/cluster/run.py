@@ -1,8 +1,8 @@
 """Runs the files of tests, each in a process of its own, and counts: "cluster: N passed, N failed".
 
-Files that measure times or memory (ALONE) run one after the other, the rest CLUSTER_JOBS at a time:
+Files that measure memory or load the disk (ALONE) run one after the other, the rest CLUSTER_JOBS at a time:
 they wait for timers, disks and each other most of the time.
-Usage: run.py [test_NAME[.CLASS[.METHOD]] | alone | together]...
+Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]] | alone | together | quick]...   (--help lists them)
 """
 import glob
 import json
@@ -11,6 +11,7 @@ import sys
 import unittest
 
 import children
+import selection
 
 ALONE = {"test_05_latency", "test_09_memory", "test_12_standstill"}
 ON_DISK = ALONE | {"test_12_reads"}  # what is in memory never leaves the page cache
@@ -22,8 +23,8 @@ LIMIT = int(os.environ.get("CLUSTER_LIMIT", "1800"))  # seconds for one file: a 
 
 def run_here(name, result_path):
     """In the child: runs one file (or a part of it), and writes its counts."""
-    suite = unittest.defaultTestLoader.loadTestsFromName(name)
-    result = unittest.TextTestRunner(verbosity=2, stream=sys.stdout).run(suite)
+    suite = selection.load(name)
+    result = unittest.TextTestRunner(sys.stdout, verbosity=2, resultclass=children.TimedResult).run(suite)
     # A class that could not be set up is one error, and none of its tests ran.
     failed = len(result.failures) + len(result.errors) + len(result.unexpectedSuccesses)
     bad_tests = sum(1 for t, _ in result.failures + result.errors
@@ -31,7 +32,7 @@ def run_here(name, result_path):
     passed = max(0, result.testsRun - bad_tests - len(result.skipped))
     with open(result_path, "w") as f:
         json.dump({"passed": passed, "failed": failed, "skipped": len(result.skipped),
-                   "processor": children.processor_seconds()}, f)
+                   "names": selection.failed_in(name, result), "processor": children.processor_seconds()}, f)
 
 
 def main(script, on_disk):
@@ -39,10 +40,11 @@ def main(script, on_disk):
     names, folder = sys.argv[1:], os.path.dirname(os.path.abspath(script))
     if len(names) == 3 and names[0] == "--here":
         return run_here(*names[1:])
+    options = selection.parse(folder, names)
     found = sorted(os.path.basename(p)[:-3] for p in glob.glob(folder + "/test_*.py"))
-    together, alone = children.choose(names, found, ALONE)
-    jobs = int(os.environ.get("CLUSTER_JOBS") or children.JOBS)
-    total = {"passed": 0, "failed": 0, "skipped": 0}
+    together, alone = children.choose(options.names, found, ALONE)
+    jobs = 1 if options.speed_limits else int(os.environ.get("CLUSTER_JOBS") or children.JOBS)
+    total = {"passed": 0, "failed": 0, "skipped": 0, "names": []}
 
     def play(name):
         how = children.run if name.split(".")[0] in on_disk else children.run_apart
@@ -50,8 +52,9 @@ def main(script, on_disk):
 
     def report(name, result):
         children.tell(name, result, total, os.environ.get("CLUSTER_VERBOSE"))
-    children.in_turns(together, jobs, LONG, play, report)
-    children.in_turns(alone, 1, (), play, report)
+    children.in_turns(together * options.repeat, jobs, LONG, play, report)
+    children.in_turns(alone * options.repeat, 1, (), play, report)
+    selection.update_failed(options, together + alone, total["names"])
     print("%s: %d passed, %d failed" % (os.path.basename(folder), total["passed"], total["failed"]))
     return 1 if total["failed"] or not total["passed"] else 0
 

@@ -3,7 +3,8 @@ import hashlib
 import json
 import shutil
 
-from harness import BIN, SLOW, Cluster, ClusterTest, Server, fetch, free_port, poll, quote, to_bytes
+from harness import (SLOW, Cluster, ClusterTest, Server, fetch, free_port, poll, quote, to_bytes,
+                     server_command)
 from masters import Masters
 
 
@@ -36,9 +37,9 @@ class Joining:
     def new_shard(self, options=None, via=None):
         """Not started; with the options of the first, unless others are given."""
         name, port = "shard%d" % (len(self.joined) + 2), free_port()
-        argv = [BIN + "/larder-master", "--port", str(port), "--db", self.path(name),
-                "--join", (via or self.master).url,
-                *(self.master_options if options is None else options)]
+        argv = server_command("larder-master", "--port", str(port), "--db", self.path(name),
+                              "--join", (via or self.master).url,
+                              *(self.master_options if options is None else options))
         server = Server(name, argv, port, "/admin/health", self.path(name + ".log"))
         server.dir = self.path(name)
         self.joined.append(server)
@@ -65,9 +66,6 @@ class Joining:
 
     def map(self, server):
         return self.report(server)["map"]
-
-    def running_masters(self):
-        return [s for s in self.servers() if s.running() and "--db" in s.argv]
 
     def wait_settled(self, seconds=60):
         """Until all masters that run have one list, by which no keys move."""

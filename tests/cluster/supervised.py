@@ -11,8 +11,8 @@ import tempfile
 
 import http11
 from access import basic
-from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, fetch, file_path, free_port, patience,
-                     poll)
+from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, default_options, fetch, file_path,
+                     free_port, patience, poll)
 from s3 import S3
 
 LARDER = BIN + "/larder"
@@ -86,9 +86,16 @@ class Machine:
 
     # --- The supervisor ---
 
+    def defaults(self, part):
+        """Writes the harness's default options to a file, and returns the option that names it."""
+        path = self.root / f"{part}-defaults.conf"
+        path.write_text("".join(option[2:] + "\n" for option in default_options("larder-" + part)))
+        return [f"--{part}-config", path]
+
     def launch(self, *args, env=()):
         self.runs += 1
-        argv = [*self.prefix, "env", "-C", self.top, *env, LARDER, "server", *self.options, *args]
+        argv = [*self.prefix, "env", "-C", self.top, *env, LARDER, "server", *self.defaults("master"),
+                *self.defaults("volume"), *self.options, *args]
         self.server = Server("larder server", list(map(str, argv)), 0, None, self.root / f"{self.runs}.log")
         self.server.start(wait=False)
 

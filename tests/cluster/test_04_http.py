@@ -6,6 +6,7 @@ import time
 import unittest
 
 from harness import SANITIZED, SLOW, ClusterTest, Raw, fetch, poll, raw
+from timing import has_speed_limit, speed_limit
 
 MIB = 1024 * 1024
 
@@ -285,6 +286,7 @@ class EarlyAnswersTest(ClusterTest):
 
 
 class SlowClientsTest(BothServers):
+    @has_speed_limit
     def test_slow_head_is_ended(self):
         """Ten seconds for a head; both servers at once, and another is served meanwhile."""
         connections = [Raw(port, 60) for _, port in self.servers()]
@@ -299,7 +301,7 @@ class SlowClientsTest(BothServers):
             self.assertTrue(connection.closed())
             connection.close()
         self.assertGreater(time.monotonic() - began, 8)
-        self.assertLess(time.monotonic() - began, 15 * SLOW)
+        speed_limit("seconds until a slow request is ended", time.monotonic() - began, 15)
 
     def test_many_idle_connections(self):
         for _, port in self.servers():

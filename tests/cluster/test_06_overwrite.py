@@ -1,10 +1,10 @@
 """--overwrite: whoever reads gets the old value or the new one, whole, at any moment."""
-import os
 import random
 import threading
 import time
 import unittest
 
+import harness
 from harness import SANITIZED, SLOW, Client, ClusterTest, file_path, key_of_path, md5, poll
 
 
@@ -126,8 +126,7 @@ class ReadersTest(ClusterTest):
 
     def setUp(self):
         self.c = self.new_cluster(volumes=3, master_options=["--overwrite"])
-        self.seed = int(os.environ.get("CLUSTER_SEED", time.time_ns() % 10 ** 9))
-        print("CLUSTER_SEED=%d" % self.seed)
+        self.seed = harness.seed(6)
         self.random = random.Random(self.seed)
         self.stop = threading.Event()
         self.failures = []

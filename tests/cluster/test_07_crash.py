@@ -9,6 +9,7 @@ import threading
 import time
 import unittest
 
+import harness
 from harness import SANITIZED, SLOW, Client, ClusterTest, fetch, md5, poll
 
 WRITERS = 8
@@ -103,8 +104,7 @@ class Writer(threading.Thread):
 
 class CrashTest(ClusterTest):
     def test_kill_minus_nine(self):
-        seed = int(os.environ.get("CLUSTER_SEED", time.time_ns() % 10 ** 9))
-        print("CLUSTER_SEED=%d CLUSTER_ROUNDS=%d" % (seed, ROUNDS))
+        seed = harness.seed(7)
         rng, stop = random.Random(seed), threading.Event()
         c = self.new_cluster(volumes=4, replicas=3, master_options=["--overwrite", "--grace", "1s"])
         writers = [Writer(c, i, seed, stop) for i in range(WRITERS)]

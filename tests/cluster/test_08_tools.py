@@ -311,7 +311,7 @@ class VerifyTest(ToolTest):
         self.addCleanup(closed.close)
         closed.bind(("127.0.0.1", 0))
         c = self.new_cluster(volumes=4, replicas=3, volume_options=[
-            "--scrub-days", "0", "--master", "127.0.0.1:%d" % closed.getsockname()[1]])
+            "--master", "127.0.0.1:%d" % closed.getsockname()[1]])
         for name in ("good", "missing", "cut", "changed"):
             self.expect(c.put("/verify/" + name, "x" * 1000), 201)
         self.assertTrue(self.verify(c)["ok"])
@@ -344,7 +344,7 @@ class VerifyTest(ToolTest):
         self.assertNotIn("/verify/good", {key for _, key, _ in found})
 
     def test_a_truncated_replica_that_verify_touches_is_repaired(self):
-        c = self.new_cluster(volumes=3, volume_options=["--scrub-days", "0"])
+        c = self.new_cluster(volumes=3)
         self.expect(c.put("/cut", "x" * 1000), 201)
         cut = self.path_at(c, placement("/cut", c.names())[1], "/cut")
         os.truncate(cut, 500)

@@ -29,7 +29,7 @@ class MemoryTest(ClusterTest):
         self.assertLessEqual(peak, limit * SPARE * MIB)
 
     def test_one_large_value(self):
-        c = self.new_cluster(volumes=3, master_options=["--voltimeout", "60s", "--min-replicas", "3"])
+        c = self.new_cluster(volumes=3, master_options=["--min-replicas", "3"])
         size = (64 if SMALL else 1024) * MIB
         source, digest = self.make_file(c, size)
         for i, args in enumerate((("-T", source), ("-T", source, "-H",
@@ -54,7 +54,7 @@ class MemoryTest(ClusterTest):
     def test_many_at_once(self):
         # What counts here is memory. Under this load a volume may be silent for a while, and a disk may
         # stand for more than 10 s: who comes then is rightly told to try again.
-        c = self.new_cluster(volumes=3, master_options=["--voltimeout", "60s"])
+        c = self.new_cluster(volumes=3)
         size = (2 if SMALL else 24) * MIB
         source, digest = self.make_file(c, size)
         uploads = [subprocess.Popen(["curl", "-q", "-sS", "--fail-with-body", "-T", source, "-H", "Expect:",

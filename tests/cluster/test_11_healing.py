@@ -306,7 +306,7 @@ class ScrubTest(HealingTest):
 
     def test_damaged_value_is_found_and_repaired(self):
         # Only when asked: a round that runs by itself may find some before.
-        c = self.mastered(volumes=3, volume_options=["--scrub-days", "0"])
+        c = self.mastered(volumes=3)
         values = self.fill(c)
         if fetch("GET", c.volumes[0].url + "/admin/scrub").status == 404:
             self.skipTest("this larder-volume does not scrub")

@@ -16,7 +16,7 @@ SMALL_LOAD = 200
 
 
 class OperationsTest(BenchTest):
-    OPTIONS = {"volumes": 3, "master_options": ["--sync=none"], "volume_options": ["--sync=none", "--scrub-days=0"]}
+    OPTIONS = {"volumes": 3, "master_options": ["--sync=none"], "volume_options": ["--sync=none"]}
 
     def written(self, size="1K", keys=SMALL_LOAD):
         """A prefix below which so many keys were written."""

@@ -22,7 +22,7 @@ class ReadsTest(HealingTest):
     def mastered(self, before=lambda volume: None, **options):
         """A cluster whose volumes know their master, and look for damage only where they are read.
         `before` is called with each volume before it starts."""
-        c = self.new_cluster(start=False, volume_options=["--scrub-days", "0"], **options)
+        c = self.new_cluster(start=False, **options)
         for volume in c.volumes:
             volume.argv += ["--master", c.url, "--base", volume.url]
             before(volume)

@@ -3,10 +3,11 @@ import threading
 import time
 import unittest
 
-from harness import SLOW
+from timing import has_speed_limit, real_timeouts, speed_limit
 from tool_cases import BenchTest
 
 
+@real_timeouts
 class StandstillTest(BenchTest):
     OPTIONS = {"volumes": 1}
 
@@ -32,10 +33,11 @@ class StandstillTest(BenchTest):
         self.assertGreater(found["latency_us"]["p90"], 300000)
         self.assertGreater(found["latency_us"]["max"], 900000)
 
+    @has_speed_limit
     def test_closed_loop_hides_it(self):
         found = self.run_with_pause("--clients", 8)
         self.assertGreater(found["latency_us"]["max"], 900000)
-        self.assertLess(found["latency_us"]["p90"], 300000 * SLOW)
+        speed_limit("p90 of a closed loop with a pause, in ms", found["latency_us"]["p90"] / 1000, 300)
 
     def test_rate_is_kept(self):
         found = self.bench("--op", "missing", "--rate", 500, "--duration", "2s", "--threads", 2)

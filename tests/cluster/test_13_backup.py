@@ -19,7 +19,7 @@ ENTRY = 6  # bytes of an entry's lengths
 
 
 class Checkpoint:
-    """What is in a backup's file, read by the format as larder-files(5) has it."""
+    """What is in a backup's file, read by the format as common/checkpoint/checkpoint.h has it."""
 
     def __init__(self, data):
         assert data[:12] == b"LARDERCP\0\0\0\1", data[:12]
@@ -202,7 +202,7 @@ class LargeTest(BackupTest):
         c.master.pause()
         relay.release()
         time.sleep(1)
-        c.master.process.send_signal(signal.SIGCONT)
+        c.master.resume()
         out, err = tool.communicate(timeout=60 * SLOW)
         self.assertEqual(tool.returncode, 0, err)
         self.assertEqual(Checkpoint(self.read(c.path("backup"))).keys(), self.paths())

@@ -220,8 +220,7 @@ class WholeTest(BackupTest):
 
     def test_damaged_keys_are_not_dropped(self):
         """What has lost its last copy to a quarantine was not deleted."""
-        c = self.new_cluster(volumes=1, replicas=1, master_options=["--overwrite"],
-                             volume_options=["--scrub-days", "0"])
+        c = self.new_cluster(volumes=1, replicas=1, master_options=["--overwrite"])
         values = {"/d/%d" % i: "value" for i in range(4)}
         values["/d/gone"] = "value"
         for key, value in values.items():

@@ -5,6 +5,7 @@ import unittest
 
 from harness import SLOW, Raw, fetch, poll
 from masters import Load, MastersTest
+from timing import has_speed_limit, real_timeouts, speed_limit
 
 ROUNDS = int(os.environ.get("CLUSTER_ROUNDS", "10"))
 TTL = 3  # --session-ttl
@@ -75,6 +76,7 @@ class BasicTest(MastersTest):
                  lambda m=master: gone.address not in states(m))
         self.check_all(c, values)
 
+    @real_timeouts
     def test_lists_of_masters(self):
         """A volume and the tool go to the next master where one does not answer."""
         c = self.new_masters()
@@ -105,13 +107,15 @@ class BasicTest(MastersTest):
         poll("the copy is back", 30 * SLOW, lambda: c.files(hole) == [path])
 
 
+@real_timeouts
 class WriterTest(MastersTest):
     def back(self, c, began, key):
         """Seconds until a write is taken by another master."""
         others = [m for m in c.masters if m.running() and not getattr(m, "frozen", False)]
-        c.put_soon(others[0], key, "back", seconds=30)
+        c.put_soon(others[0], key, "back", seconds=30, timeout=3)
         return time.monotonic() - began
 
+    @has_speed_limit
     def test_writer_killed(self):
         c = self.new_masters(etcds=3)
         taken, slowest = {}, 0
@@ -126,10 +130,11 @@ class WriterTest(MastersTest):
             taken.update(load.taken)
             writer.start()
             c.wait_master_ready()
-        self.assertLess(slowest, (TTL + 2) * SLOW)
+        speed_limit("seconds to replace a killed leader", slowest, TTL + 2)
         self.check_all(c, taken)
         self.wait_same(c)
 
+    @has_speed_limit
     def test_writer_frozen(self):
         c = self.new_masters()
         taken, slowest = {}, 0
@@ -150,7 +155,7 @@ class WriterTest(MastersTest):
             taken.update(load.taken)
             c.wait_master_ready()
         # Its clients wait for a frozen one until they lose patience: 3 s here.
-        self.assertLess(slowest, (TTL + 2 + 3) * SLOW)
+        speed_limit("seconds to replace a frozen leader", slowest, TTL + 2 + 3)
         self.check_all(c, taken)
         self.wait_same(c)
 

@@ -5,9 +5,12 @@ import unittest
 from etcd_quota import QuotaCases
 from harness import SLOW, fetch, poll
 from masters import Load, MastersTest, base64_of
+from timing import has_speed_limit, real_timeouts, speed_limit
 
 
 class EtcdTest(MastersTest):
+    @real_timeouts
+    @has_speed_limit
     def test_majority_lost(self):
         c = self.new_masters(etcds=3)
         other = c.followers()[0]
@@ -31,7 +34,7 @@ class EtcdTest(MastersTest):
             etcd.start()
         began = time.monotonic()
         c.put_soon(other, "/after", "value", seconds=30)
-        self.assertLess(time.monotonic() - began, 15 * SLOW)
+        speed_limit("seconds until writes work with etcd back", time.monotonic() - began, 15)
         for master in c.masters:
             self.expect(c.get_at(master, "/before"), 200)
         self.wait_same(c)
@@ -48,6 +51,7 @@ class EtcdTest(MastersTest):
         self.check_all(c, dict(list(load.taken.items())[-50:]))
         self.wait_same(c)
 
+    @has_speed_limit
     def test_etcd_hangs(self):
         """A master that is to stop does not wait for an etcd that does not answer."""
         c = self.new_masters(masters=2)
@@ -57,7 +61,7 @@ class EtcdTest(MastersTest):
         for master in masters:
             began = time.monotonic()
             master.stop()
-            self.assertLess(time.monotonic() - began, 3 * SLOW)
+            speed_limit("seconds to stop while etcd hangs", time.monotonic() - began, 3)
         c.etcds[0].resume()
 
     def test_an_emptied_etcd_is_named_as_the_cause(self):

@@ -14,7 +14,7 @@ DATA = b"written once"
 
 class AbandonedVersionsTest(S3Test):
     def versioned_store(self, volumes, *options):
-        c = self.store("--voltimeout", "60s", *options, volumes=volumes, replicas=3)
+        c = self.store(*options, volumes=volumes, replicas=3)
         self.ok(self.s3.put(self.b, ENABLED, versioning=""))
         return c, self.b + "/k"
 

@@ -4,6 +4,7 @@ import re
 import shutil
 import ssl
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from access import basic, file_with
@@ -11,7 +12,6 @@ from certificates import Authority, openssl
 from harness import SLOW, ClusterTest, fetch, poll
 
 EXPIRY = "certificate_expiry_timestamp_seconds"
-UNCHANGED = 1  # A server never reloads a file that has been unchanged for fewer seconds than this.
 QUIET = 2  # A server notices a change and finds the file quiet within this many seconds.
 
 
@@ -37,19 +37,20 @@ class AutomaticReloadTest(ClusterTest):
             return fetch("GET", c.url + key, None, basic(user + ":pw")).status
 
         # The writer takes longer than QUIET, and each incomplete version would let "app" read any key.
-        with path.open("w") as file:
+        with path.open("w") as file, ThreadPoolExecutor(1) as pool:
+            def write_slowly():
+                for _ in range(100):
+                    print(end=" ", file=file, flush=True)
+                    time.sleep(QUIET / 100)
+                print("/app/", file=file, flush=True)
             file.write("root pw admin\napp pw read")
-            began = previous = time.monotonic()
-            while previous < began + QUIET:
-                now = time.monotonic()
-                print(end=" ", file=file, flush=True)
-                found = status("app", "/private")
-                if time.monotonic() - previous >= UNCHANGED:
-                    break  # A busy machine has paused the writer, so the server may rightly load the file.
-                self.assertNotEqual(found, 404)
-                previous = now
-                time.sleep(0.02)
-            file.write("/app/\n")
+            writer = pool.submit(write_slowly)
+
+            def has_ended():
+                self.assertNotEqual(status("app", "/private"), 404)
+                return writer.done()
+            poll("the writer has ended", 60, has_ended)
+            writer.result()
         poll("the account may read only its prefix", 10 * SLOW,
              lambda: (status("app", "/app/a"), status("app", "/private")) == (404, 403))
 

@@ -27,9 +27,8 @@ anonymous - read /public/
 """
 SECRET = Secret()
 CREDENTIALS = ["--credentials", file_with(ACCOUNTS)]
-PATIENT = ["--voltimeout", "10s"]
 STORE = {"volumes": 2, "subvolumes": 1, "volume_options": SECRET.options,
-         "master_options": [*SECRET.options, *CREDENTIALS, *PATIENT]}
+         "master_options": [*SECRET.options, *CREDENTIALS]}
 SIGV4 = ["--aws-sigv4", "aws:amz:us-east-1:s3"]
 
 
@@ -239,7 +238,7 @@ class ToolTest(ClusterTest):
 class SetUpTest(ClusterTest):
     def test_credentials_alone_and_sighup(self):
         path = file_with(ACCOUNTS)
-        c = self.new_cluster(volumes=1, master_options=["--credentials", path, *PATIENT])
+        c = self.new_cluster(volumes=1, master_options=["--credentials", path])
         self.expect(ask(c, "root", "PUT", "/a", b"value"), 201)
         volume = c.new_volume(options=["--master", c.url])
         wait_log(volume, "same --secret")

@@ -5,8 +5,8 @@ import shutil
 import unittest
 
 import minikeyvalue
-from harness import (BIN, SLOW, ClusterTest, Server, fetch, file_path, free_port, mkv_path, placement,
-                     poll)
+from harness import (SLOW, ClusterTest, Server, fetch, file_path, free_port, mkv_path, placement,
+                     poll, server_command)
 
 FAST = ("--orphan-after", "1ms", "--grace", "100ms")
 
@@ -21,8 +21,8 @@ class OwnersTest(ClusterTest):
     def master_beside(self, cluster, index, *options, ready=False):
         """Another master on the same volumes."""
         port = free_port()
-        argv = [BIN + "/larder-master", "--port", str(port), "--db", index, "--replicas",
-                str(cluster.replicas), "--volumes", ",".join(cluster.names()), *options]
+        argv = server_command("larder-master", "--port", str(port), "--db", index, "--replicas",
+                              str(cluster.replicas), "--volumes", ",".join(cluster.names()), *options)
         server = Server("second", argv, port, "/admin/health", cluster.path("second.log"))
         self.addCleanup(server.kill)
         server.start()
@@ -253,8 +253,8 @@ class OwnersTest(ClusterTest):
         disks = cluster.admin("/admin/health", leaves)["subvolumes"]  # They are released one by one.
         poll("it has no owner", 20 * SLOW, lambda: not any(owner(leaves, disk) for disk in disks))
         port = free_port()
-        argv = [BIN + "/larder-master", "--port", str(port), "--db", cluster.path("other"),
-                "--replicas", "1", "--volumes", leaves.address]
+        argv = server_command("larder-master", "--port", str(port), "--db", cluster.path("other"),
+                              "--replicas", "1", "--volumes", leaves.address)
         other = Server("other", argv, port, "/admin/health", cluster.path("other.log"))
         self.addCleanup(other.kill)
         other.start()

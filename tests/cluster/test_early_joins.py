@@ -9,6 +9,7 @@ import tempfile
 
 from corruption import flip_in_file
 from harness import SLOW, file_path, md5, poll
+from timing import no_stalls
 from volume_requests import MIB, VolumeTest
 
 PARTS = [random.Random(i).randbytes(size) for i, size in enumerate((2 * MIB, 2 * MIB + 7, 3 * MIB, 100))]
@@ -24,6 +25,7 @@ def can_share_blocks(directory):
     return True
 
 
+@no_stalls  # A volume drops an early join that is idle for a few seconds.
 class EarlyJoinTest(VolumeTest):
     OPTIONS = {"volumes": 1}
 

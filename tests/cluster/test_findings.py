@@ -46,7 +46,7 @@ class Checks:
 
 class VerifyTest(Checks, ClusterTest):
     def setUp(self):
-        self.c = self.new_cluster(volumes=3, subvolumes=1, volume_options=["--scrub-days", "0"])
+        self.c = self.new_cluster(volumes=3, subvolumes=1)
         self.objects = replicas.fill(self.c, 5)
 
     def file(self, number, volume=0):

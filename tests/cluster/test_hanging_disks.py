@@ -9,7 +9,7 @@ import time
 import unittest
 
 from block_devices import Disk, need_disks, works
-from harness import SLOW, BIN, Raw, Server, fetch, free_port, poll
+from harness import SLOW, Raw, Server, fetch, free_port, poll, server_command
 from http11 import temp_root
 
 CLIENTS = 80  # more than a volume has threads for two disks
@@ -21,8 +21,8 @@ class DisksTest(unittest.TestCase):
         self.addCleanup(shutil.rmtree, self.dir, True)
         os.makedirs(self.dir + "/v")
         port = free_port()
-        self.volume = Server("volume", [BIN + "/larder-volume", "--port", str(port), "--dir",
-                                        self.dir + "/v"], port, "/admin/health", self.dir + "/log")
+        argv = server_command("larder-volume", "--port", str(port), "--dir", self.dir + "/v")
+        self.volume = Server("volume", argv, port, "/admin/health", self.dir + "/log")
 
     def new_disk(self, number, subvolumes):
         folder = "%s/%d" % (self.dir, number)

@@ -7,6 +7,7 @@ from access import file_with
 from corruption import files
 from harness import ClusterTest, poll
 from s3 import S3Test, damage, files_of, text
+from timing import real_timeouts
 from tool_cases import run
 
 NO_REPLICA = "no intact replica"
@@ -88,6 +89,7 @@ class UnavailableTest(ClusterTest):
                              master_options=[*options, "--credentials", accounts])
         self.assertIn("is not scrubbed", run(self, c, 2, "scrub", "--wait", "--volumes-only"))
 
+    @real_timeouts
     def test_stat_of_a_truncated_and_a_frozen_replica(self):
         c = self.new_cluster(volumes=1)
         self.expect(c.put("/key", b"x" * 1000), 201)

@@ -9,6 +9,7 @@ from late_md5 import MD5, PARTS, WHOLE, LateTest
 from masters import MastersTest, have_etcd
 from s3 import PART, door_of, etag, files_of, joined_etag, text, with_door
 from shards import ShardsTest
+from timing import no_stalls
 from watching import Watch
 
 
@@ -103,10 +104,9 @@ class FailureTest(LateTest):
         self.assertEqual(c.record(hopeless)["md5"], "")
         self.expect(self.s3.delete(hopeless), 204)
         self.assertEqual(c.record(corrupt)["md5"], MD5)
-        began, intact = time.monotonic(), self.pending(c, "intact")
+        intact = self.pending(c, "intact")
         self.tool(c, "scrub", "--wait")
-        # An MD5 stays pending for at most 15 seconds, and on a busy machine the scrub can take that long.
-        self.assertTrue("md5_pending" in self.work(c, intact) or time.monotonic() - began > 14)
+        self.assert_pending(c, intact)
         self.assert_finished(c, corrupt)
         self.assertEqual(c.record(intact)["md5"], MD5)
         lost = self.pending(c, "lost")
@@ -159,6 +159,7 @@ class ShardTest(LateTest, ShardsTest):
 
 @unittest.skipUnless(have_etcd(), "needs etcd")
 class FollowerTest(LateTest, MastersTest):
+    @no_stalls  # An MD5 stays pending for 15 seconds at most.
     def test_a_follower_asks_the_leader(self):
         c = self.new_masters(masters=2, etcds=1, volumes=1)
         leader, follower = c.writer(), c.followers()[0]

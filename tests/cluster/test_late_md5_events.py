@@ -6,6 +6,7 @@ from late_md5 import MD5, EventTest
 from masters import Masters, MastersTest, have_etcd
 from s3 import door_of, with_door
 from shards import ShardsTest, owner
+from timing import real_timeouts
 
 # The first scrub of a new disk would add the MD5 to the files that must still lack it.
 
@@ -42,6 +43,7 @@ class MastersWithS3(Masters):
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd")
+@real_timeouts
 class LeaderChangeTest(EventTest, MastersTest):
     cluster_class = MastersWithS3
 

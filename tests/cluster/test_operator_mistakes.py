@@ -10,6 +10,7 @@ import unittest
 from harness import SLOW, ClusterTest, fetch, poll
 from healing import wait_state
 from masters import MastersTest
+from timing import real_timeouts
 from tool_cases import OperatorTest
 
 
@@ -93,6 +94,7 @@ class MovingTest(OperatorTest):
         volume.start()
         wait_state(c, volume, "up")
 
+    @real_timeouts
     def test_the_old_address_hangs(self):
         """It may be there all the same, for a moment."""
         c = self.new_cluster(volumes=2, master_options=["--voltimeout", "2s"])

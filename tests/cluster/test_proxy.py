@@ -12,7 +12,7 @@ from proxy import HIDDEN, Proxy
 CA = Authority()
 TLS = CA.options(names="IP:127.0.0.1,DNS:" + HIDDEN)
 SECRET = Secret()
-MASTER = ["--credentials", file_with("root pw admin\n"), "--voltimeout", "10s"]
+MASTER = ["--credentials", file_with("root pw admin\n")]
 KEYS = {"LARDER_ACCESS_KEY": "root", "LARDER_SECRET_KEY": "pw", "LARDER_SECRET_FILE": SECRET.path}
 STANDARD = ["http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"]
 PASSWORD = "sesame"

@@ -4,6 +4,7 @@ import unittest
 
 from harness import SLOW, ClusterTest, fetch, poll
 from masters import MastersTest
+from timing import real_timeouts
 
 
 class ReasonsTest(ClusterTest):
@@ -37,6 +38,7 @@ class ReasonsTest(ClusterTest):
             self.assertIn(word.encode(), body)
 
 
+@real_timeouts
 class EtcdReasonTest(MastersTest):
     def test_etcd_does_not_answer(self):
         c = self.new_masters(masters=1, volumes=1)

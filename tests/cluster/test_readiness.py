@@ -6,6 +6,7 @@ import unittest
 
 from harness import SMALL, ClusterTest, fetch, poll
 from masters import MastersTest
+from timing import real_timeouts
 
 ROUNDS = int(os.environ.get("CLUSTER_ROUNDS") or (4 if SMALL else 10))
 
@@ -65,6 +66,7 @@ class ReadyTest(ClusterTest):
         self.assertEqual(wrong, [])
 
 
+@real_timeouts
 class MastersReadyTest(MastersTest):
     def test_first_start_and_others(self):
         """The first value of a store does not come before its disks are claimed."""

@@ -7,6 +7,7 @@ import procedures
 from harness import key_of_path, poll
 from masters import have_etcd
 from shards import Groups, ShardsTest
+from timing import real_timeouts
 
 PAGE = "tools/manual/larder-recovery.7.md"
 CHECK, SHARD = "Check that all is well", "A shard's index is lost"
@@ -80,6 +81,7 @@ class RecoveryPageTest(ShardsTest):
         self.confirm(store, procedures.run(store, PAGE, CHECK))
 
     @unittest.skipUnless(have_etcd(), "no etcd")
+    @real_timeouts
     def test_cluster(self):
         store = self.used_store(1, kind=Groups, masters=2, etcds=1)
         first, second = store.masters

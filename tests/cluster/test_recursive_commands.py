@@ -18,7 +18,6 @@ FILES = {"a.JPG": b"picture", "empty": b"", "d/e/f.html": b"<p>", "d/large": os.
          "d/ 100% +&?#\\": b"signs", "line\nend": b"1", "-r": b"2", ".hidden": b"3",
          os.fsdecode(b"\xff\xc3\xa4"): b"4", "n" * 255: b"5"}
 STORE = {"volumes": 1, "subvolumes": 1}
-PATIENT = ["--voltimeout", "10s"]
 
 
 def content(top):
@@ -101,7 +100,7 @@ class Tool:
 
 
 class FoldersTest(Tool, ClusterTest):
-    OPTIONS = {**STORE, "master_options": PATIENT}
+    OPTIONS = STORE
 
     def test_round_trip(self):
         self.round_trip()
@@ -262,7 +261,7 @@ class FoldersTest(Tool, ClusterTest):
 
 
 class OverwriteTest(Tool, ClusterTest):
-    OPTIONS = {**STORE, "master_options": ["--overwrite", "--relay", *PATIENT]}
+    OPTIONS = {**STORE, "master_options": ["--overwrite", "--relay"]}
 
     def test_sync_stores_what_differs(self):
         p = self.stored({"same": b"1", "changed": b"2", "longer": b"3", "newer": b"4"})
@@ -312,7 +311,7 @@ class OtherStoresTest(Tool, MastersTest):
         accounts = file_with("app pw read,write /app/\nanonymous - admin\n")
         self.options = ["--credentials", file_with("app pw\n")]
         return {**STORE, "volume_options": secret,
-                "master_options": [*secret, "--credentials", accounts, *PATIENT]}
+                "master_options": [*secret, "--credentials", accounts]}
 
     def test_with_a_key_for_one_prefix(self):
         self.cluster = self.new_cluster(**self.guarded())
@@ -322,7 +321,7 @@ class OtherStoresTest(Tool, MastersTest):
         self.assertIn(said.count("may not write"), range(10, 50))
 
     def test_without_md5s(self):
-        self.cluster = self.new_cluster(**STORE, master_options=["--no-md5sum", *PATIENT])
+        self.cluster = self.new_cluster(**STORE, master_options=["--no-md5sum"])
         self.round_trip()
 
     @unittest.skipUnless(have_etcd(), "etcd is missing")

@@ -10,7 +10,6 @@ from harness import SANITIZED, SLOW, ClusterTest, Raw, fetch, poll
 
 MIB = 1024 * 1024
 # The only volume must not count as down just because a busy machine delays its health checks.
-PATIENT = ["--voltimeout", "60s"]
 
 
 def bytes_sent(volume):
@@ -22,7 +21,7 @@ class SlowClientTest(ClusterTest):
     def test_responses_that_begin_on_a_full_tls_connection(self):
         """OpenSSL requires that an interrupted write is repeated with at least the same bytes."""
         tls = Authority().options()
-        store = self.new_cluster(volumes=1, master_options=[*tls, *PATIENT], volume_options=tls)
+        store = self.new_cluster(volumes=1, master_options=[*tls], volume_options=tls)
         content, count = os.urandom(12000), 1000
         self.expect(store.put("/key", content), 201)
         with Raw(store.port, timeout=60 * SLOW, rcvbuf=4096, tls=True) as connection:
@@ -39,7 +38,7 @@ class SlowClientTest(ClusterTest):
 
     @unittest.skipIf(SANITIZED, "the sanitizers keep freed memory")
     def test_memory_does_not_grow_with_the_object(self):
-        store = self.new_cluster(volumes=1, master_options=PATIENT)
+        store = self.new_cluster(volumes=1)
         content = os.urandom(MIB) * 192
         self.expect(store.put("/large", content), 201)
         before = store.master.peak_memory()

@@ -1,11 +1,11 @@
 """The S3 door: buckets, values and lists."""
 import hashlib
-import os
 import random
 import zlib
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import unquote_to_bytes
 
+import harness
 from s3 import MIB, PART, S3Test, b64, delete_document, door_of, etag, files_of, sha256, text, texts
 
 FIELDS = {"content-type": "text/x-odd", "cache-control": "no-cache", "content-language": "de",
@@ -108,7 +108,7 @@ class BucketTest(S3Test):
                 query["key_marker"] = unquote_to_bytes(text(page, "NextKeyMarker"))
 
     def test_lists_against_a_model(self):
-        seed = int(os.environ.get("CLUSTER_SEED", "31"))
+        seed = harness.seed(31)
         rng = random.Random(seed)
 
         def word(*lengths):

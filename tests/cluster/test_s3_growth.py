@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, poll
 from s3 import S3Test, text, texts
+from timing import has_speed_limit, speed_limit
 
 
 def cpu_seconds(server):
@@ -44,6 +45,7 @@ class GrowthTest(S3Test):
             self.assertEqual(self.buckets(size), names)
             self.assertEqual(self.buckets(size, prefix="aaa-"), names[1:7])
 
+    @has_speed_limit
     def test_a_page_of_buckets_costs_the_same_among_many(self):
         c = self.store(volumes=1)
         costs = []
@@ -53,7 +55,7 @@ class GrowthTest(S3Test):
             for _ in range(100):
                 self.ok(self.s3.get("/", max_buckets=10, continuation_token="many0050"))
             costs.append(cpu_seconds(c.master) - before)
-        self.assertLess(costs[1], 3 * costs[0], costs)
+        speed_limit("CPU time of a page among 2,000 buckets, relative to 100", costs[1] / costs[0], 3)
 
     def cost_of_an_upload(self, c):
         """Polls only the part's own path. Listing all files would take longer among many uploads, and the
@@ -66,6 +68,7 @@ class GrowthTest(S3Test):
         poll("the part is removed", 20 * SLOW, lambda: not c.places_with(part))
         return cpu_seconds(c.master) - before
 
+    @has_speed_limit
     def test_a_complete_costs_the_same_among_many_open_uploads(self):
         c = self.store(volumes=1)
         costs = []
@@ -73,4 +76,5 @@ class GrowthTest(S3Test):
             in_parallel(lambda i: self.upload("%s/open%d" % (self.b, i), [b"v"]), range(count))
             costs.append([self.cost_of_an_upload(c) for _ in range(4)])
         # A round is expensive if the master counts its keys meanwhile, and cheap if the part is removed soon.
-        self.assertLess(min(costs[1]), 3 * statistics.median(costs[0]), costs)
+        speed_limit("CPU time of an upload among 1,500 open ones, relative to none",
+                    min(costs[1]) / statistics.median(costs[0]), 3)

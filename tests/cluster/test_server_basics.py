@@ -6,6 +6,7 @@ import time
 
 from harness import SLOW, fetch
 from supervised import ServerTest, objects
+from timing import no_stalls
 
 
 class BasicsTest(ServerTest):
@@ -70,6 +71,7 @@ class BasicsTest(ServerTest):
         (store / "away").rename(store / "b")
         store.until("the volume server is back", lambda: "b" in store.parts())
 
+    @no_stalls  # The test pauses the master itself.
     def test_a_second_interrupt_does_not_wait(self):
         store = self.local_machine()
         store.start("data")

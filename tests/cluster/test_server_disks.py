@@ -6,6 +6,7 @@ import time
 
 from namespaces import NetworkTest
 from supervised import Endpoint, ServerTest, objects, wipe
+from timing import has_speed_limit, real_timeouts, speed_limit
 
 
 class DisksTest(ServerTest):
@@ -52,6 +53,8 @@ class DisksTest(ServerTest):
         store.restart("a", "c", "moved")
         self.await_replicas(store, "c", stored)
 
+    @real_timeouts
+    @has_speed_limit
     def test_disks_that_fail_while_the_store_runs(self):
         store = self.local_machine()
         store.start(*"abc")
@@ -62,7 +65,7 @@ class DisksTest(ServerTest):
                 os.kill(pid, signal.SIGSTOP)
             began = time.monotonic()
             store.larder("status", status=None)
-            self.assertLess(time.monotonic() - began, 8)
+            speed_limit("seconds for a status with two frozen volumes", time.monotonic() - began, 8)
         finally:
             for pid in frozen:
                 os.kill(pid, signal.SIGCONT)

@@ -1,6 +1,7 @@
 """`larder server` on several secured machines: setting them up, and losing one of them."""
 from namespaces import NetworkTest
 from supervised import objects, wipe
+from timing import real_timeouts
 
 
 class MachinesTest(NetworkTest):
@@ -8,6 +9,7 @@ class MachinesTest(NetworkTest):
         first.until("the store survives " + text,
                     lambda: first.admin("status")["survives"]["text"].startswith(text))
 
+    @real_timeouts
     def test_three_machines_and_a_cut(self):
         """The first machine takes one command. The others take two: copying the token, and starting."""
         first, second, third = (self.host(f"store{number}") for number in (1, 2, 3))

@@ -7,6 +7,7 @@ import unittest
 from harness import SLOW, Cluster, curl, fetch, free_port, poll
 from masters import have_etcd
 from shards import Groups, ShardsTest, owner
+from timing import real_timeouts
 
 SMALL = dict(volumes=1, subvolumes=1)
 ODD = ["/ü /%41?", "/" + "ä" * 500, "/a\x01", "/a"]
@@ -210,6 +211,7 @@ class Joining(Filled):
 
 @unittest.skipUnless(have_etcd(), "no etcd")
 class SeveralMasters(Filled):
+    @real_timeouts
     def test_a_shard_outlives_its_writer(self):
         store = self.new_store(Groups, masters=2, etcds=1, **SMALL)
         keys = self.fill(store)

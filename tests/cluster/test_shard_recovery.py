@@ -12,6 +12,7 @@ from certificates import Authority
 from harness import SLOW, fetch, poll
 from masters import have_etcd
 from shards import Groups, ShardsTest, owner
+from timing import real_timeouts
 
 KEYS = ["/k%02d" % n for n in range(40)]
 LONG = ["/%d%s" % (n, "x" * 900) for n in range(200)]
@@ -155,7 +156,8 @@ class Backups(Recovery):
         for server in store.shards:
             store.lose_index(server)
         first = store.new_shard(["--replicas", "1", "--subvolumes", "1", "--overwrite"])
-        del first.argv[5:7]  # --join URL
+        first.argv.remove("--join")
+        first.argv.remove(store.master.url)
         self.restore(first, 1)
         for name in 2, 3:
             self.restore(store.new_shard(via=first), name)
@@ -351,6 +353,7 @@ class Rebuild(Recovery):
         self.make_one_of_all(store)
 
     @unittest.skipUnless(have_etcd(), "no etcd")
+    @real_timeouts
     def test_the_seed_of_a_group(self):
         store = self.begin(2, kind=Groups, masters=1, etcds=1)
         self.backup()

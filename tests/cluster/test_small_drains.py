@@ -8,8 +8,7 @@ from harness import SLOW, ClusterTest, fetch, file_path, poll
 
 class SmallDrainTest(ClusterTest):
     def test_a_bad_source_is_noticed(self):
-        store = self.new_cluster(volumes=3, replicas=2, subvolumes=1, master_options=["--grace", "1h"],
-                                 volume_options=["--scrub-days", "0"])
+        store = self.new_cluster(volumes=3, replicas=2, subvolumes=1, master_options=["--grace", "1h"])
         draining, *others = store.volumes
         objects = {"/small/%d" % n: os.urandom(100) for n in range(40)}
         for key, content in objects.items():

@@ -7,6 +7,7 @@ import time
 import unittest
 
 from harness import SLOW, ClusterTest, fetch, placement, poll
+from timing import has_speed_limit, speed_limit
 
 
 def is_traced(pid):
@@ -35,6 +36,7 @@ class StalledTest(ClusterTest):
             self.skipTest("needs ptrace, which is not allowed here")
         return end
 
+    @has_speed_limit
     def test_one_volume_hangs_and_another_is_busy(self):
         c = self.new_cluster(volumes=4, subvolumes=2)
         hung, busy = c.volumes[:2]
@@ -69,7 +71,7 @@ class StalledTest(ClusterTest):
                               status.stdout.decode())
                 key, began = next(keys), time.monotonic()
                 self.assertEqual(put(key), 201)
-                self.assertLess(time.monotonic() - began, 15 * SLOW)
+                speed_limit("seconds for a PUT beside a stalled disk", time.monotonic() - began, 15)
                 self.assertEqual({c.volume_of(place) for place in c.places_with(key)}, set(c.volumes[1:]))
                 self.assertEqual(states()[busy.address], "up")
                 self.assertNotIn("to=down", c.master.log_text(), "both servers responded throughout")

@@ -10,6 +10,7 @@ from harness import SLOW, ClusterTest, fetch, poll
 from healing import wait_state
 from masters import Masters, have_etcd
 from minikeyvalue import MKVDB, write_index
+from timing import real_timeouts
 
 
 class VerdictTest(ClusterTest):
@@ -145,6 +146,7 @@ class VerdictTest(ClusterTest):
             c.close()
 
     @unittest.skipUnless(have_etcd(), "needs etcd")
+    @real_timeouts
     def test_etcd_is_away(self):
         c = Masters(masters=1, etcds=1)
         self.addCleanup(self._close, c)

@@ -15,7 +15,7 @@ HOLD = 0.7  # seconds: no time left is told sooner
 
 
 class TerminalTest(ClusterTest):
-    OPTIONS = {"volumes": 1, "subvolumes": 1, "master_options": ["--voltimeout", "30s"]}
+    OPTIONS = {"volumes": 1, "subvolumes": 1}
 
     def start(self, *args):
         self.terminal, its = pty.openpty()

@@ -16,9 +16,8 @@ from masters import Masters, MastersTest
 
 CA = Authority()
 TLS = CA.options()
-PATIENT = ["--voltimeout", "10s"]
 STORE = {"volumes": 2, "subvolumes": 1, "volume_options": TLS,
-         "master_options": TLS + PATIENT}
+         "master_options": TLS}
 
 
 def said(done):
@@ -174,7 +173,7 @@ class SetupTest(ClusterTest):
                 (TLS, {misnamed.address: "not for this address",
                        "localhost:%d" % misnamed.port: "not for this name"}),
                 ([], {stranger.address: "speaks TLS only"})):
-            c.master = c.new_master(options + PATIENT, list(causes)).start()
+            c.master = c.new_master(options, list(causes)).start()
             for cause in causes.values():
                 poll(cause, 30 * SLOW, lambda cause=cause: cause in said(
                     c.larder("status", "-m", c.master.url, "--tls-ca", CA.cert)))
@@ -183,7 +182,7 @@ class SetupTest(ClusterTest):
             shutil.rmtree(c.path("index"))
 
     def test_turned_on_by_a_restart(self):
-        c = self.new_cluster(volumes=1, subvolumes=1, master_options=PATIENT)
+        c = self.new_cluster(volumes=1, subvolumes=1)
         self.expect(c.put("/old", "value"), 201)
         for server in c.servers():
             server.stop()
@@ -202,7 +201,7 @@ class SetupTest(ClusterTest):
 
     def test_sighup(self):
         options, renewed = Authority().options(), CA.options()
-        c = self.new_cluster(volumes=1, master_options=options + PATIENT, volume_options=options)
+        c = self.new_cluster(volumes=1, master_options=options, volume_options=options)
 
         def replace(i):  # as an editor on Windows saves it
             with open(renewed[i]) as new, \

@@ -7,8 +7,9 @@ import threading
 import time
 import unittest
 
-from harness import BIN, SLOW, ClusterTest, Server, free_port, poll
+from harness import BIN, SLOW, ClusterTest, Server, free_port, poll, server_command
 from masters import MastersTest
+from timing import real_timeouts
 
 SOON = 20 * SLOW  # on a busy machine; the tool would wait for minutes
 
@@ -17,8 +18,8 @@ class MasterTest(ClusterTest):
     def new_frozen(self, c):
         """Another master, that does not answer any more."""
         port = free_port()
-        server = Server("frozen", [BIN + "/larder-master", "--port", str(port), "--db",
-                                   c.path("frozen")], port, "/admin/health", c.path("frozen.log"))
+        argv = server_command("larder-master", "--port", str(port), "--db", c.path("frozen"))
+        server = Server("frozen", argv, port, "/admin/health", c.path("frozen.log"))
         server.start()
         self.addCleanup(server.kill)
         server.pause()
@@ -82,10 +83,11 @@ class MasterTest(ClusterTest):
             self.assertIn(b"interrupted", tool.stderr.read())
 
 
+@real_timeouts
 class WriterTest(MastersTest):
     def test_a_writer_that_freezes(self):
         """Who is sent to it by the others waits until there is another, and no longer."""
-        c = self.new_masters(master_options=["--overwrite", "--session-ttl", "3s"])
+        c = self.new_masters(master_options=["--overwrite"])
         writer, others = c.writer(), c.followers()
         writer.pause()
         self.addCleanup(writer.resume)

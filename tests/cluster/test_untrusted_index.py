@@ -7,6 +7,7 @@ import unittest
 
 from harness import SLOW, fetch, free_port, poll
 from shards import Shards, ShardsTest
+from timing import no_stalls
 from tool_cases import BackupTest
 
 
@@ -19,6 +20,7 @@ class WrongIndexTest(BackupTest):
         self.assertNotEqual(c.larder("ls").returncode, 0)
         self.assertIn(b"reads are refused", c.larder("status").stdout)
 
+    @no_stalls  # A master without volumes waits 1.5 seconds for them to register.
     def test_empty_index(self):
         """From the first moment on, whether the volumes are on the command line or register themselves."""
         port = free_port()

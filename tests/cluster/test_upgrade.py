@@ -1,12 +1,12 @@
 """Checks that the data and command lines of earlier releases still work. They are built from git."""
-import os
 import subprocess
 import unittest
 
 from batches import Objects
-from harness import BIN, ROOT, SLOW, free_port, poll, start_together
+from harness import BIN, ROOT, SLOW, free_port, from_release, poll, start_together
+from histories import HistoryTest
 from masters import have_etcd
-from s3 import door_of, joined_etag, text
+from s3 import door_of, joined_etag, text, with_door
 from shards import Groups, Shards, ShardsTest
 
 VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
@@ -14,8 +14,8 @@ VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
 ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 
-class UpgradeTest(ShardsTest):
-    EARLIER = "78e279e"  # index records 1, checkpoint 1, volume layout 1, log entries 1
+class EveryRelease:
+    """The tests that apply to every earlier release, which EARLIER names."""
 
     @classmethod
     def setUpClass(cls):
@@ -29,14 +29,14 @@ class UpgradeTest(ShardsTest):
     def start(self, store, programs):
         for server in store.master, *store.volumes:
             server.stop()
-            server.argv[0] = os.path.join(programs, os.path.basename(server.argv[0]))
+            server.argv = from_release(programs, server.argv)
         store.client.close()
         start_together(store.volumes)
         store.master.start()
 
     def old_store(self, kind=Shards, **options):
         store = self.new_store(kind, volumes=2, subvolumes=2, start=False,
-                               master_options=["--overwrite", "--voltimeout", "10s"], **options)
+                               master_options=["--overwrite"], **options)
         self.start(store, self.earlier)
         store.wait_master_ready()
         for key in "/k00", "/deleted", "/unlinked":
@@ -93,6 +93,10 @@ class UpgradeTest(ShardsTest):
         store.url = new.url
         self.assert_whole(store)
 
+
+class UpgradeTest(EveryRelease, ShardsTest):
+    EARLIER = "78e279e"  # index records 1, checkpoint 1, volume layout 1, log entries 1
+
     def versioned_store(self, kind=Shards, **options):
         store = self.new_store(kind, volumes=1, replicas=1, **options,
                                master_options=["--s3", str(free_port())])
@@ -105,7 +109,7 @@ class UpgradeTest(ShardsTest):
 
     def as_earlier(self, master):
         """Returns the master's command line for the earlier release, without --s3."""
-        argv = [self.earlier + "/larder-master", *master.argv[1:]]
+        argv = from_release(self.earlier, master.argv)
         return argv[:argv.index("--s3")] + argv[argv.index("--s3") + 2:] if "--s3" in argv else argv
 
     def assert_refuses_index(self, store):
@@ -143,7 +147,7 @@ class UpgradeTest(ShardsTest):
         """Old volume servers know no batches, so they must get one request at a time."""
         store = self.old_store()
         store.master.stop()
-        store.master.argv[0] = BIN + "/larder-master"
+        store.master.argv = from_release(BIN, store.master.argv)
         store.start_master()
         for volume in store.volumes:
             self.assertNotIn("batch_base", store.admin("/admin/health", volume))
@@ -159,7 +163,7 @@ class ShardedUpgradeTest(UpgradeTest):
     def test_concurrent_requests_with_metadata_to_old_volume_servers(self):
         store = self.old_store()
         store.master.stop()
-        store.master.argv[0] = BIN + "/larder-master"
+        store.master.argv = from_release(BIN, store.master.argv)
         store.start_master()
         Objects(self, store).cycle()
 
@@ -190,7 +194,7 @@ class ShardedUpgradeTest(UpgradeTest):
     def test_shards_and_their_backup(self):
         store = self.old_store()
         shard = store.new_shard()
-        shard.argv[0] = self.earlier + "/larder-master"
+        shard.argv = from_release(self.earlier, shard.argv)
         shard.start()
         store.wait_settled()
         own_keys = store.own_keys(shard)
@@ -201,7 +205,7 @@ class ShardedUpgradeTest(UpgradeTest):
         poll("the old shard makes the statement unknown", 30 * SLOW,
              lambda: "too old" in store.admin("/admin/status")["survives"]["text"])
         shard.stop()
-        shard.argv[0] = BIN + "/larder-master"
+        shard.argv = from_release(BIN, shard.argv)
         shard.start()
         poll("both shards are up", 30 * SLOW, lambda: store.larder("status").returncode == 0)
         self.assertEqual(store.own_keys(shard), own_keys)
@@ -213,3 +217,48 @@ class ShardedUpgradeTest(UpgradeTest):
         self.tool(store, "verify", "--repair")
         self.assertEqual(store.own_keys(shard), own_keys)
         self.assert_whole(store)
+
+
+class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
+    EARLIER = "d51e1cb"  # It added bucket settings, policies, versions, tags, locks and sidecars.
+    SETTINGS = {
+        "object-lock": b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
+                       b"</ObjectLockConfiguration>",
+        "lifecycle": b"<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status><Filter/>"
+                     b"<Expiration><Days>90</Days></Expiration></Rule></LifecycleConfiguration>",
+        "policy": b'{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": "*",'
+                  b' "Action": "s3:GetObject", "Resource": "arn:aws:s3:::BUCKET/public/*"}]}'}
+    PROPERTIES = {
+        "tagging": b"<Tagging><TagSet><Tag><Key>owner</Key><Value>ann</Value></Tag></TagSet></Tagging>",
+        "legal-hold": b"<LegalHold><Status>ON</Status></LegalHold>",
+        "retention": b"<Retention><Mode>COMPLIANCE</Mode>"
+                     b"<RetainUntilDate>2140-01-01T00:00:00Z</RetainUntilDate></Retention>"}
+
+    def test_versions_locks_and_settings(self):
+        store = self.new_store(**with_door(volumes=2, subvolumes=2, start=False))
+        self.start(store, self.earlier)
+        store.settle()
+        self.enter(store.master)
+        key = self.fill()[0]
+        documents = [(self.b, *item) for item in self.SETTINGS.items()]
+        documents += [(key, *item) for item in self.PROPERTIES.items()]
+        for path, name, body in documents:
+            body = body.replace(b"BUCKET", self.b[1:].encode())
+            self.expect(self.s3.put(path, body, **{name: ""}), 200, 204)
+
+        def read_documents():
+            return [self.ok(self.s3.get(path, **{name: ""})).body for path, name, _ in documents]
+        before = read_documents()
+
+        def assert_unchanged():
+            store.settle()
+            self.assert_histories()
+            self.assertEqual(read_documents(), before)
+            self.expect(self.s3.delete(key, versionId=list(self.histories[key])[-1]), 403)
+        self.start(store, BIN)
+        assert_unchanged()
+        store.lose_index(store.master)
+        self.tool(store, "rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
+                  "--replicas", "2", "--subvolumes", "2")
+        store.start_master()
+        assert_unchanged()

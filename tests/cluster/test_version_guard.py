@@ -3,7 +3,7 @@ import shutil
 import subprocess
 import unittest
 
-from harness import BIN, ROOT, SLOW, fetch, poll
+from harness import BIN, ROOT, SLOW, fetch, from_release, poll
 from histories import HistoryTest, files_by_version, versioning
 from masters import have_etcd
 from s3 import text, with_door
@@ -27,7 +27,7 @@ class GuardTest(HistoryTest, ShardsTest):
 
     def run_from(self, server, programs):
         server.stop()
-        server.argv[0] = programs + "/" + server.argv[0].rpartition("/")[2]
+        server.argv = from_release(programs, server.argv)
         return server.start()
 
     def assert_refused(self, server, cause, status=409):
@@ -83,7 +83,7 @@ class GuardTest(HistoryTest, ShardsTest):
         self.enable_after_upgrade()
         another = store.new_shard([])
         store.joined.remove(another)
-        ended = subprocess.run([self.earlier + "/larder-master", *another.argv[1:]], capture_output=True,
+        ended = subprocess.run(from_release(self.earlier, another.argv), capture_output=True,
                                text=True, timeout=20 * SLOW)
         self.assertEqual(ended.returncode, 1)
         self.assertIn(another.address + " is too old for object versions", ended.stderr)

@@ -8,6 +8,7 @@ import random
 from urllib.parse import unquote
 from xml.etree import ElementTree
 
+import harness
 from s3 import S3Test, texts, with_door
 from shards import ShardsTest
 from tool_cases import BackupTest
@@ -83,7 +84,7 @@ class VersionsTest(S3Test, BackupTest):
 
     def begin_history(self, c, seed):
         """Writes objects from before versioning, and then a random history."""
-        rng = random.Random(int(os.environ.get("CLUSTER_SEED", seed)))
+        rng = random.Random(harness.seed(seed))
         for name in NAMES[1:]:
             self.write(self.b + "/" + name, b"before versioning")
         self.expect(c.request("UNLINK", self.b + "/" + NAMES[-2]), 204)

@@ -52,8 +52,7 @@ class VolumeTest(ClusterTest):
 
     def test_many_subvolumes(self):
         """Its health is longer than 64 KiB."""
-        c = self.new_cluster(volumes=1, subvolumes=1500, start=False,
-                             master_options=["--voltimeout", "10s"])
+        c = self.new_cluster(volumes=1, subvolumes=1500, start=False)
         for i in range(1500):
             os.makedirs(c.path("volume1", "sv%02X" % i))
         c.volumes[0].start(wait=False)

@@ -11,7 +11,7 @@ import tempfile
 import threading
 import unittest
 
-from harness import BIN, SLOW, fetch, free_port, poll
+from harness import SLOW, fetch, free_port, poll, server_command
 from http11 import temp_root
 
 LIMIT = 4096          # bytes a file of the volume may have: each PUT of more is logged
@@ -26,7 +26,7 @@ class LogTest(unittest.TestCase):
     def start(self, stderr):
         port = free_port()
         volume = subprocess.Popen(
-            [BIN + "/larder-volume", "--port", str(port), "--dir", self.dir + "/v", "--scrub-days", "0"],
+            server_command("larder-volume", "--port", str(port), "--dir", self.dir + "/v"),
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=stderr,
             preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (LIMIT, LIMIT)))
         self.addCleanup(volume.wait)

@@ -2,11 +2,10 @@
 import json
 import os
 import shutil
-import signal
 import time
 import unittest
 
-from harness import BIN, SLOW, ClusterTest, Server, fetch, free_port, poll
+from harness import SLOW, ClusterTest, Server, fetch, free_port, poll, server_command
 
 FAST = ("--orphan-after", "1ms", "--grace", "100ms")
 
@@ -32,8 +31,8 @@ class PlainOwnersTest(ClusterTest):
     def master_beside(self, cluster, index):
         """Another master on the same volumes."""
         port = free_port()
-        argv = [BIN + "/larder-master", "--port", str(port), "--db", index, "--replicas",
-                str(cluster.replicas), "--volumes", ",".join(cluster.names()), *FAST]
+        argv = server_command("larder-master", "--port", str(port), "--db", index, "--replicas",
+                              str(cluster.replicas), "--volumes", ",".join(cluster.names()), *FAST)
         server = Server("second", argv, port, "/admin/health", cluster.path("second.log"))
         self.addCleanup(server.kill)
         server.start()
@@ -139,7 +138,7 @@ class PlainOwnersTest(ClusterTest):
             poll("the other has it", 20 * SLOW,
                  lambda: fetch("GET", second.url + "/admin/ready").status == 200)
         finally:
-            os.kill(c.master.process.pid, signal.SIGCONT)
+            c.master.resume()
         self.says(c.master, "belongs to store " + owner(c.volumes[0])[0])
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 201)
 
@@ -165,7 +164,7 @@ class PlainOwnersTest(ClusterTest):
         c = self.nginx_cluster(volumes=1)
         values = self.fill(c, "nginx")
         nginx = c.volumes[0]
-        argv = [BIN + "/larder-volume", "--port", str(nginx.port), "--dir", nginx.dir]
+        argv = server_command("larder-volume", "--port", str(nginx.port), "--dir", nginx.dir)
         larder = Server("larder", argv, nginx.port, "/admin/health", c.path("larder.log"))
         self.addCleanup(larder.kill)
         for old, new, kind in ((nginx, larder, "larder"), (larder, nginx, "plain")):

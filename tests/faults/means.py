@@ -100,8 +100,9 @@ def need_namespaces():
 
 
 def seed():
-    """The seed of this run: FAULTS_SEED repeats one."""
-    return int(os.environ.get("FAULTS_SEED") or int.from_bytes(os.urandom(4), "little"))
+    """The seed of this run: FAULTS_SEED if it is set, a new one in the soak, and otherwise a fixed one."""
+    default = int.from_bytes(os.urandom(4), "little") if os.environ.get("FAULTS_FULL") else 1590997629
+    return int(os.environ.get("FAULTS_SEED") or default)
 
 
 def rounds(short, full):

@@ -1,12 +1,13 @@
 """Runs the fault suite: each file of tests in a process of its own, and counts: "faults: N passed, N
 failed". The table of what was tried is written to build/faults.md and printed. FAULTS_JOBS files run at
-a time (default: two a processor, since they wait for timers, disks and each other most of the time), but
-those that measure times (ALONE) one after the other, at the end.
+a time (default: four a processor, since they wait for timers, disks and each other most of the time).
+test_speed runs only with --speed-limits, or if it is named.
 
-Without HOURS this is the short form. With HOURS=2 (or 0.5) every test does its full number of rounds,
-at least once, and all is repeated with other seeds until the time is over.
-Usage: run.py [test_NAME[.CLASS[.METHOD]] | alone | together]...   FAULTS_SEED repeats a run (its
-second pass has the next seed); LARDER_BIN: the programs; FAULTS_SECURE: see secure.py
+Without HOURS this is the short form, with a fixed seed. With HOURS=2 (or 0.5) every test does its full
+number of rounds, at least once, and all is repeated with new seeds until the time is over.
+Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]]]...   (--help lists the options)
+FAULTS_SEED repeats a run (its second pass has the next seed); LARDER_BIN: the programs; FAULTS_SECURE:
+see secure.py
 """
 import glob
 import json
@@ -21,13 +22,11 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.insert(0, HERE)
 import means  # noqa: E402  first: it says where children.py is
 import children  # noqa: E402
+import selection  # noqa: E402
 import table  # noqa: E402
 
-# The order of the report: the basic ones first; what is left of the files follows.
-ORDER = ["test_checker", "test_kill", "test_power", "test_syscalls", "test_damage", "test_flipped_bits",
-         "test_damaged_index", "test_away", "test_space", "test_network", "test_masters",
-         "test_masters_disks", "test_shards", "test_versions", "test_planted", "test_frozen", "test_speed"]
-ALONE = {"test_frozen", "test_speed"}
+ALONE = {"test_frozen"}  # Its readers give up on a request after a second.
+BENCH_ONLY = {"test_speed"}
 # Those that take longest begin first, so that none of them goes on when all the others are over.
 LONG = ("test_masters", "test_planted", "test_shards", "test_masters_disks", "test_versions", "test_kill",
         "test_space")
@@ -37,8 +36,9 @@ SHORT_LIMIT, FULL_LIMIT = 1800, 3 * 3600  # seconds for one file: a longer one h
 
 def run_here(name, result_path):
     """In the child: runs one file (or a part of it), and writes its counts."""
-    suite = unittest.defaultTestLoader.loadTestsFromName(name)
-    result = unittest.TextTestRunner(verbosity=2, stream=sys.stdout, warnings="ignore").run(suite)
+    suite = selection.load(name)
+    result = unittest.TextTestRunner(verbosity=2, stream=sys.stdout, warnings="ignore",
+                                     resultclass=children.TimedResult).run(suite)
     bad = {str(t) for t, _ in result.failures + result.errors} | {
         str(t) for t in result.unexpectedSuccesses}
     # A part of a test (subTest) that fails is one failure of that test.
@@ -48,7 +48,7 @@ def run_here(name, result_path):
     with open(result_path, "w") as f:
         json.dump({"passed": max(0, result.testsRun - len(tests) - len(result.skipped)),
                    "failed": len(tests), "skipped": len(result.skipped),
-                   "processor": children.processor_seconds(),
+                   "names": selection.failed_in(name, result), "processor": children.processor_seconds(),
                    "why": sorted({why for _, why in result.skipped})}, f)
 
 
@@ -60,7 +60,7 @@ def run_all(files, limit, total, over):
     def report(name, result):
         if result:
             children.tell(name, result, total, os.environ.get("FAULTS_VERBOSE"))
-    jobs = int(os.environ.get("FAULTS_JOBS") or children.JOBS)
+    jobs = 1 if os.environ.get("TEST_SPEED_LIMITS") else int(os.environ.get("FAULTS_JOBS") or children.JOBS)
     together, alone = files
     children.in_turns(together, jobs, LONG, play_one, report)
     children.in_turns(alone, 1, (), play_one, report)
@@ -73,15 +73,16 @@ def interrupted(*_):
 def main(names):
     signal.signal(signal.SIGTERM, interrupted)
     found = sorted(os.path.basename(p)[:-3] for p in glob.glob(HERE + "/test_*.py"))
-    found = [n for n in ORDER if n in found] + [n for n in found if n not in ORDER]
-    files = children.choose(names, found, ALONE)
+    options = selection.parse(HERE, names)
+    found = [n for n in found if n not in BENCH_ONLY]
+    files = [group * options.repeat for group in children.choose(options.names, found, ALONE)]
     hours = float(os.environ.get("HOURS") or 0)
     os.makedirs(ROOT + "/build", exist_ok=True)
     rows = os.environ["FAULTS_TABLE"] = ROOT + "/build/faults.rows"
     open(rows, "w").close()
     if hours:
         os.environ["FAULTS_FULL"] = "1"
-    total, end = {"passed": 0, "failed": 0, "skipped": 0}, time.monotonic() + hours * 3600
+    total, end = {"passed": 0, "failed": 0, "skipped": 0, "names": []}, time.monotonic() + hours * 3600
     try:
         run_all(files, FULL_LIMIT if hours else SHORT_LIMIT, total, lambda: False)
         while time.monotonic() < end:
@@ -93,6 +94,7 @@ def main(names):
         with open(ROOT + "/build/faults.md", "w") as f:
             f.write(text)
         print(text)
+    selection.update_failed(options, files[0] + files[1], total["names"])
     print("%d skipped" % total["skipped"])
     print("faults: %d passed, %d failed" % (total["passed"], total["failed"]))
     return 1 if total["failed"] or not total["passed"] else 0

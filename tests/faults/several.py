@@ -3,7 +3,7 @@ import random
 
 import means
 import masters as cluster_masters
-from harness import fetch, free_port, poll
+from harness import free_port
 from store import FaultTest, Store
 from workload import Client, NotSent
 
@@ -85,24 +85,8 @@ class Several(cluster_masters.Masters, Store):
     def settle(self, seconds=120):
         self.wait_master_ready()
         self.url = self.writer(60).url
-        self.volumes_up()
-
-        def idle():
-            self.url = self.writer(60).url  # whose janitor is the one that works; it may change yet
-            try:
-                return self.admin("/admin/status")["work"] == 0 and not self.work_left()
-            except (AssertionError, OSError):
-                return False  # it had lost etcd a moment ago
-        poll("the janitor has no work left", seconds, idle, every=0.1)
-        for master in self.masters:
-            if master.running():
-                poll("%s reaches etcd and all volumes" % master.name, 60, lambda m=master: self.serves(m))
-
-    def serves(self, master):
-        """A master that was cut off can be ready while requests that it sent earlier have yet to fail.
-        It then marks the volumes as down for a moment, or cannot catch up with the log in time."""
-        return (fetch("GET", master.url + "/admin/keys?limit=1").status == 200
-                and all(v["state"] == "up" for v in self.admin("/admin/volumes", master)["volumes"]))
+        super().settle(seconds)
+        self.url = self.writer(60).url  # The leader may have changed meanwhile.
 
     def judge(self):
         complaints = super().judge()

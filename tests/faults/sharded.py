@@ -193,7 +193,7 @@ class Sharded(Store):
         servers = []
         for letter in "abc"[:masters]:
             name, port = "shard%d%s" % (self.last, letter), free_port()
-            argv = [harness.BIN + "/larder-master", "--port", str(port), "--db", self.place(name)]
+            argv = harness.server_command("larder-master", "--port", str(port), "--db", self.place(name))
             server = Server(name, self._command(name, argv + options), port, "/admin/health",
                             self.path(name + ".log"))
             server.dir, server.disk = self.place(name), name
@@ -224,10 +224,7 @@ class Sharded(Store):
         for shard in self.shards:
             poll("shard %d has a writer" % shard.name, 60, shard.map)
             self.url = shard.writer.url
-            # A restarted shard counts as down until its first heartbeat arrives.
-            poll("shard %d reaches all shards" % shard.name, 60,
-                 lambda: fetch("GET", self.url + "/admin/keys?limit=1").status == 200)
-            super().settle(seconds)
+        super().settle(seconds)
 
     def read_back(self):
         self.listed = super().read_back()

@@ -18,7 +18,9 @@ import table
 from history import History
 from workload import Client, Workload
 
-MASTER_OPTIONS = ["--overwrite", "--grace", "1s", "--voltimeout", "1s"]
+# This suite kills leaders, and looks for races between faults and the background jobs.
+MASTER_OPTIONS = ["--overwrite", "--grace", "1s", "--session-ttl", "3s", "--audit-days", "30"]
+VOLUME_OPTIONS = ["--scrub-days", "30"]
 
 
 class Store(Cluster):
@@ -37,7 +39,7 @@ class Store(Cluster):
             volumes=volumes, replicas=replicas, subvolumes=subvolumes, start=start,
             master_options=few + [o for o in MASTER_OPTIONS if overwrite or o != "--overwrite"]
             + secure.MASTER + list(master_options),
-            volume_options=few + secure.VOLUME + list(volume_options))
+            volume_options=few + VOLUME_OPTIONS + secure.VOLUME + list(volume_options))
         self.history = History()
         self.began = time.monotonic()
 
@@ -62,10 +64,10 @@ class Store(Cluster):
         number = len(self.volumes) + 1
         name, port = "volume%d" % number, free_port()
         directory = directory or self.place(name)
-        argv = [harness.BIN + "/larder-volume", "--port", str(port), "--dir", directory,
-                "--listen", self._address(name),
-                "--master", "%s:%d" % (self._address("master"), self.port),
-                *self.volume_options, *options]
+        argv = harness.server_command("larder-volume", "--port", str(port), "--dir", directory,
+                              "--listen", self._address(name),
+                              "--master", "%s:%d" % (self._address("master"), self.port),
+                              *self.volume_options, *options)
         server = Server(name, self._command(name, argv), port, "/admin/health",
                         self.path(name + ".log"))
         server.dir = directory
@@ -143,16 +145,12 @@ class Store(Cluster):
     # --- the judgement ---
 
     def settle(self, seconds=120):
-        """Waits until nothing is left to do for the janitor."""
+        """Also waits until every volume is up."""
         if os.environ.get("LARDER_PLANTED", "nothing") != "nothing":
             seconds = 10  # what a planted fault has lost cannot be repaired, however long it is tried
         self.wait_master_ready()
         self.volumes_up()
-
-        def idle():
-            status = self.admin("/admin/status")
-            return status["work"] == 0 and not self.work_left()
-        poll("the janitor has no work left", seconds, idle, every=0.1)
+        super().settle(seconds)
 
     def read_back(self):
         """Every key once, into the history; a key that cannot be read is a failure."""

@@ -9,6 +9,7 @@ import unittest
 import means
 import secure
 from store import FaultTest, poll
+from timing import has_speed_limit, real_timeouts, speed_limit
 
 LIMIT = 1.0  # seconds that a reader waits for one answer before it begins anew at the master
 GOAL = 2.0  # seconds; 99 of 100 reads take no longer, from their first try on
@@ -88,7 +89,9 @@ class Readers:
         read.took = time.monotonic() - read.due
 
 
+@real_timeouts
 class FrozenReadsTest(FaultTest):
+    @has_speed_limit
     def test_all_but_one(self):
         rounds = means.rounds(3, 30)
         rng, store = random.Random(self.seed), self.new_store(volumes=REPLICAS)
@@ -113,7 +116,7 @@ class FrozenReadsTest(FaultTest):
         self.end(store, "reads with %d of %d copies frozen" % (REPLICAS - 1, REPLICAS), rounds,
                  notes)
         self.assertGreater(hung, 0)  # else nobody was ever sent to a volume that stood still
-        self.assertLessEqual(p99, GOAL)
+        speed_limit("p99 of reads while two of three replicas are frozen, in seconds", p99, GOAL)
 
     def round(self, store, rng, readers):
         """All but one stop at once, at a random moment of the master's checks."""

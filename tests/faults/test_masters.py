@@ -5,9 +5,10 @@ import unittest
 
 import checker
 import means
-from harness import patience, poll
+from harness import poll
 from network import Hosts
 from several import SeveralTest
+from timing import has_speed_limit, real_timeouts, speed_limit
 
 TTL = 3
 LINKS = ("drop-in", "drop-out", "reset", "loss", "both", "flapping")
@@ -40,6 +41,7 @@ class WriterTest(SeveralTest):
             self.assertIn(answer.status, (307, 503))
         return took
 
+    @has_speed_limit
     def test_writers(self):
         rounds = means.rounds(4, 50)
         rng, store = random.Random(self.seed), self.new_several()
@@ -53,8 +55,7 @@ class WriterTest(SeveralTest):
         times.sort()
         self.end(store, "several masters: the writer killed, or frozen and woken", rounds,
                  "writes again after %.1f s (median %.1f)" % (times[-1], times[len(times) // 2]))
-        self.assertLess(times[len(times) // 2], TTL + 2)
-        self.assertLess(times[-1], TTL + 2 * patience())  # A busy machine can delay a single election.
+        speed_limit("seconds for the slowest change of leader", times[-1], TTL + 2)
 
     def test_everything(self):
         """Masters, etcd nodes and volumes, one, some, all of them."""
@@ -85,6 +86,7 @@ class BlindTest(SeveralTest):
         self.assertTrue(any("no order explains" in c for c in complaints), complaints)
 
 
+@real_timeouts
 class PartitionTest(SeveralTest):
     def test_parted(self):
         """A master, an etcd node or both cut off: in one direction, both, with resets, loss, now and

@@ -7,6 +7,7 @@ from harness import poll
 import copies
 from network import FlippingProxy, Hosts
 from store import FaultTest
+from timing import real_timeouts
 
 
 # What happens to a volume's link. Where only the master is cut off from it, clients still reach it.
@@ -47,6 +48,7 @@ class FlipTest(FaultTest):
         self.assertGreater(proxy.flipped, rounds // 5)
 
 
+@real_timeouts
 class FrozenTest(FaultTest):
     def test_frozen(self):
         """Volumes stop (SIGSTOP) and go on, also all but one. (How long reads take: test_frozen.py.)"""
@@ -65,6 +67,7 @@ class FrozenTest(FaultTest):
         self.end(store, "volumes frozen for seconds under writers", rounds)
 
 
+@real_timeouts
 class PartitionTest(FaultTest):
     """Each server in a network namespace of its own."""
 

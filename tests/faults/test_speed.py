@@ -12,14 +12,15 @@ import unittest
 import means
 import table
 from store import FaultTest, fetch
+from timing import has_speed_limit, speed_limit
 
 MIB = 1 << 20
 GET_SECONDS = 3
 # What is aimed at, and what must be reached on any machine that runs these tests.
 GOAL_SPEED, GOAL_SHARE = 0.7, 0.7
 LEAST_SPEED, LEAST_SHARE = 0.3, 0.35
-SHARES = means.rounds(1, 3)
-DRAINS = 3  # an odd number: their median is one of them
+SHARES = 3
+DRAINS = 5  # an odd number: their median is one of them
 
 
 def folder_size(path):
@@ -35,42 +36,13 @@ def sync(path):
     means.run("sync", "-f", path)
 
 
-def processor_ticks():
-    """Returns the ticks that a hypervisor has taken from this machine (steal time), and all ticks."""
-    with open("/proc/stat") as f:
-        ticks = [int(n) for n in f.readline().split()[1:9]]
-    return ticks[7], sum(ticks)
-
-
-def samples(measure, count, least):
-    """So many; and six more where their median is too low, so that a bad moment does not decide."""
-    found = [measure() for _ in range(count)]
-    if statistics.median(found) < least:
-        found += [measure() for _ in range(6)]
-    return found
-
-
 class SpeedTest(FaultTest):
-    def setUp(self):
-        super().setUp()
-        self.load_before = os.getloadavg()[0]
-        self.ticks_before = processor_ticks()
-
     def judge(self, name, rounds, figures, notes):
-        """`figures`: (value, least). The table says what was asserted, and where it was not, why:
-        others had the processors, of which a drain needs more than cp does."""
-        stolen, total = (now - before for now, before in zip(processor_ticks(), self.ticks_before))
-        busy = self.load_before > 4 * os.cpu_count() or stolen > total / 10
-        bad = any(value < least for value, least in figures)
-        verdict = "asserted: at least %s" % " and ".join("%.2f" % least for _, least in figures)
-        if bad and busy:
-            verdict = "not asserted: others kept the machine busy (load %.0f, steal time %.0f%%)" % (
-                self.load_before, 100 * stolen / total)
-        table.add_row(name, rounds, 0 if bad else rounds, notes="%s; %s" % (notes, verdict))
-        if bad and busy:
-            means.skip("%s: %s" % (verdict, notes))
-        for value, least in figures:
-            self.assertGreaterEqual(value, least, notes)
+        """`figures`: (what, value, least)."""
+        bad = any(value < least for _, value, least in figures)
+        table.add_row(name, rounds, 0 if bad else rounds, notes=notes)
+        for what, value, least in figures:
+            speed_limit("%s: %s" % (name, what), 1 / value, 1 / least)
 
     def loader(self, *arguments):
         program = os.environ.get("FAULTS_LOADER")
@@ -152,13 +124,14 @@ class SpeedTest(FaultTest):
             print("%s: %.1f MiB, cp %.2f s, drain %.2f s: %.2f" % (
                 name, bytes_there / MIB, copied, took, copied / took))
             return copied / took
-        speeds = samples(drain, DRAINS, LEAST_SPEED)
-        share = statistics.median(samples(lambda: self.share_of_clients(store, count), SHARES, LEAST_SHARE))
+        speeds = [drain() for _ in range(DRAINS)]
+        share = statistics.median(self.share_of_clients(store, count) for _ in range(SHARES))
         speed = statistics.median(speeds)
         notes = ("median of %d drains %.2f (%s) of cp -a and sync; GETs meanwhile %.2f of their rate; "
                  "aimed at %.1f and %.1f" % (len(speeds), speed, ", ".join("%.2f" % s for s in speeds),
                                              share, GOAL_SPEED, GOAL_SHARE))
-        self.judge(name, len(speeds), [(speed, LEAST_SPEED), (share, LEAST_SHARE)], notes)
+        self.judge(name, len(speeds), [("time relative to cp", speed, LEAST_SPEED),
+                                       ("slowdown of GETs", share, LEAST_SHARE)], notes)
 
     def share_of_clients(self, store, count):
         """The rate of GETs while volumes are drained one after the other, of that without."""
@@ -176,9 +149,11 @@ class SpeedTest(FaultTest):
             before, meanwhile, after, len(drained)))
         return meanwhile / ((before + after) / 2)
 
+    @has_speed_limit
     def test_large_values(self):
         self.measure("a volume with values of 8 MiB drained", means.rounds(48, 128), 8 * MIB)
 
+    @has_speed_limit
     def test_small_values(self):
         self.measure("a volume with values of 4 KiB drained", means.rounds(2000, 20000), 4096)
 

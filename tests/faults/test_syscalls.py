@@ -164,7 +164,7 @@ class AnswersTest(ClusterTest):
     def test_a_new_subvolume_on_a_slow_disk(self):
         """Writes are taken between the moment at which it is made and that at which it has an owner."""
         means.need_strace()
-        c = self.new_cluster(volumes=1, subvolumes=2, master_options=["--voltimeout", "60s"])
+        c = self.new_cluster(volumes=1, subvolumes=2)
         made = c.volumes[0].dir + "/sv00"
 
         def is_claimed():
@@ -178,7 +178,7 @@ class AnswersTest(ClusterTest):
 
     def test_the_reason_of_a_volume(self):
         means.need_strace()
-        c = self.new_cluster(volumes=1, master_options=["--voltimeout", "60s"])
+        c = self.new_cluster(volumes=1)
         with Injection(c.volumes[0].process, "fsetxattr", "error=EMFILE"):
             self.assertIn(b"(HTTP 503): too many concurrent requests",
                           self.expect(c.put("/k", "x"), 503).body)

@@ -1,0 +1,84 @@
+"""The options that the runners of the cluster, client and fault tests share, and the list of failed tests."""
+import argparse
+import os
+import pathlib
+import re
+import unittest
+
+import timing
+
+FAILED = pathlib.Path(__file__).resolve().parents[2] / "build/failed"
+
+
+def parse(folder, arguments):
+    """Returns the options. Those that concern the tests themselves also go into the environment."""
+    parser = argparse.ArgumentParser(description="Runs the tests in %s." % folder, allow_abbrev=False)
+    parser.add_argument("names", nargs="*", metavar="test_FILE[.CLASS[.METHOD]]",
+                        help="the tests to run (default: all)")
+    parser.add_argument("--repeat", type=int, default=1, metavar="N", help="run each of them N times")
+    parser.add_argument("--failed", action="store_true", help="run the tests whose last run failed")
+    parser.add_argument("--stall", action="store_true", help="pause servers at random")
+    parser.add_argument("--speed-limits", action="store_true",
+                        help="run the tests that have a speed limit, one at a time, and enforce it")
+    options = parser.parse_intermixed_args(arguments)
+    if options.repeat < 1:
+        parser.error("--repeat needs a number of at least 1")
+    if "quick" in options.names:
+        options.names.remove("quick")
+        options.names += [line for line in pathlib.Path(folder, "quick.txt").read_text().splitlines()
+                          if line and not line.startswith("#")]
+    options.names = [os.path.basename(name).removesuffix(".py") for name in options.names]
+    # tools/test.sh runs one folder in several steps, each with its own list.
+    options.list = FAILED / os.environ.get("TEST_STEP", os.path.basename(folder))
+    if options.failed:
+        tests = [name for name in options.names if name not in ("alone", "together")]
+        options.names = [name for name in _read(options.list) if _is_among(name, tests)]
+        if not options.names:
+            parser.exit(0, "%s lists no such failed test, so there is nothing to run.\n" % options.list)
+    if options.stall:
+        os.environ["TEST_STALL"] = "1"
+    if options.speed_limits:
+        os.environ["TEST_SPEED_LIMITS"] = "1"
+        options.names = options.names or sorted(path.stem for path in pathlib.Path(folder).glob("test_*.py")
+                                                if "@has_speed_limit" in path.read_text())
+    return options
+
+
+def _is_among(name, names):
+    return not names or any((name + ".").startswith(other + ".") for other in names)
+
+
+def _read(path):
+    return path.read_text().split() if path.exists() else []
+
+
+def update_failed(options, ran, failed):
+    """Replaces the entries for the tests that ran. Entries for other tests stay."""
+    names = {name for name in _read(options.list) if not _is_among(name, ran)} | set(failed)
+    if names:
+        FAILED.mkdir(parents=True, exist_ok=True)
+        options.list.write_text("".join(name + "\n" for name in sorted(names)))
+    else:
+        options.list.unlink(missing_ok=True)
+
+
+def _each(suite):
+    for test in suite:
+        yield from _each(test) if isinstance(test, unittest.TestSuite) else [test]
+
+
+def load(name):
+    """Returns the tests that a name stands for. A test that failed to load has no such mark, but is kept."""
+    suite = unittest.defaultTestLoader.loadTestsFromName(name)
+    if not timing.ENFORCES_SPEED or unittest.defaultTestLoader.errors:
+        return suite
+    return unittest.TestSuite(test for test in _each(suite)
+                              if hasattr(getattr(test, test._testMethodName), "has_speed_limit"))
+
+
+def failed_in(name, result):
+    """Returns the names with which the failures in a unittest result can be run again."""
+    tests = [test for test, _ in result.failures + result.errors] + result.unexpectedSuccesses
+    # A subtest has a test_case. A failed setUpClass() is reported as "setUpClass (FILE.CLASS)".
+    names = {re.sub(r"^\w+ \((.*)\)$", r"\1", getattr(test, "test_case", test).id()) for test in tests}
+    return sorted({found if _is_among(found, [name]) else name for found in names})
