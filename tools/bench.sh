@@ -1,6 +1,8 @@
 #!/bin/sh
 # Measures larder beside its limits, in one run and in turns; `make bench` builds what it needs first.
 # Usage: bench.sh [ROW]...   (a row's name or the beginning of it; the report of a whole run lists them)
+# The row "limits" runs the tests that have a speed limit, and fails if one is exceeded. It is part of a
+# whole run, unless BASE or PEERS is set.
 #   FULL=1           the large rows, too: half an hour, and 25 GB of disk
 #   BASE=COMMIT      instead: beside larder as of that commit (or in that directory), in nine turns
 #   PEER=URL         another server of this API (minikeyvalue, say), measured in the same turns
@@ -23,4 +25,19 @@ fi
 if [ -n "${PEERS:-}" ]; then
     exec python3 -B "$root/tests/bench/peers/compare.py" "$@"
 fi
-exec python3 -B "$root/tests/bench/run.py" "$@"
+limits=
+[ $# -gt 0 ] || [ -n "${BASE:-}" ] || limits=also
+for row; do
+    shift
+    if [ "$row" = limits ]; then limits=named; else set -- "$@" "$row"; fi
+done
+status=0
+if [ $# -gt 0 ] || [ "$limits" != named ]; then
+    python3 -B "$root/tests/bench/run.py" "$@" || status=1
+fi
+if [ "$limits" ]; then
+    export TEST_STEP=speed-limits FAULTS_LOADER="$BENCH_TOOLS/../cluster/loader"
+    python3 -B "$root/tests/cluster/run.py" --speed-limits || status=1
+    python3 -B "$root/tests/faults/run.py" --speed-limits || status=1
+fi
+exit "$status"

@@ -2,6 +2,7 @@
 # Runs libFuzzer targets, each for SECONDS, one a processor at a time.
 # Usage: run-fuzz.sh SECONDS PROGRAM...
 # With SECONDS 0 it goes round and round, a minute each, until Ctrl-C or a crash.
+# With SECONDS "fixed", each tries 50,000 inputs with a fixed seed, starting only from the committed corpus.
 # What they find interesting is kept in build/fuzz/corpus/NAME and used again the next time, beside
 # the seeds in tests/fuzz/corpus/NAME. Prints a line each, and last: "fuzz: N passed, N failed".
 
@@ -13,8 +14,15 @@ run_one()
     log=$1/$name.log
     seeds=tests/fuzz/corpus/$name
     mkdir -p "build/fuzz/corpus/$name" "$seeds"
-    if "$3" -max_total_time="$2" -max_len=20000 -timeout=10 -rss_limit_mb=1024 \
-        -artifact_prefix="build/fuzz/crash-$name-" "build/fuzz/corpus/$name" "$seeds" >"$log" 2>&1; then
+    corpus=build/fuzz/corpus/$name
+    amount=-max_total_time=$2
+    seed=0 # libFuzzer chooses one
+    if [ "$2" = fixed ]; then
+        corpus=$1/$name.corpus amount=-runs=50000 seed=1
+        mkdir "$corpus"
+    fi
+    if "$3" "$amount" -seed="$seed" -max_len=20000 -timeout=60 -rss_limit_mb=1024 \
+        -artifact_prefix="build/fuzz/crash-$name-" "$corpus" "$seeds" >"$log" 2>&1; then
         : >"$1/$name.passed"
         runs=$(sed -n 's/^Done \([0-9]*\) runs.*/\1/p' "$log")
         echo "ok   $name (${runs:-0} runs)"
@@ -34,7 +42,7 @@ fi
 seconds=$1
 shift
 slice=$seconds
-[ "$seconds" -eq 0 ] && slice=60
+[ "$seconds" = 0 ] && slice=60
 passed=0
 failed=0
 dir=$(mktemp -d) || exit 1
@@ -60,7 +68,7 @@ trap finish INT TERM
 while :; do
     printf '%s\n' "$@" | xargs -P "$(nproc)" -n 1 "$0" --one "$dir" "$slice"
     count
-    if [ "$seconds" -ne 0 ] || [ "$failed" -ne 0 ]; then
+    if [ "$seconds" != 0 ] || [ "$failed" -ne 0 ]; then
         finish
     fi
 done

@@ -1,8 +1,9 @@
 #!/bin/sh
-# Runs check programs, UNIT_JOBS (default: two a processor, since they wait for disks and timers half
+# Runs check programs, UNIT_JOBS (default: four a processor, since they wait for disks and timers most
 # of the time) at a time. Limits are for what hangs, not for slow machines: 1800 s a program, and
 # ten times what a test allows itself.
-# Usage: run-unit.sh PROGRAM...
+# Usage: run-unit.sh [--repeat N] [--failed] PROGRAM...
+# --failed runs only those of the programs whose last run failed, as build/failed/unit lists them.
 # Prints what those said that failed, and last: "unit: N passed, N failed".
 
 # run-unit.sh --one DIR PROGRAM: in a process of its own; DIR/NAME.said is what is to be printed,
@@ -38,17 +39,46 @@ if [ "${1:-}" = --one ]; then
     exit 0
 fi
 
+repeat=1
+only_failed=
+while :; do
+    case "${1:-}" in
+    --repeat) repeat=${2:-} && shift ;;
+    --failed) only_failed=yes ;;
+    -*) repeat= && break ;;
+    *) break ;;
+    esac
+    [ $# -eq 0 ] || shift
+done
+if ! [ "$repeat" -ge 1 ] 2>/dev/null || [ $# -eq 0 ]; then
+    echo "Usage: run-unit.sh [--repeat N] [--failed] PROGRAM..." >&2
+    exit 2
+fi
+
 dir=$(mktemp -d) || exit 1
 trap 'rm -rf "$dir"' EXIT
-printf '%s\n' "$@" | xargs -P "${UNIT_JOBS:-$((2 * $(nproc)))}" -n 1 "$0" --one "$dir"
+list=$(dirname "$0")/../build/failed/${TEST_STEP:-unit}
+mkdir -p "$(dirname "$list")" && cat "$list" >"$dir/earlier" 2>/dev/null
+printf '%s\n' "$@" | if [ "$only_failed" ]; then grep -Fx -f "$dir/earlier"; else cat; fi >"$dir/programs"
+if [ ! -s "$dir/programs" ]; then
+    echo "None of these programs failed in its last run, so there is nothing to run."
+    exit 0
+fi
+grep -Fxv -f "$dir/programs" "$dir/earlier" >"$dir/failed"
 passed=0
 failed=0
-for program in "$@"; do
-    name=$(echo "$program" | tr / _)
-    cat "$dir/$name.said"
-    read -r good bad <"$dir/$name.count" || { good=0; bad=1; }
-    passed=$((passed + good))
-    failed=$((failed + bad))
+for _ in $(seq "$repeat"); do
+    rm -f "$dir"/*.count
+    xargs -P "${UNIT_JOBS:-$((4 * $(nproc)))}" -n 1 "$0" --one "$dir" <"$dir/programs"
+    while read -r program; do
+        name=$(echo "$program" | tr / _)
+        cat "$dir/$name.said"
+        read -r good bad <"$dir/$name.count" || { good=0; bad=1; }
+        [ "$bad" -eq 0 ] || echo "$program" >>"$dir/failed"
+        passed=$((passed + good))
+        failed=$((failed + bad))
+    done <"$dir/programs"
 done
+if [ -s "$dir/failed" ]; then sort -u "$dir/failed" >"$list"; else rm -f "$list"; fi
 echo "unit: $passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -1,19 +1,49 @@
 #!/bin/bash
-# Everything that this project tests, from a bare Debian on: installs what is missing, builds without
-# warnings, checks the style, runs the unit, flow, cluster, client and package tests and the short form of the fault
-# suite, and fuzzes each parser for some seconds. The last line is "N passed, N failed"; a check of the
-# style or a run under ThreadSanitizer counts as one test. The logs stay in build/logs.
-# Usage: test.sh [STEP]...
+# Runs every test of correctness, from a bare Debian on. It installs what is missing, compiles and checks
+# the style, and only then runs the tests, with fixed seeds. The last line is "N passed, N failed"; a check
+# of the style or a run under ThreadSanitizer counts as one test. The logs stay in build/logs.
+# Usage: test.sh [--failed] [--repeat N] [--stall] [STEP]...
+#   --failed    run only the steps that failed last time, and in them only the tests that failed
+#   --repeat N  run each unit, cluster, client and fault test N times
+#   --stall     pause the servers of the cluster tests at random
 #
-# Each test runs once, and what it runs has AddressSanitizer and UBSan in it. Exceptions: the fault
-# suite, the S3 clients, and tests that measure or do not bear it, take the programs as they are installed;
-# what threads do to each other is looked at once more by ThreadSanitizer. Steps that compute run beside
-# those that wait; those that measure have the machine to themselves at the end.
+# A failed test is never retried. The programs have AddressSanitizer and UBSan in them, except in the fault
+# suite, the client tests and the tests that cannot run with a sanitizer. ThreadSanitizer runs the tests
+# with the most concurrency once more.
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 logs=build/logs
 mkdir -p "$logs" || exit 1
-only=" $* "
+steps=" format includes scripts pages tidy model unit tsan-unit fuzz faults clients cluster cluster-installed"
+steps+=" tsan-cluster cluster-alone "
+only=" " only_failed='' repeat=1 stall=()
+while [ $# -gt 0 ]; do
+    if [ "$1" = --failed ]; then
+        only_failed=yes
+    elif [ "$1" = --stall ]; then
+        stall=(--stall)
+    elif [[ "$1" = --repeat && "${2:-}" =~ ^[1-9][0-9]*$ ]]; then
+        repeat=$2
+        shift
+    elif [[ "$steps" == *" $1 "* ]]; then
+        only+="$1 "
+    else
+        [ "$1" = --help ] || echo "test.sh: '$1' is not a step or a complete option." >&2
+        echo "Usage: test.sh [--failed] [--repeat N] [--stall] [STEP]...; the steps are:$steps" | fmt
+        [ "$1" = --help ] && exit 0 || exit 2
+    fi
+    shift
+done
+[ "$only" != " " ] || only=$steps
+# A step stays in this directory until it passes. The runners list its failed tests in build/failed/STEP.
+unfinished=build/failed/steps
+mkdir -p "$unfinished" || exit 1
+if [ "$only_failed" ]; then
+    for name in $only; do
+        [ -e "$unfinished/$name" ] || only=${only/ $name / }
+    done
+    [ "$only" != " " ] || { echo "No step failed in its last run, so there is nothing to run." && exit 0; }
+fi
 counts=$logs/counts # a line a step: PASSED FAILED
 failures=$logs/failures # what is said once more at the end
 : >"$counts"
@@ -34,19 +64,27 @@ stop()
 }
 trap stop INT TERM HUP
 
+# wanted STEP...: succeeds if any of the steps is to run.
+wanted()
+{
+    local name
+    for name; do
+        [[ "$only" != *" $name "* ]] || return 0
+    done
+    return 1
+}
+
 # step KIND NAME COMMAND...: runs a step, its output into logs/NAME.log.
 #   KIND counted  the log ends in "WHAT: N passed, N failed", which are added
 #        one      counts as one test
-#        always   the same, whichever steps were asked for
 #        needed   counts only where it fails, and then nothing after it makes sense
 step()
 {
     local kind=$1 name=$2 log="$logs/$2.log" code passed failed began=$SECONDS
     shift 2
-    if [[ "$kind" != needed && "$kind" != always && "$only" != "  " && "$only" != *" $name "* ]]; then
-        return
-    fi
-    timeout --kill-after=20 "$limit" "$@" </dev/null >"$log" 2>&1 &
+    [ "$kind" = needed ] || wanted "$name" || return
+    [ "$kind" = needed ] || : >"$unfinished/$name"
+    TEST_STEP=$name timeout --kill-after=20 $((limit * repeat)) "$@" </dev/null >"$log" 2>&1 &
     current=($!)
     wait "${current[0]}"
     code=$?
@@ -61,6 +99,7 @@ step()
         passed=0
     fi
     echo "$passed $failed" >>"$counts"
+    [ "$failed" -ne 0 ] || rm -f "$unfinished/$name"
     tell "$kind" "$name" "$code" "$failed" $((SECONDS - began))
     [ "$kind" != needed ] || [ "$failed" -eq 0 ] || finish
 }
@@ -106,6 +145,7 @@ summarize()
 finish()
 {
     cat "$failures"
+    [ ! -s "$failures" ] || echo "To run only these again: tools/test.sh --failed"
     awk '{passed += $1; failed += $2}
         END {print passed + 0 " passed, " failed + 0 " failed"; exit failed || !passed}' "$counts"
     exit
@@ -118,73 +158,64 @@ export ASAN_OPTIONS=detect_leaks=1:abort_on_error=0:${ASAN_OPTIONS:-}
 export UBSAN_OPTIONS=print_stacktrace=1:${UBSAN_OPTIONS:-}
 export TSAN_OPTIONS=halt_on_error=0:second_deadlock_stack=1:${TSAN_OPTIONS:-}
 # Their reports need only line numbers, which compile faster than full debug information.
+jobs=-j$(nproc)
 quick="OPT=-O1 -g1 -fno-omit-frame-pointer"
-sanitized=("${plain_addresses[@]}" make -j2 "SAN=address,undefined" "$quick")
-threads=("${plain_addresses[@]}" make -j2 SAN=thread "$quick")
+sanitized=("${plain_addresses[@]}" make "$jobs" "SAN=address,undefined" "$quick")
+threads=("${plain_addresses[@]}" make "$jobs" SAN=thread "$quick")
 # Files with tests that do not go together with a sanitizer, and are skipped there.
 mapfile -t unsanitized < <(grep -lE 'skipIf\((SANITIZED|SMALL)' tests/cluster/test_*.py | xargs -n 1 basename -s .py)
 
-computing()
+# again STEP: succeeds if only the step's failed tests are to run. A step that was cut short lists none.
+again()
 {
-    trap stop INT TERM HUP
-    step one format make format-check
-    step one includes make includes
-    step one scripts make scripts
-    step one pages make pages
-    step counted model make model
-    if [[ "$only" == "  " || "$only" == *cluster* ]]; then # what the other half runs
-        step always asan-build "${sanitized[@]}" programs
-        step always tsan-build "${threads[@]}" programs
-    fi
-    : >"$logs/built"
-    step counted unit "${sanitized[@]}" unit
-    step one tsan-unit "${threads[@]}" unit-threads
-    # With a low priority, this step uses the time in which the cluster tests wait, and ends after them.
-    # It runs faster if malloc uses huge pages.
-    step one tidy nice env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make -k -j2 tidy TIDY_NODES=22500
-    step counted fuzz make -j2 fuzz FUZZ_SECONDS=2
+    [[ "$only_failed" && -s "build/failed/$1" ]]
 }
 
-# with MODE COMMAND...: tests with the programs of build/MODE. Not by way of make: two of them at a time
-# would read what the other is writing.
-with()
+# unit KIND STEP MAKE...: runs C tests.
+unit()
 {
-    local out=$PWD/build/$1 bin=$PWD/build/$1/bin
-    [ "$1" != release ] || bin=$PWD/bin
-    shift
-    export LARDER_BIN=$bin CLUSTER_MKVDB=$out/tests/cluster/mkvdb FAULTS_LOADER=$out/tests/cluster/loader
-    export LARDER_PLANTED_BIN=$PWD/build/planted/bin
-    "$@"
+    step "$@" "REPEAT=$repeat" "FAILED=$(again "$2" && echo 1)"
 }
 
-waiting()
+# suite KIND STEP MODE FOLDER [ARGUMENT]...: runs the tests in tests/FOLDER with the programs of build/MODE.
+suite()
 {
-    trap stop INT TERM HUP
-    with release step counted faults python3 -B tests/faults/run.py together
-    with release step counted cluster-installed tools/run-cluster.sh "${unsanitized[@]}"
-    with release step counted clients python3 -B tests/clients/run.py
-    until [ -e "$logs/built" ]; do sleep 1; done
-    with san-address,undefined step counted cluster "${plain_addresses[@]}" tools/run-cluster.sh together
-    # These files have the most concurrency. `make tsan` runs all of them.
-    with san-thread step one tsan-cluster "${plain_addresses[@]}" tools/run-cluster.sh test_06_overwrite test_07_crash \
-        test_shard_lists
+    local out=$PWD/build/$3 bin=$PWD/build/$3/bin options=(--repeat "$repeat") prefix=("${plain_addresses[@]}")
+    [ "$3" != release ] || bin=$PWD/bin prefix=()
+    [ "$4" != cluster ] || options+=("${stall[@]}")
+    ! again "$2" || options+=(--failed)
+    step "$1" "$2" env "LARDER_BIN=$bin" "LARDER_PLANTED_BIN=$PWD/build/planted/bin" \
+        "CLUSTER_MKVDB=$out/tests/cluster/mkvdb" "FAULTS_LOADER=$out/tests/cluster/loader" \
+        "${prefix[@]}" python3 -B "tests/$4/run.py" "${options[@]}" "${@:5}"
 }
 
+# Compile. Nothing here runs beside a test.
 step needed deps tools/deps.sh test
-step needed build make -j2 programs
-step needed planted make -j2 PLANTED=1 all
-rm -f "$logs/built"
-if [ $# -eq 0 ]; then
-    computing &
-    current=($!)
-    waiting &
-    current+=($!)
-    wait
-    current=()
-else
-    computing
-    waiting
-fi
-with release step counted cluster-alone tools/run-cluster.sh alone
-with release step counted faults-alone python3 -B tests/faults/run.py alone
+step needed build make "$jobs" programs
+step one format make -s format-check
+step one includes make includes
+step one scripts make scripts
+step one pages make pages
+wanted faults && step needed planted-build make "$jobs" PLANTED=1 all
+wanted cluster cluster-alone && step needed asan-build "${sanitized[@]}" programs
+wanted unit && step needed unit-build "${sanitized[@]}" unit-build
+wanted tsan-cluster && step needed tsan-build "${threads[@]}" programs
+wanted tsan-unit && step needed tsan-unit-build "${threads[@]}" unit-threads-build
+wanted fuzz && step needed fuzz-build make "$jobs" fuzz-build
+wanted cluster && step needed earlier-releases make -s earlier-releases
+# The analyzer runs faster if malloc uses huge pages. `make soak` gives it ten times as many states.
+step one tidy env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make -k "$jobs" tidy TIDY_NODES=22500
+
+# Test.
+step counted model make model
+step counted fuzz make fuzz FUZZ_SECONDS=fixed
+unit counted unit "${sanitized[@]}" unit
+unit one tsan-unit "${threads[@]}" unit-threads
+suite counted cluster san-address,undefined cluster together
+suite counted cluster-installed release cluster "${unsanitized[@]}"
+# These files have the most concurrency. `make tsan` runs all of them.
+suite one tsan-cluster san-thread cluster test_06_overwrite test_07_crash test_shard_lists
+suite counted clients release clients
+suite counted faults release faults
+suite counted cluster-alone release cluster alone
 finish

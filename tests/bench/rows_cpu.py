@@ -1,7 +1,7 @@
 """Compares the CPU time per operation of this build with that of an earlier build (BASE=).
 
 Each row starts a new store for each build. In every turn, both stores receive the same number of
-operations on the same keys from this build's load generator. See larder-bench(1) for the method."""
+operations on the same keys from this build's load generator. See README.md for the method."""
 import ctypes
 import json
 import math

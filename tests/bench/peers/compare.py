@@ -1,5 +1,5 @@
 """Compares larder with MinIO, Garage and SeaweedFS through S3. `make bench PEERS=DIR` runs this program.
-larder-bench(1), 'Comparison with other stores', describes the settings and the method."""
+tests/bench/README.md describes the settings and the method."""
 import argparse
 import json
 import os
@@ -59,7 +59,7 @@ def find_programs(notes):
             notes.append(f"{kind.title} is left out, because {directory} has no program `{kind.program}`.")
             print(notes[-1], file=sys.stderr)
     if not found:
-        raise Failure("none of the chosen stores is installed. See larder-bench(1) for how to get them.")
+        raise Failure("none of the chosen stores is installed. See tests/bench/README.md.")
     return found
 
 

@@ -104,7 +104,7 @@ class Results:
         if self.rows:
             parts += ["## Measurements", self.measurements(),
                       "The figures are medians, and ± is half the range of the turns. Memory is the highest "
-                      "of all turns. larder-bench(1) describes the method."]
+                      "of all turns. tests/bench/README.md describes the method."]
         targets = [line for c in self.columns if c[0] == "larder" for line in self.target_lines(c)]
         if targets:
             parts += ["## Targets", table(["Row", "Store", "Result", "Target", "Outcome"], targets)]
