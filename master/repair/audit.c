@@ -186,18 +186,19 @@ static void start_orphan_scan(void *arg, enum status st)
         end_pass(audit, false);
 }
 
-/* Switches between full speed and the slow background pace. */
 /* Returns the pause with which the pauses of a pass add up to at most --audit-days. There is one
  * after each key, and one after each directory, of which a key needs at most one per replica. */
 static uint64_t background_pause_ms(const struct master *master)
 {
     struct census_report census;
     census_get_report(master->census, &census);
-    uint64_t pauses = (census.keys + 1) * (1 + master->config->replicas);
+    uint64_t keys = census.keys + census.count.unlinked + census.internal.keys;
+    uint64_t pauses = (keys + 1) * (1 + master->config->replicas);
     uint64_t pause_ms = (uint64_t)master->config->audit_days * DAY_MS / pauses;
     return pause_ms < PACE_MS ? pause_ms : PACE_MS;
 }
 
+/* Switches between full speed and the slow background pace. */
 static void set_pace(struct audit *audit, bool demanded)
 {
     audit->walk.concurrency = demanded ? CONCURRENCY : 1;

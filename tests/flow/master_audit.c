@@ -26,7 +26,7 @@ enum status index_get_all(struct index *index UNUSED, const struct key *key UNUS
 /* --- an index whose keys have copies at v1:1, v2:1 and v3:1 --- */
 
 static struct {
-    uint64_t counted; /* by the census */
+    uint64_t counted; /* By the census. Half of them are old versions. */
     enum status get_fails;
     bool vanish; /* all but the first, once they were listed */
 } keys;
@@ -45,7 +45,7 @@ enum status index_get(struct index *index UNUSED, const struct key *key, struct 
 
 void census_get_report(struct census *census UNUSED, struct census_report *report)
 {
-    *report = (struct census_report){.keys = keys.counted};
+    *report = (struct census_report){.keys = keys.counted / 2, .internal.keys = keys.counted / 2};
 }
 
 /* --- flags and orphans, as far as the audit sees them --- */
