@@ -8,7 +8,8 @@
  *
  * The commit that publishes the object therefore gives each abandoned version a tombstone. Before
  * the PUT is acknowledged, the files are removed, or else the tombstone is written to the volumes.
- * A null version needs none of this, because the higher generation wins.
+ * If neither is possible, the PUT still succeeds, because its object is stored, and the janitor
+ * tries again. A null version needs none of this, because the higher generation wins.
  */
 #include "master/copies/purge.h"
 #include "master/objects/history_change.h"

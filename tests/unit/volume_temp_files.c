@@ -64,10 +64,10 @@ static void check_one_is_removed(unsigned others)
 
 START_TEST(test_failed_put_during_another_upload)
 {
-    struct store_op where = at("slow");
     struct writing *upload;
     struct writing_end end = {0};
     begin();
+    struct store_op where = at("slow");
     ck_assert_int_eq(writing_begin(&upload, &where), ST_OK);
     read_only = true;
     ck_assert_int_eq(put("failed", "x"), ST_READ_ONLY);
@@ -80,9 +80,9 @@ END_TEST
 
 START_TEST(test_failed_tombstone)
 {
-    const struct store_op where = at("-");
     const struct key key = {.bytes = "/k", .len = 2};
     begin();
+    const struct store_op where = at("-");
     read_only = true;
     ck_assert_int_eq(tombstone_put(&where, &key, 1), ST_READ_ONLY);
     check_one_is_removed(0);
