@@ -25,6 +25,8 @@ while [ $# -gt 0 ]; do
     elif [[ "$1" = --repeat && "${2:-}" =~ ^[1-9][0-9]*$ ]]; then
         repeat=$2
         shift
+    elif [ "$1" = faults-alone ]; then # the former name of a part of this step
+        only+="faults "
     elif [[ "$steps" == *" $1 "* ]]; then
         only+="$1 "
     else
@@ -35,7 +37,8 @@ while [ $# -gt 0 ]; do
     shift
 done
 [ "$only" != " " ] || only=$steps
-# A step stays in this directory until it passes. The runners list its failed tests in build/failed/STEP.
+# Each step that is to run has a file here until it passes. Its runner lists the failed tests in that file.
+# If the file is empty, the step has not run to its end, or consists of one test.
 unfinished=build/failed/steps
 mkdir -p "$unfinished" || exit 1
 if [ "$only_failed" ]; then
@@ -43,6 +46,10 @@ if [ "$only_failed" ]; then
         [ -e "$unfinished/$name" ] || only=${only/ $name / }
     done
     [ "$only" != " " ] || { echo "No step failed in its last run, so there is nothing to run." && exit 0; }
+else
+    for name in $only; do
+        : >"$unfinished/$name"
+    done
 fi
 counts=$logs/counts # a line a step: PASSED FAILED
 failures=$logs/failures # what is said once more at the end
@@ -83,8 +90,7 @@ step()
     local kind=$1 name=$2 log="$logs/$2.log" code passed failed began=$SECONDS
     shift 2
     [ "$kind" = needed ] || wanted "$name" || return
-    [ "$kind" = needed ] || : >"$unfinished/$name"
-    TEST_STEP=$name timeout --kill-after=20 $((limit * repeat)) "$@" </dev/null >"$log" 2>&1 &
+    TEST_STEP=steps/$name timeout --kill-after=20 $((limit * repeat)) "$@" </dev/null >"$log" 2>&1 &
     current=($!)
     wait "${current[0]}"
     code=$?
@@ -99,7 +105,11 @@ step()
         passed=0
     fi
     echo "$passed $failed" >>"$counts"
-    [ "$failed" -ne 0 ] || rm -f "$unfinished/$name"
+    if [ "$failed" -eq 0 ]; then
+        rm -f "$unfinished/$name"
+    elif [ "$kind" != needed ]; then
+        touch "$unfinished/$name"
+    fi
     tell "$kind" "$name" "$code" "$failed" $((SECONDS - began))
     [ "$kind" != needed ] || [ "$failed" -eq 0 ] || finish
 }
@@ -145,7 +155,7 @@ summarize()
 finish()
 {
     cat "$failures"
-    [ ! -s "$failures" ] || echo "To run only these again: tools/test.sh --failed"
+    [ ! -s "$failures" ] || echo "To run only what has not passed: tools/test.sh --failed"
     awk '{passed += $1; failed += $2}
         END {print passed + 0 " passed, " failed + 0 " failed"; exit failed || !passed}' "$counts"
     exit
@@ -165,16 +175,18 @@ threads=("${plain_addresses[@]}" make "$jobs" SAN=thread "$quick")
 # Files with tests that do not go together with a sanitizer, and are skipped there.
 mapfile -t unsanitized < <(grep -lE 'skipIf\((SANITIZED|SMALL)' tests/cluster/test_*.py | xargs -n 1 basename -s .py)
 
-# again STEP: succeeds if only the step's failed tests are to run. A step that was cut short lists none.
+# again STEP: succeeds if only the step's failed tests are to run.
 again()
 {
-    [[ "$only_failed" && -s "build/failed/$1" ]]
+    [[ "$only_failed" && -s "$unfinished/$1" ]]
 }
 
-# unit KIND STEP MAKE...: runs C tests.
+# unit KIND STEP MAKE...: runs C tests, in a subshell.
 unit()
 {
-    step "$@" "REPEAT=$repeat" "FAILED=$(again "$2" && echo 1)"
+    trap stop INT TERM HUP
+    current=()
+    step "$@" "UNIT_JOBS=${UNIT_JOBS:-$((2 * $(nproc)))}" "REPEAT=$repeat" "FAILED=$(again "$2" && echo 1)"
 }
 
 # suite KIND STEP MODE FOLDER [ARGUMENT]...: runs the tests in tests/FOLDER with the programs of build/MODE.
@@ -209,8 +221,12 @@ step one tidy env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make -k "$jobs" tidy TID
 # Test.
 step counted model make model
 step counted fuzz make fuzz FUZZ_SECONDS=fixed
-unit counted unit "${sanitized[@]}" unit
-unit one tsan-unit "${threads[@]}" unit-threads
+# These two mostly wait for their slowest program, so they share the cores.
+unit counted unit "${sanitized[@]}" unit &
+current=($!)
+unit one tsan-unit "${threads[@]}" unit-threads &
+current+=($!)
+wait
 suite counted cluster san-address,undefined cluster together
 suite counted cluster-installed release cluster "${unsanitized[@]}"
 # These files have the most concurrency. `make tsan` runs all of them.

@@ -56,7 +56,7 @@ def update_failed(options, ran, failed):
     """Replaces the entries for the tests that ran. Entries for other tests stay."""
     names = {name for name in _read(options.list) if not _is_among(name, ran)} | set(failed)
     if names:
-        FAILED.mkdir(parents=True, exist_ok=True)
+        options.list.parent.mkdir(parents=True, exist_ok=True)
         options.list.write_text("".join(name + "\n" for name in sorted(names)))
     else:
         options.list.unlink(missing_ok=True)
