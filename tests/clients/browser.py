@@ -13,6 +13,8 @@ FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--d
          "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
          "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--window-size=1000,700",
          "--remote-debugging-pipe"]  # by which it ends with its driver
+if os.geteuid() == 0:
+    FLAGS.append("--no-sandbox")
 
 
 class Browser(contextlib.ExitStack):

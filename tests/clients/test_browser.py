@@ -1,14 +1,10 @@
 """`larder console` in Chromium, driven by WebDriver."""
-import os
 import tempfile
 import urllib.parse
 
-from browser import ENTER, FLAGS, TAB, Browser
+from browser import ENTER, TAB, Browser
 from console import Console
 from harness import SLOW, ClusterTest, poll
-
-if os.geteuid() == 0:
-    FLAGS.append("--no-sandbox")
 
 
 class BrowserTest(ClusterTest):

@@ -260,6 +260,9 @@ http {
 
 def nginx_server(name, folder, directory, port):
     """nginx with WebDAV, configured as minikeyvalue's `volume` script does it."""
+    nginx = shutil.which("nginx") or shutil.which("/usr/sbin/nginx")
+    if not nginx:
+        raise unittest.SkipTest("nginx is not installed (tools/deps.sh test installs it)")
     temp = os.path.join(folder, name + ".nginx")
     os.makedirs(temp, exist_ok=True)
     os.makedirs(directory, exist_ok=True)
@@ -267,7 +270,6 @@ def nginx_server(name, folder, directory, port):
     with open(conf, "w") as f:
         f.write(NGINX_CONF % {"user": "user root;" if os.getuid() == 0 else "", "temp": temp,
                               "dir": directory, "port": port})
-    nginx = shutil.which("nginx") or "/usr/sbin/nginx"
     return Server(name, [nginx, "-e", "stderr", "-p", temp, "-c", conf], port, "/",
                   os.path.join(folder, name + ".log"))
 
@@ -347,11 +349,7 @@ class Cluster:
     def settle(self, seconds=60):
         """Waits until the masters agree, the running volumes are claimed, and no work is queued."""
         settling.wait(self.running_masters(), [v.address for v in self.volumes if v.running()],
-                      self.admin_page, seconds * SLOW)
-
-    def admin_page(self, server, path):
-        """Returns the response of an /admin/ page. A store with credentials may override this."""
-        return fetch("GET", server.url + path)
+                      seconds * SLOW)
 
     def wait_master_ready(self):
         poll("the master can write", 30 * SLOW,

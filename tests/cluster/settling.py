@@ -1,7 +1,7 @@
 """Decides whether a store has settled. Tests call Cluster.settle()."""
 import json
 
-from http11 import poll
+from http11 import fetch, poll
 
 UNCLAIMED = ("unknown", "read-only", "down")
 
@@ -15,16 +15,16 @@ def _require(condition, master, why):
         raise Unsettled("%s %s" % (master.name, why))
 
 
-def _check(masters, volumes, ask):
+def _check(masters, volumes):
     def page(master, path):
-        answer = ask(master, path)
+        answer = fetch("GET", master.url + path)
         _require(answer.status == 200, master, "responds to %s with %r" % (path, answer))
         return json.loads(answer.body)
 
     maps, leaders = set(), {}
     for master in masters:
-        _require(ask(master, "/admin/ready").status == 200, master, "is not ready")
-        if ask(master, "/admin/volumes").status in (401, 403):
+        _require(fetch("GET", master.url + "/admin/ready").status == 200, master, "is not ready")
+        if fetch("GET", master.url + "/admin/volumes").status in (401, 403):
             continue  # Without an access key, readiness is all that the test can see.
         for volume in page(master, "/admin/volumes")["volumes"]:
             _require(volume["state"] not in UNCLAIMED or volume.get("address") not in volumes, master,
@@ -43,14 +43,14 @@ def _check(masters, volumes, ask):
                      "takes '%s' for the leader" % leader)
 
 
-def wait(masters, volumes, ask, seconds):
-    """`volumes` are the addresses that must be claimed, and ask(master, path) sends a GET."""
+def wait(masters, volumes, seconds):
+    """`volumes` are the addresses that must be claimed."""
     reason = None
 
     def has_settled():
         nonlocal reason
         try:
-            _check(masters, volumes, ask)
+            _check(masters, volumes)
         except (Unsettled, OSError) as error:
             reason = error
             return False

@@ -159,14 +159,6 @@ class WriterTest(MastersTest):
         self.check_all(c, taken)
         self.wait_same(c)
 
-    def test_writer_stops(self):
-        """One that stops in order gives up its place at once."""
-        c = self.new_masters()
-        writer = c.writer()
-        began = time.monotonic()
-        writer.stop()
-        self.assertLess(self.back(c, began, "/back"), TTL * SLOW)
-
     def test_writer_is_killed_and_back(self):
         """Until its lease of before has expired there is no writer: it does not name itself."""
         c = self.new_masters(masters=1)
@@ -181,9 +173,27 @@ class WriterTest(MastersTest):
             return status == 201
         poll("it writes again", 20 * SLOW, taken)
 
+
+class HandoverTest(MastersTest):
+    LONG_LEASE = ["--session-ttl", "10m"]  # The test would give up before this lease expires.
+
+    def take_over(self, c, began, limit):
+        c.put_soon(c.running_masters()[0], "/back", "back")
+        speed_limit("seconds until a stopped leader is replaced", time.monotonic() - began, limit)
+
+    @has_speed_limit
+    def test_writer_stops(self):
+        """One that stops in order gives up its place at once."""
+        c = self.new_masters(master_options=self.LONG_LEASE)
+        writer = c.writer()
+        began = time.monotonic()
+        writer.stop()
+        self.take_over(c, began, TTL)
+
+    @has_speed_limit
     def test_writer_cuts_off(self):
         """One that stops in the middle of an upload that stands still gives up its place, too."""
-        c = self.new_masters()
+        c = self.new_masters(master_options=self.LONG_LEASE)
         writer = c.writer()
         with Raw(writer.port) as connection:
             connection.send(b"PUT /stuck HTTP/1.1\r\nHost: a\r\nContent-Length: 100000\r\n\r\nx")
@@ -191,8 +201,7 @@ class WriterTest(MastersTest):
                  lambda: c.admin("/admin/status", writer)["queues"]["locked_keys"] == 1)
             writer.stop()
             began = time.monotonic()
-            # Three quarters of the TTL at least are left of a lease that is not given back.
-            self.assertLess(self.back(c, began, "/back"), TTL / 2 * SLOW)
+            self.take_over(c, began, TTL / 2)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ import os
 import replicas
 from access import file_with
 from corruption import files
-from harness import ClusterTest, poll
+from harness import SLOW, ClusterTest, poll
 from s3 import S3Test, damage, files_of, text
 from timing import real_timeouts
 from tool_cases import run
@@ -113,6 +113,8 @@ class LostReplicasTest(S3Test):
                 spoil(path)
             self.assertIn(NO_REPLICA, text(self.expect(self.s3.copy(key, key + "2"), 503), "Message"))
             self.assertIn(NO_REPLICA.encode(), c.request("PUT", key + "2", b"", query="from=" + key).body)
+            # A rebalance does not read the replicas, and the volumes quarantine them after responding.
+            poll("the replicas are gone", 20 * SLOW, lambda key=key: not c.places_with(key))
             self.assertIn(NO_REPLICA.encode(), self.soon(lambda: c.request("REBALANCE", key), 503).body)
         self.assertIn(NO_REPLICA, run(self, c, 1, "get", key))
 

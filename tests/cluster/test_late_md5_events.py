@@ -8,8 +8,6 @@ from s3 import door_of, with_door
 from shards import ShardsTest, owner
 from timing import real_timeouts
 
-# The first scrub of a new disk would add the MD5 to the files that must still lack it.
-
 
 class ShardMoveTest(EventTest, ShardsTest):
     def test_a_shard_joins_and_leaves(self):

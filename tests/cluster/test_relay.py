@@ -9,7 +9,6 @@ from certificates import Authority
 from harness import SANITIZED, SLOW, ClusterTest, Raw, fetch, poll
 
 MIB = 1024 * 1024
-# The only volume must not count as down just because a busy machine delays its health checks.
 
 
 def bytes_sent(volume):

@@ -7,7 +7,7 @@ import time
 import unittest
 
 from harness import SLOW, ClusterTest, fetch, placement, poll
-from timing import has_speed_limit, speed_limit
+from timing import has_speed_limit, real_timeouts, speed_limit
 
 
 def is_traced(pid):
@@ -37,6 +37,7 @@ class StalledTest(ClusterTest):
         return end
 
     @has_speed_limit
+    @real_timeouts
     def test_one_volume_hangs_and_another_is_busy(self):
         c = self.new_cluster(volumes=4, subvolumes=2)
         hung, busy = c.volumes[:2]

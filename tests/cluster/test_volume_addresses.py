@@ -6,6 +6,7 @@ import subprocess
 import unittest
 
 from harness import SANITIZED, SLOW, ClusterTest, fetch, poll
+from timing import real_timeouts
 
 # "late-N.test" is this machine, which the name server needs some time to say.
 LATE = r"""
@@ -74,6 +75,7 @@ class NameTest(ClusterTest):
                        check=True)
         return ["env", "LD_PRELOAD=" + library]
 
+    @real_timeouts
     def test_names_that_are_resolved_late(self):
         """Later than a volume may take to answer (--voltimeout, a second): it is reached all the same."""
         c = self.new_cluster(volumes=2, start=False, replicas=2)

@@ -43,8 +43,7 @@ class WrongIndexTest(OperatorTest):
 
     def test_writes_are_taken_when_that_is_said(self):
         c = self.with_older_copy()
-        if "writes are not accepted yet" in self.tool(c, 0, "verify", "--repair"):  # a busy machine
-            c.wait_master_ready()
+        self.assertIn("writes are accepted", self.tool(c, 0, "verify", "--repair"))
         self.expect(fetch("GET", c.url + "/admin/ready"), 200)
 
     def test_empty_index(self):

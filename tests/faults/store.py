@@ -20,6 +20,8 @@ from workload import Client, Workload
 
 # This suite kills leaders, and looks for races between faults and the background jobs.
 MASTER_OPTIONS = ["--overwrite", "--grace", "1s", "--session-ttl", "3s", "--audit-days", "30"]
+if os.environ.get("FAULTS_FULL"):  # The soak also looks for trouble with the production failure detector.
+    MASTER_OPTIONS += ["--voltimeout", "1s"]
 VOLUME_OPTIONS = ["--scrub-days", "30"]
 
 
@@ -65,9 +67,9 @@ class Store(Cluster):
         name, port = "volume%d" % number, free_port()
         directory = directory or self.place(name)
         argv = harness.server_command("larder-volume", "--port", str(port), "--dir", directory,
-                              "--listen", self._address(name),
-                              "--master", "%s:%d" % (self._address("master"), self.port),
-                              *self.volume_options, *options)
+                                      "--listen", self._address(name),
+                                      "--master", "%s:%d" % (self._address("master"), self.port),
+                                      *self.volume_options, *options)
         server = Server(name, self._command(name, argv), port, "/admin/health",
                         self.path(name + ".log"))
         server.dir = directory

@@ -12,7 +12,6 @@ class SharedBlocksTest(VolumeTest):
     def start_on(self, kind):
         disks = disks_for(self, kind)
         self.disk = disks.disks["volume"] = Disk(disks.folder, "volume", kind)
-        # The first scrub has a low priority. If it started late, bytes_read() would count its reads.
         cluster = self.new_cluster(volumes=1)
         self.volume = self.start_volume(cluster, directory=self.disk.path + "/data")
 
