@@ -62,9 +62,9 @@ def update_failed(options, ran, failed):
         options.list.unlink(missing_ok=True)
 
 
-def _each(suite):
+def each(suite):
     for test in suite:
-        yield from _each(test) if isinstance(test, unittest.TestSuite) else [test]
+        yield from each(test) if isinstance(test, unittest.TestSuite) else [test]
 
 
 def load(name):
@@ -72,7 +72,7 @@ def load(name):
     suite = unittest.defaultTestLoader.loadTestsFromName(name)
     if not timing.ENFORCES_SPEED or unittest.defaultTestLoader.errors:
         return suite
-    return unittest.TestSuite(test for test in _each(suite)
+    return unittest.TestSuite(test for test in each(suite)
                               if hasattr(getattr(test, test._testMethodName), "has_speed_limit"))
 
 

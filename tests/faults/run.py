@@ -75,6 +75,9 @@ def main(names):
     found = sorted(os.path.basename(p)[:-3] for p in glob.glob(HERE + "/test_*.py"))
     options = selection.parse(HERE, names)
     found = [n for n in found if n not in BENCH_ONLY]
+    # Each planted fault takes as long as another file, so each gets a process of its own.
+    found.remove("test_planted")
+    found += [test.id() for test in selection.each(selection.load("test_planted"))]
     files = [group * options.repeat for group in children.choose(options.names, found, ALONE)]
     hours = float(os.environ.get("HOURS") or 0)
     os.makedirs(ROOT + "/build", exist_ok=True)
