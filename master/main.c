@@ -217,9 +217,10 @@ static int serve(struct config *config, const char *self, bool rebalance)
         return EXIT_FAILURE;
     log_event(LOG_INFO, "master", "event=listening address=%s port=%u db=\"%s\" replicas=%u",
               config->listen, server_port(server), config->db, config->replicas);
-    /* Commands that follow `systemctl start` expect to be able to write, so wait until the store is
-     * ready. The wait is limited, so that offline volumes do not delay the boot. */
-    if (getenv("NOTIFY_SOCKET"))
+    /* The rebalance and any commands that follow `systemctl start` expect to be able to write, so
+     * wait until the store is ready. The wait is limited, so that offline volumes do not delay the
+     * boot. */
+    if (rebalance || getenv("NOTIFY_SOCKET"))
         server_wait_ready(server, READY_MS);
     notify_manager("READY=1");
     pid_t child = rebalance ? fork_rebalance(config, self, server_port(server)) : 0;
