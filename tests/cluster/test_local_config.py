@@ -8,6 +8,7 @@ import tempfile
 from access import Secret, file_with
 from certificates import Authority
 from harness import BIN, ROOT, ClusterTest, fetch, free_port
+from timing import no_stalls
 
 CA, SECRET = Authority(), Secret()
 SECURE = CA.options() + SECRET.options
@@ -68,6 +69,7 @@ class LocalConfig(ClusterTest):
         (self.home / "server.conf").write_text("dir = {0}/unmounted,{0}/disk\n".format(self.home))
         self.assert_has_full_access()
 
+    @no_stalls  # A volume counts its master as inactive after one second.
     def test_store_option(self):
         self.make_store()
         self.assert_has_full_access("--store", "disk", LARDER_MASTER="127.0.0.1:%d" % free_port())

@@ -6,6 +6,7 @@ import unittest
 
 from harness import SLOW, ClusterTest, fetch, poll
 from s3 import S3Test, door_of
+from timing import no_stalls
 
 
 def metrics(server):
@@ -67,6 +68,7 @@ class MetricsTest(S3Test):
 
 
 class BrowserTest(ClusterTest):
+    @no_stalls  # A master without volumes waits 1.5 seconds for them to register.
     def test_only_browsers_get_the_page(self):
         browser = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}
         c = self.new_cluster(volumes=0, replicas=1, start=False)

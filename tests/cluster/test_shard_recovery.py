@@ -12,7 +12,7 @@ from certificates import Authority
 from harness import SLOW, fetch, poll
 from masters import have_etcd
 from shards import Groups, ShardsTest, owner
-from timing import real_timeouts
+from timing import no_stalls, real_timeouts
 
 KEYS = ["/k%02d" % n for n in range(40)]
 LONG = ["/%d%s" % (n, "x" * 900) for n in range(200)]
@@ -263,6 +263,7 @@ class Rebuild(Recovery):
             self.assertIn(b"draining", fetch("GET", new.url + "/admin/checkpoint?own").body)
         poll("the old index finds out", 20 * SLOW, lambda old=old.start(): store.report(old)["astray"])
 
+    @no_stalls  # A volume counts its master as inactive after one second.
     def test_what_is_refused(self):
         store = self.begin(2)
         new = store.new_shard()

@@ -201,6 +201,7 @@ class MessagesTest(BackupTest):
         self.assertEqual(self.verify(c)["strays"], 0)
 
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx")
+    @no_stalls  # A volume counts its master as inactive after one second.
     def test_rebuild_while_the_master_uses_nginx(self):
         c = self.new_cluster(volumes=1, nginx=True)
         done = self.run_tool(c, 1, "rebuild", "--db", c.path("other"), "--volumes", c.names()[0])
