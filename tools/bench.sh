@@ -33,10 +33,11 @@ for row; do
 done
 status=0
 if [ $# -gt 0 ] || [ "$limits" != named ]; then
-    python3 -B "$root/tests/bench/run.py" "$@" || status=1
+    python3 -B "$root/tests/bench/run.py" "$@" || status=$?
+    [ "$status" -ne 2 ] || exit 2
 fi
 if [ "$limits" ]; then
-    export TEST_STEP=speed-limits FAULTS_LOADER="$BENCH_TOOLS/../cluster/loader"
+    export FAULTS_LOADER="$BENCH_TOOLS/../cluster/loader"
     python3 -B "$root/tests/cluster/run.py" --speed-limits || status=1
     python3 -B "$root/tests/faults/run.py" --speed-limits || status=1
 fi

@@ -40,8 +40,9 @@ def check(wanted):
     for path in [means.BIN + "/larder", means.TOOLS + "/tool_fill"]:
         if not os.path.exists(path):
             sys.exit("bench: %s is missing; run `make bench`" % path)
-    if wanted and wanted[0].startswith("-"):
-        sys.exit("Usage: bench.sh [ROW]...   e.g. get-302, put, volume-1M; see the table for all")
+    if any(row.startswith("-") for row in wanted):
+        print("Usage: bench.sh [ROW]...   e.g. get-302, put, volume-1M; see the table for all", file=sys.stderr)
+        sys.exit(2)
     if not means.nginx_path():
         print("nginx is missing: rows that need it are skipped (tools/deps.sh bench installs it)")
     if not shutil.which("gnuplot"):
@@ -104,7 +105,10 @@ def main(wanted):
     failed = [r.name for r in bench.rows if any("failed" in n for n in r.notes)]
     if failed:
         print("rows with failures: " + " ".join(failed))
-    return 1 if interrupted or failed else 0
+    unknown = [name for name in wanted if not any(row.name.startswith(name) for row in bench.rows)]
+    if unknown and not interrupted:
+        print("bench: no row of this run begins with %s; a whole run lists the rows" % " or ".join(unknown))
+    return 1 if interrupted or failed or unknown else 0
 
 
 if __name__ == "__main__":

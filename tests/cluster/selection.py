@@ -28,10 +28,18 @@ def parse(folder, arguments):
         options.names += [line for line in pathlib.Path(folder, "quick.txt").read_text().splitlines()
                           if line and not line.startswith("#")]
     options.names = [os.path.basename(name).removesuffix(".py") for name in options.names]
-    # tools/test.sh runs one folder in several steps, each with its own list.
-    options.list = FAILED / os.environ.get("TEST_STEP", os.path.basename(folder))
+    tests = [name for name in options.names if name not in ("alone", "together")]
+    for name in tests:
+        path = pathlib.Path(folder, name.split(".")[0] + ".py")
+        if not path.exists():
+            parser.error("%s has no file %s" % (folder, path.name))
+        if options.speed_limits and not _has_speed_limit(path):
+            parser.error("%s has no speed limit; run it without --speed-limits" % path.name)
+    # tools/test.sh runs one folder in several steps, each with its own list. A run of the speed limits
+    # leaves out most tests of a file, so it must not replace the file's entries in the ordinary list.
+    suite = os.path.basename(folder) + ("-speed-limits" if options.speed_limits else "")
+    options.list = FAILED / os.environ.get("TEST_STEP", suite)
     if options.failed:
-        tests = [name for name in options.names if name not in ("alone", "together")]
         options.names = [name for name in _read(options.list) if _is_among(name, tests)]
         if not options.names:
             parser.exit(0, "%s lists no such failed test, so there is nothing to run.\n" % options.list)
@@ -40,8 +48,12 @@ def parse(folder, arguments):
     if options.speed_limits:
         os.environ["TEST_SPEED_LIMITS"] = "1"
         options.names = options.names or sorted(path.stem for path in pathlib.Path(folder).glob("test_*.py")
-                                                if "@has_speed_limit" in path.read_text())
+                                                if _has_speed_limit(path))
     return options
+
+
+def _has_speed_limit(path):
+    return "@has_speed_limit" in path.read_text()
 
 
 def _is_among(name, names):
@@ -78,6 +90,8 @@ def load(name):
 
 def failed_in(name, result):
     """Returns the names with which the failures in a unittest result can be run again."""
+    if any("has no attribute" in error for error in unittest.defaultTestLoader.errors) and "." in name:
+        return []  # The class or method does not exist, so it could never pass and leave the list.
     tests = [test for test, _ in result.failures + result.errors] + result.unexpectedSuccesses
     # A subtest has a test_case. A failed setUpClass() is reported as "setUpClass (FILE.CLASS)".
     names = {re.sub(r"^\w+ \((.*)\)$", r"\1", getattr(test, "test_case", test).id()) for test in tests}
