@@ -20,12 +20,8 @@ def wait_state(c, volume, *states):
 
 
 class HealingTest(ToolTest):
-    def states(self, c):
-        return {v["name"]: v["state"] for v in c.admin("/admin/volumes")["volumes"]}
-
-    def wait_state(self, c, volume, *states):
-        poll("%s is %s" % (volume.name, " or ".join(states)), 20 * SLOW,
-             lambda: self.states(c).get(volume.address) in states, every=0.1)
+    states = staticmethod(volume_states)
+    wait_state = staticmethod(wait_state)
 
     def fill(self, c, count=20, size=3000):
         values = {"/heal/%d" % i: os.urandom(size) for i in range(count)}

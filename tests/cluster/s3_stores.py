@@ -1,8 +1,8 @@
 """Stores with credentials, several masters or shards behind their S3 endpoints."""
-import base64
 import json
 import tempfile
 
+import access
 from harness import free_port
 from masters import Masters
 from s3 import PART, S3Test, delete_document, texts, with_door
@@ -21,7 +21,7 @@ def credentials(test):
     return ["--credentials", file.name]
 
 
-class Doors(Masters):
+class S3Masters(Masters):
     def plain_master(self, options, volumes):
         master = super().plain_master(options, volumes)
         master.argv += ["--s3", str(free_port())]
@@ -31,7 +31,7 @@ class Doors(Masters):
 
 
 def basic(account):
-    return {"Authorization": "Basic " + base64.b64encode(":".join(account).encode()).decode()}
+    return access.basic(":".join(account))
 
 
 class Guarded(Shards):
@@ -39,9 +39,9 @@ class Guarded(Shards):
         return json.loads(self.client.request("GET", (server or self).url + path, None, basic(ROOT)).body)
 
 
-class Door(S3Test, ShardsTest):
+class ShardedS3Test(S3Test, ShardsTest):
     def sharded(self, shards, *options, volumes=1, **more):
-        """Only the first shard has a door."""
+        """Only the first shard has an S3 endpoint."""
         store = self.new_store(**with_door(*options, volumes=volumes, **more))
         for _ in range(shards - 1):
             store.join([])

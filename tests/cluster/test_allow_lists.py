@@ -2,7 +2,7 @@
 from harness import SLOW, md5, poll
 from masters import MastersTest
 from s3 import S3Test, sha256, text
-from s3_stores import ROOT, Doors, credentials
+from s3_stores import ROOT, S3Masters, credentials
 
 LOCK = {"x_amz_object_lock_mode": "COMPLIANCE", "x_amz_object_lock_retain_until_date": "2099-01-01T00:00:00Z"}
 PLACEHOLDER = {"x_amz_checksum_crc32": "AAAAAA==", "x_amz_sdk_checksum_algorithm": "CRC32"}
@@ -117,7 +117,7 @@ class AllowListTest(S3Test):
 
 
 class PresignedTest(S3Test, MastersTest):
-    cluster_class = Doors
+    cluster_class = S3Masters
 
     def test_query_values_count_as_headers_on_every_master(self):
         c = self.new_masters(masters=2, volumes=1, master_options=credentials(self))

@@ -9,7 +9,7 @@ from access import Secret, basic, file_with
 from harness import SLOW, Cluster, patience, poll
 from masters import have_etcd
 from s3 import S3Test, door_of, text, texts, with_door
-from s3_stores import Doors
+from s3_stores import S3Masters
 from shards import Joining, ShardsTest
 
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
@@ -185,7 +185,7 @@ class Requests(LockTest):
         self.expect(self.s3.delete(self.k, versionId=marker), 204)
 
 
-class S3Groups(Joining, Doors):
+class S3Groups(Joining, S3Masters):
     """The first shard has several masters, each with an S3 endpoint."""
 
 

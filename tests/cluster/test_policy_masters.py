@@ -7,7 +7,7 @@ from access import Secret
 from harness import SLOW, curl, free_port, poll
 from masters import MastersTest
 from s3 import S3Test, door_of, files_of, with_door
-from s3_stores import ROOT, Doors, Guarded, credentials
+from s3_stores import ROOT, S3Masters, Guarded, credentials
 from shards import ShardsTest
 from tool_cases import BackupTest
 
@@ -33,7 +33,7 @@ class PolicyTest(S3Test):
 
 
 class Followers(PolicyTest, MastersTest):
-    cluster_class = Doors
+    cluster_class = S3Masters
 
     def test_a_follower_decides_by_the_current_policy(self):
         secret = Secret().options

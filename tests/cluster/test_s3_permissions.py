@@ -3,7 +3,7 @@
 from harness import SLOW, poll
 from masters import MastersTest
 from s3 import PART, S3Test, delete_document, door_of, etag, text, texts
-from s3_stores import ANN, READER, ROOT, Doors, credentials
+from s3_stores import ANN, READER, ROOT, S3Masters, credentials
 
 
 class RightsTest(S3Test):
@@ -72,7 +72,7 @@ class RightsTest(S3Test):
 
 
 class SeveralMastersTest(S3Test, MastersTest):
-    cluster_class = Doors
+    cluster_class = S3Masters
 
     def test_any_master(self):
         c = self.new_masters(masters=2, volumes=1, master_options=credentials(self))

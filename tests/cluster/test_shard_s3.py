@@ -10,11 +10,11 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import SLOW, fetch, free_port, poll
 from masters import have_etcd
 from s3 import PART, door_of, etag, files_of, parts_document, text, texts, with_door
-from s3_stores import FIELDS, READER, ROOT, Door, Guarded, basic
+from s3_stores import FIELDS, READER, ROOT, Guarded, ShardedS3Test, basic
 from shards import Groups, owner
 
 
-class AtRest(Door):
+class AtRest(ShardedS3Test):
     def test_one_door_for_all(self):
         store = self.sharded(3)
         self.use_all([1, 2, 3])
@@ -141,7 +141,7 @@ class AtRest(Door):
         self.use_all([1, 2])
 
 
-class Moving(Door):
+class Moving(ShardedS3Test):
     def test_an_upload_spans_a_join_and_a_removal(self):
         store = self.sharded(1)
         key, parts = self.b + "/large", [PART, PART[::-1], PART + b"3", b"end"]

@@ -11,7 +11,7 @@ from corruption import flip_in_file
 from harness import SLOW, Cluster, poll
 from replicas import metric
 from s3 import MIB, S3Test, etag, files_of, text, with_door
-from s3_stores import Door
+from s3_stores import ShardedS3Test
 
 DATA = random.Random(3).randbytes(3 * MIB + 77)
 FALLBACK = "event=copy-through-master"
@@ -195,7 +195,7 @@ class FallbackTest(CopyTest):
         self.expect_replicas(c, self.b + "/copy")
 
 
-class ShardTest(Door, CopyTest):
+class ShardTest(ShardedS3Test, CopyTest):
     def test_a_source_on_another_shard(self):
         store = self.sharded(2)
         source, copy = next(self.keys_at(2, [1, 2])), next(self.keys_at(1, [1, 2]))
