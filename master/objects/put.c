@@ -81,7 +81,7 @@ static enum status put_check(void *arg)
     struct put *put = arg;
     const struct config *config = put->edit.worker->master->config;
     enum status st = ST_OK;
-    if (put->lock != RELOCKING) {
+    if (put->state != PUT_RELOCKING) {
         put->op = *put->edit.op.put;
         if (!(st = history_mode(&put->edit, &put->mode)))
             st = put_set_headers(put, put->op.headers);
@@ -99,7 +99,7 @@ void put_begin(void *arg)
     struct put *put = arg;
     const struct record *rec = &put->edit.rec;
     enum status st = ST_OK;
-    if (put->lock == RELOCKING) {
+    if (put->state == PUT_RELOCKING) {
         put_relocked(put);
         return;
     }
@@ -122,7 +122,7 @@ void put_begin(void *arg)
 
 void put_end(struct put *put, enum status st)
 {
-    if (put->lock == YIELDING || put->lock == RELOCKING)
+    if (put->state == PUT_YIELDING || put->state == PUT_RELOCKING)
         put->failure = st;
     else
         edit_end(&put->edit, st, put->why.len ? buf_text(&put->why) : NULL);

@@ -27,7 +27,7 @@ static const struct http_body_sink put_body = {put_body_data, put_body_ended};
 void put_resume(void *arg)
 {
     const struct put *put = arg;
-    struct http_source *source = put->reader ? put->reader : put->op.source;
+    struct http_source *source = put->state == PUT_COPYING_STAGED ? put->reader : put->op.source;
     source->resume(source);
 }
 
@@ -73,7 +73,7 @@ enum status put_start_replicas(struct put *put)
         .last_headers = put->op.last_headers ? &put->op.headers : NULL,
         .digest = !put->op.skip_md5,
         .expected_md5 = put->op.md5[0] && !put->copy ? put->op.md5 : NULL,
-        .checked_late = put->reader || (put->op.source && !may_complete_early),
+        .checked_late = put->state == PUT_COPYING_STAGED || (put->op.source && !may_complete_early),
         .parts = put->op.parts,
         .late_md5 = may_defer_md5(put),
         .copy = put->copy ? put_copy_call : NULL,
@@ -167,7 +167,7 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
 {
     struct put *put = arg;
     unsigned long long limit = put->edit.worker->master->config->max_value;
-    if (put->lock != LOCKED) {
+    if (put_has_yielded(put)) {
         put_request_lock(put);
         return 0;
     }
@@ -198,7 +198,7 @@ static void put_body_ended(void *arg, enum status st)
     put->ended = true;
     if (st)
         put_end(put, st);
-    else if (put->lock != LOCKED)
+    else if (put_has_yielded(put))
         put_request_lock(put);
     else
         put_end_replicas(put);

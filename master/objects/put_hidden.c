@@ -38,6 +38,7 @@
 
 void put_keep_staged(struct put *put)
 {
+    put->state = PUT_KEEPING_STAGED;
     reader_free(put->reader);
     put->reader = NULL;
     replicate_free(put->rep);
@@ -69,6 +70,7 @@ static void put_copy_staged(void *arg, enum status st)
                                      .request_id = put->edit.op.request_id,
                                      .object = put->staged,
                                      .length = put->received};
+    put->state = PUT_COPYING_STAGED;
     if (st || !(put->reader = reader_new(&spec)) || put_start_replicas(put))
         put_keep_staged(put);
     else
@@ -165,6 +167,7 @@ bool put_has_fewer_replicas_than_staged(const struct put *put)
 void put_staged(struct put *put)
 {
     struct record *rec = &put->edit.rec;
+    put->state = PUT_STAGED;
     enum status st = describe_staged(put);
     if (!st)
         st = record_mark_deleted(rec);

@@ -48,13 +48,14 @@ static enum status update_record(struct put *put)
     const char *stored[RECORD_REPLICAS_MAX];
     size_t count = 0;
     size_t kept = 0;
+    bool keeps_staged = put->state == PUT_KEEPING_STAGED;
     enum status st =
         put_is_versioned(put) ? history_displace(&put->edit, put->naming) : retire_old_version(put);
     if (st || (st = put_entomb_abandoned(put)))
         return st;
     for (size_t i = 0; i < put->candidate_count; i++) {
         const char *place = put->candidates[i];
-        enum replica_end end = put->rep ? put_result_of(put, i) : put->staged_ends[i];
+        enum replica_end end = keeps_staged ? put->staged_ends[i] : put_result_of(put, i);
         if (end == REPLICA_STORED) {
             stored[count++] = place;
             kept += volumes_keeps(master->volumes, place);
@@ -73,7 +74,7 @@ static enum status update_record(struct put *put)
                                                master->config->replicas);
     rec->suspect = false;
     rec->since = rec->under_replicated ? loop_wall_ms() : 0;
-    const char *md5 = put->rep ? replicate_md5(put->rep) : put->staged->rec.md5;
+    const char *md5 = keeps_staged ? put->staged->rec.md5 : replicate_md5(put->rep);
     (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->op.skip_md5 ? "" : md5);
     rec->md5_pending = put->op.late_md5 && !rec->md5[0] ? loop_wall_ms() : 0;
     return st;
@@ -142,22 +143,28 @@ static void put_history_locked(void *arg, enum status st)
         put_publish(put);
 }
 
+static void replicas_failed(struct put *put, enum status st)
+{
+    const char *failures = replicate_failures(put->rep);
+    if (st != ST_DIGEST && st != ST_NOT_LEADER && failures[0])
+        buf_addf(&put->why, "too few volumes stored the object; %s%s", failures,
+                 st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or free up space"
+                                   : "");
+    put_end(put, st);
+}
+
 void put_replicated(void *arg, enum status st)
 {
     struct put *put = arg;
-    const char *failures = replicate_failures(put->rep);
-    if (put->reader && (st || put_has_fewer_replicas_than_staged(put))) {
-        put_keep_staged(put);
+    if (put->state == PUT_COPYING_STAGED) {
+        if (st || put_has_fewer_replicas_than_staged(put))
+            put_keep_staged(put);
+        else
+            put_publish(put);
     } else if (st) {
-        if (st != ST_DIGEST && st != ST_NOT_LEADER && failures[0])
-            buf_addf(&put->why, "too few volumes stored the object; %s%s", failures,
-                     st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or free up space"
-                                       : "");
-        put_end(put, st);
-    } else if (put->overtaken) {
+        replicas_failed(put, st);
+    } else if (put->state == PUT_OVERTAKEN) {
         put_to_next_generation(put);
-    } else if (put->reader) {
-        put_publish(put);
     } else if ((st = put_want_abandoned(put))) {
         put_end(put, st);
     } else {
@@ -177,7 +184,7 @@ static void put_committed(void *arg, enum status st)
                   put->edit.worker->master->config->replicas);
     if (st)
         put_end(put, st);
-    else if (put->reader)
+    else if (put->state == PUT_COPYING_STAGED)
         put_remove_staged(put);
     else
         put_purge_abandoned(put);

@@ -12,9 +12,32 @@
 /* A write can abandon two versions: `op.abandoned` and `overtaken_id`. */
 enum { ABANDONED_MAX = 2 };
 
+/*
+ * Most PUTs stay in PUT_WRITING until they end. The other states belong to two detours:
+ *
+ *     The source pauses (put_yield.c):
+ *     WRITING or OVERTAKEN -> YIELDING -> YIELDED -> RELOCKING -> WRITING or OVERTAKEN
+ *     OVERTAKEN -> WRITING, under a new generation, when the replicas are complete
+ *
+ *     The key has a hidden object (put_hidden.c):
+ *     WRITING -> STAGED -> COPYING_STAGED
+ *     STAGED or COPYING_STAGED -> KEEPING_STAGED, if a step fails
+ */
+enum put_state {
+    PUT_WRITING,        /* The key is locked, and the new generation is the highest. */
+    PUT_YIELDING,       /* The intent's due time is being committed. The key is still locked. */
+    PUT_YIELDED,        /* The key is unlocked. */
+    PUT_RELOCKING,      /* edit.c is locking the key again. */
+    PUT_OVERTAKEN,      /* The key is locked again, but another write used a later generation. */
+    PUT_STAGED,         /* The new object is durable, and the hidden one is being removed. */
+    PUT_COPYING_STAGED, /* The staged object is being copied to generation 0, and published. */
+    PUT_KEEPING_STAGED  /* The staged object itself is being published. */
+};
+
 struct put {
     struct edit edit;
     struct put_operation op;
+    enum put_state state;
     int64_t length;      /* the object's size, or -1 if it is not known in advance */
     uint64_t generation; /* the generation of the new version */
     enum naming naming;  /* the naming scheme of the new version's files */
@@ -35,7 +58,6 @@ struct put {
     uint64_t received;
     bool large_tags; /* `op.tags` did not fit into `op.headers`. */
     /* The following members are used for yielding the key while the source pauses (put_yield.c). */
-    enum { LOCKED, YIELDING, YIELDED, RELOCKING } lock;
     struct loop_timer *pause;
     uint64_t received_before; /* the value of `received` when `pause` was set */
     unsigned pauses;          /* the number of consecutive periods without data */
@@ -44,9 +66,8 @@ struct put {
     /* `wants_lock` is set if the source has continued since the PUT began to yield. `ended` is set
      * when the source has ended. */
     bool wants_lock, ended;
-    enum status failure; /* an error that is held back until YIELDING or RELOCKING is over */
-    bool overtaken;      /* Another write has used a later generation meanwhile. */
-    /* If the PUT was `overtaken`, the volumes copy the file that was just written to a new
+    enum status failure; /* an error that is held back during PUT_YIELDING and PUT_RELOCKING */
+    /* If the PUT was overtaken, the volumes copy the file that was just written to a new
      * generation. This names that file, as a list of parts (replicate.h) with one entry. */
     struct buf part;
     struct record part_at;          /* the locations of the files in `part` */
@@ -58,13 +79,19 @@ struct put {
     /* The following members are used only for replacing a hidden object (put_hidden.c). */
     struct stored *staged; /* the new object, as first stored under a later generation */
     enum replica_end staged_ends[RECORD_REPLICAS_MAX]; /* each candidate's result for `staged` */
-    /* the source from which `staged` is copied to generation 0, or NULL */
+    /* reads `staged` during PUT_COPYING_STAGED */
     struct http_source *reader;
 };
 
 static inline bool put_is_versioned(const struct put *put)
 {
     return put->mode.versioning != VERSIONING_NEVER;
+}
+
+/* Returns true if the PUT must lock its key again before it passes any more data to the volumes. */
+static inline bool put_has_yielded(const struct put *put)
+{
+    return put->state == PUT_YIELDING || put->state == PUT_YIELDED || put->state == PUT_RELOCKING;
 }
 
 /* --- put.c --- */

@@ -35,7 +35,7 @@ enum {
 static void put_yielded(void *arg, enum status st)
 {
     struct put *put = arg;
-    put->lock = YIELDED;
+    put->state = PUT_YIELDED;
     edit_yield(&put->edit);
     if (st || put->failure)
         put_end(put, st ? st : put->failure);
@@ -61,7 +61,7 @@ static void put_paused(void *arg)
     } else if (!put->ended) {
         (void)put_set_due(put, loop_wall_ms() + put->edit.worker->master->config->upload_pause_ms +
                                    RELOCK_MS);
-        put->lock = YIELDING;
+        put->state = PUT_YIELDING;
         put->wants_lock = false;
         edit_commit(&put->edit, true, put_yielded);
     }
@@ -79,8 +79,8 @@ void put_watch_pauses(struct put *put)
 void put_request_lock(struct put *put)
 {
     put->wants_lock = true;
-    if (put->lock == YIELDED) {
-        put->lock = RELOCKING;
+    if (put->state == PUT_YIELDED) {
+        put->state = PUT_RELOCKING;
         edit_restart(&put->edit);
     }
 }
@@ -93,8 +93,7 @@ void put_relocked(struct put *put)
         !(naming_is_null(put->naming) && rec->has_tombstone && rec->tombstone >= put->generation);
     uint64_t next = 0;
     enum status st = put_next_generation(put, 0, &next);
-    put->lock = LOCKED;
-    put->overtaken = next > put->generation + 1;
+    put->state = next > put->generation + 1 ? PUT_OVERTAKEN : PUT_WRITING;
     put->failure = put->failure ? put->failure : st;
     if (put->failure || !intact) {
         put_end(put, put->failure ? put->failure : ST_CONFLICT);
@@ -123,7 +122,7 @@ void put_to_next_generation(struct put *put)
     put->rep = NULL;
     put->ranked = NULL;
     put->candidate_count = 0;
-    put->overtaken = false;
+    put->state = PUT_WRITING;
     put->overtaken_id = version_id_of(put->generation, put->naming);
     put->length = (int64_t)put->received;
     put->op.parts = put->part.data;
