@@ -25,6 +25,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/objects/health.h"
 #include "master/repair/census.h"
 #include "master/repair/flag.h"
@@ -230,7 +231,7 @@ static void damage_read(struct worker *worker, struct http_request *req, enum st
 
 void admin_damaged(struct worker *worker, struct http_request *req)
 {
-    if (index_restored(worker->master->index))
+    if (!trust_may_maintain(worker->master))
         http_reply_status(req, ST_BUSY,
                           "repairs are disabled until the restored index has been verified. Send "
                           "the report again later");

@@ -16,6 +16,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/repair/flag.h"
 #include "master/shards/route.h"
 
@@ -53,7 +54,7 @@ void findings_start(struct worker *worker, struct http_request *req)
     buf_free(&text);
     if (st)
         http_reply_status(req, st, st == ST_BAD_REQUEST ? "key= must name a key" : NULL);
-    else if (index_restored(worker->master->index))
+    else if (!trust_may_maintain(worker->master))
         http_reply_status(req, ST_READ_ONLY,
                           "the index accepts no changes until 'larder verify --repair' has run");
     else

@@ -25,6 +25,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/repair/locked_record.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
@@ -70,8 +71,7 @@ static void describe(const struct replica *replica)
     struct http_request *req = replica->req;
     struct buf text = BUF_INIT;
     struct record rec;
-    if (index_restored(master->index) || shards_miss(master->shards) != ST_NOT_FOUND ||
-        !shards_has_history(master->shards, key)) {
+    if (trust_miss(master) != ST_NOT_FOUND || !shards_has_history(master->shards, key)) {
         http_reply_status(req, ST_UNAVAILABLE, "the index may be outdated. Try again later");
         return;
     }

@@ -9,6 +9,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/repair/census.h"
 #include "master/volumes/redundancy.h"
 
@@ -47,7 +48,7 @@ struct survival survival_assess(struct master *master, const struct census_repor
                                 .one_zone = outlook.one_zone,
                                 .zone_closed = outlook.zone_closed,
                                 .single_master = !cluster_has_other_masters(master->cluster)};
-    if (index_restored(master->index))
+    if (trust_must_confirm(master))
         survival_set_unknown(&survival, "not known yet: the index may not match the volumes");
     else if (!outlook.checked)
         survival_set_unknown(&survival, "not known yet: the volumes are being checked");

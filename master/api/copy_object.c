@@ -16,6 +16,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
+#include "master/index/trust.h"
 #include "master/objects/put.h"
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
@@ -37,9 +38,9 @@ struct copy_request {
 static void copy_object_stored(void *arg, enum status st, const char *why, const char *md5)
 {
     struct copy_request *copy = arg;
-    char text[SHARDS_WHY];
+    char text[TRUST_WHY];
     if (st == ST_LAGGING && !why)
-        why = shards_why_untrusted(copy->worker->master->shards, text);
+        why = trust_why(copy->worker->master, text);
     if (st == ST_UNAVAILABLE && copy->failure)
         why = copy->failure == READER_LOST ? STORED_LOST : STORED_UNAVAILABLE;
     if (!st) {

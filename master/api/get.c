@@ -23,11 +23,11 @@
 #include "master/http/input.h"
 #include "master/index/index.h"
 #include "master/index/record_cache.h"
+#include "master/index/trust.h"
 #include "master/objects/confirm.h"
 #include "master/objects/stored.h"
 #include "master/repair/flag.h"
 #include "master/repair/late_md5.h"
-#include "master/shards/map/shards.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
@@ -85,9 +85,9 @@ static bool avoids_replica(const struct found *found)
 
 void get_refuse(struct worker *worker, struct http_request *req, enum status st)
 {
-    char why[SHARDS_WHY];
+    char why[TRUST_WHY];
     if (st == ST_LAGGING)
-        http_reply_status(req, st, shards_why_untrusted(worker->master->shards, why));
+        http_reply_status(req, st, trust_why(worker->master, why));
     else
         http_reply_status(req, st, st == ST_UNAVAILABLE ? STORED_UNAVAILABLE : NULL);
 }
@@ -108,7 +108,7 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
     const char *fallback = worker->master->config->fallback_url;
     if (route_if_gone(worker, req, key))
         return;
-    enum status st = shards_miss(worker->master->shards);
+    enum status st = trust_miss(worker->master);
     if (!*fallback || st != ST_NOT_FOUND) {
         get_refuse(worker, req, st);
         return;
@@ -270,7 +270,7 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
     if (avoids_replica(&found))
         (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
     bool changed = checked && !has_same_replicas(checked, &found.view);
-    bool must_confirm = changed && index_restored(index);
+    bool must_confirm = changed && trust_must_confirm(worker->master);
     uint64_t doubtful = checked && !changed ? 0 : doubtful_replicas(worker->master, key, &found);
     found.allowed = (changed ? UINT64_MAX : replicas) & ~doubtful;
     if (doubtful && !choose_replica(worker, &found)) {
@@ -305,7 +305,7 @@ static bool has_changed(const struct pending_get *get)
 static void confirmed(void *arg, enum status st, uint64_t replicas)
 {
     struct pending_get *get = arg;
-    if (!index_restored(get->worker->master->index) &&
+    if (!trust_must_confirm(get->worker->master) &&
         (st == ST_LAGGING || (st == ST_UNAVAILABLE && has_changed(get))))
         serve(get->worker, get->req, &get->key, NULL, UINT64_MAX, false);
     else if (st)
@@ -342,7 +342,7 @@ static void md5_awaited(void *arg, enum status st)
     struct pending_get *get = arg;
     if (st)
         http_reply_status(get->req, st, st == ST_BUSY ? LATE_MD5_TIMEOUT : NULL);
-    else if (index_restored(get->worker->master->index))
+    else if (trust_must_confirm(get->worker->master))
         confirm_first(get->worker, get->req, &get->key);
     else
         serve(get->worker, get->req, &get->key, NULL, UINT64_MAX, false);
@@ -362,7 +362,7 @@ static void await_md5(struct worker *worker, struct http_request *req, const str
 
 void get_start(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    if (index_restored(worker->master->index))
+    if (trust_must_confirm(worker->master))
         confirm_first(worker, req, key);
     else
         serve(worker, req, key, NULL, UINT64_MAX, true);

@@ -19,6 +19,7 @@
 #include "master/api/edit_request.h"
 #include "master/cluster/cluster.h"
 #include "master/context.h"
+#include "master/index/trust.h"
 #include "master/objects/put.h"
 #include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
@@ -61,13 +62,13 @@ static void rpc_end(void *arg, enum status st, const char *text, const char *md5
  * does not exist, the requesting shard removes the upload's parts. But this index may be an old
  * copy that merely lacks the key. A missing upload is therefore reported as "unavailable" instead
  * of "not found" until a health check of a volume has confirmed that the index is current
- * (`index_accepted`).
+ * (trust_is_accepted()).
  */
 static void found(void *arg, enum status st)
 {
     struct rpc *rpc = arg;
     const struct key *key = &rpc->object.key;
-    if (st == ST_NOT_FOUND && !rpc->worker->master->index_accepted &&
+    if (st == ST_NOT_FOUND && !trust_is_accepted(rpc->worker->master) &&
         !strncmp(key->bytes, KEY_UPLOADS, strlen(KEY_UPLOADS)))
         st = ST_SHARD_UNAVAILABLE;
     if (!st && http_request_header(rpc->req, SHARD_RPC_NEEDS_MD5) &&

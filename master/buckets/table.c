@@ -21,13 +21,14 @@
 #include "master/buckets/value.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 
 /* The list that is published if the index cannot be read or memory runs out. */
 static struct bucket_list unreadable = {.unreadable = true, .incomplete = true, .digest = 2};
 
 bool bucket_settings_trusted(const struct master *master)
 {
-    return !index_restored(master->index);
+    return !trust_must_confirm(master);
 }
 
 void buckets_change_copy(struct index_change *change, const char *bucket, uint64_t generation,

@@ -322,24 +322,9 @@ uint64_t index_owning_ms(const struct index *index)
     return owning > index->born_ms ? owning : index->born_ms;
 }
 
-uint64_t index_restored_made_ms(const struct index *index)
-{
-    return index->restored_made_ms;
-}
-
-bool index_restored(const struct index *index)
-{
-    return index->restored;
-}
-
 bool index_has_versions(const struct index *index)
 {
     return index->has_versions;
-}
-
-bool index_outdated(const struct index *index)
-{
-    return index->restored && !index->requested;
 }
 
 const char *index_path(const struct index *index)

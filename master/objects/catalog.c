@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "master/context.h"
+#include "master/index/trust.h"
 #include "master/objects/catalog_scan.h"
 #include "master/repair/late_md5.h"
 
@@ -173,8 +174,8 @@ static void lookups_done(void *arg, enum status st)
     if (pager_merge(&page->pager))
         return;
     if (st == ST_LAGGING) {
-        char text[SHARDS_WHY];
-        const char *why = shards_why_untrusted(page->lookups.worker->master->shards, text);
+        char text[TRUST_WHY];
+        const char *why = trust_why(page->lookups.worker->master, text);
         buf_adds(&page->why, why ? why : status_text(st));
     } else if (st && st != ST_NO_MEMORY) {
         const struct catalog_entry *entry = &page->entries[page->lookups.failed];

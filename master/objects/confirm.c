@@ -28,6 +28,7 @@
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/objects/stored.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/reach.h"
@@ -291,7 +292,7 @@ enum status confirm_start(struct worker *worker, const struct key *key, confirm_
     if (!check)
         return ST_NO_MEMORY;
     *check = (struct confirmation){.worker = worker, .object.key = *key, .done = done, .arg = arg};
-    check->restored = index_restored(worker->master->index);
+    check->restored = trust_must_confirm(worker->master);
     struct record *rec = &check->object.rec;
     enum status st = index_get(worker->master->index, key, rec);
     if (!st && rec->state != KEY_LIVE)

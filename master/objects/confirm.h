@@ -35,7 +35,7 @@ typedef void confirm_done(void *arg, enum status st, uint64_t replicas);
  * Starts to check the replicas of a key. The key is copied. Returns ST_NO_MEMORY if the check
  * cannot start, and otherwise calls `done` once.
  *
- * If the index is not marked as restored (index_restored()), its record is trusted. A replica that
+ * Unless trust_must_confirm() is true, the index's record is trusted. A replica that
  * differs from the record then does not cause ST_LAGGING, but is only omitted from `replicas`. The
  * status is ST_UNAVAILABLE if no replica is left.
  */

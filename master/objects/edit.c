@@ -30,6 +30,7 @@
 #include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/index/keylock.h"
+#include "master/index/trust.h"
 #include "master/objects/health.h"
 #include "master/objects/history.h"
 #include "master/objects/history_change.h"
@@ -117,7 +118,7 @@ static void edit_try(void *arg)
 {
     struct edit *edit = arg;
     const struct master *master = edit->worker->master;
-    if (master->marking_restored || index_restored(master->index)) {
+    if (trust_check_write(master) == ST_READ_ONLY) {
         edit_end(edit, ST_READ_ONLY, NULL);
         return;
     }
@@ -186,7 +187,7 @@ static void edit_check(struct edit *edit, enum status st)
     if (!st)
         st = flow->check(edit);
     if (st == ST_NOT_FOUND)
-        st = shards_miss(edit->worker->master->shards);
+        st = trust_miss(edit->worker->master);
     if (st)
         edit_end(edit, st, NULL);
     else
@@ -196,9 +197,9 @@ static void edit_check(struct edit *edit, enum status st)
 static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
-    enum index_doubt doubt = shards_doubt(master->shards);
-    if (doubt == DOUBT_NO_QUORUM || doubt > DOUBT_CHECKING) { /* This may be the wrong index. */
-        edit_end(edit, ST_UNAVAILABLE, NULL);
+    enum status st = trust_check_write(master);
+    if (st) {
+        edit_end(edit, st, NULL);
         return;
     }
     edit->locked = (edit->op.nested ? keylock_try_nested : keylock_try)(master->locks, &edit->key);
@@ -208,7 +209,7 @@ static void edit_lock(struct edit *edit)
     }
     if (!edit->locked && !edit->op.exclusive && retry_later(edit, CLIENT_WAIT_MS))
         return;
-    enum status st = edit->locked ? ST_OK : ST_CONFLICT;
+    st = edit->locked ? ST_OK : ST_CONFLICT;
     if (!st)
         st = index_get_all(master->index, &edit->key, &edit->rec);
     if (!st && needs_md5(edit) && !edit->awaited_md5) {
@@ -312,7 +313,7 @@ static void edit_check_conditions(struct edit *edit)
     bool exists = rec->state == KEY_LIVE && !naming_is_marker(rec->naming);
     bool fails = exists ? index_has_tag(edit, none_match, true) : match != NULL;
     enum status st = fails ? ST_CONDITION : ST_OK;
-    if (fails && !exists && shards_miss(edit->worker->master->shards) == ST_LAGGING)
+    if (fails && !exists && trust_miss(edit->worker->master) == ST_LAGGING)
         st = ST_LAGGING;
     if (!st && exists) {
         if (!match)
@@ -438,17 +439,17 @@ void edit_end(struct edit *edit, enum status st, const char *why)
     char text[HEALTH_TEXT];
     unlock(edit);
     if (!st)
-        shards_note_write(master->shards);
+        trust_note_write(master);
     if (!st && edit->op.result)
         *edit->op.result = edit->result;
     if (!why)
         why = edit->why;
     /* The master refuses writes until a quorum of the volumes has responded since startup
-     * (trust.c). Report that as the cause. health_explain() would blame the volumes that are down,
+     * (votes.c). Report that as the cause. health_explain() would blame the volumes that are down,
      * although the others might be enough for a write. */
-    bool no_quorum = st == ST_UNAVAILABLE && shards_doubt(master->shards) == DOUBT_NO_QUORUM;
+    bool no_quorum = st == ST_UNAVAILABLE && trust_voted(master) == TRUST_NO_QUORUM;
     if (!why && (no_quorum || st == ST_LAGGING))
-        why = shards_why_untrusted(master->shards, text);
+        why = trust_why(master, text);
     if (st && !why)
         why = health_explain(master, st, text);
     edit->op.done(edit->op.arg, st, why, edit->rec.md5);

@@ -20,6 +20,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/repair/census.h"
 #include "master/shards/view.h"
 #include "master/volumes/disks.h"
@@ -185,12 +186,14 @@ static void check_restored(struct master *master, struct health *health)
 
 /* Reports why the index may be outdated, if there is a reason. `partial` is the effect to report if
  * the keys in the index can still be read. */
-static void check_doubt(enum index_doubt doubt, enum health_effect partial, struct health *health)
+static void check_trust(const struct master *master, enum health_effect partial,
+                        struct health *health)
 {
     const char *advice;
-    const char *cause = shards_explain_doubt(doubt, &advice);
-    if (cause)
-        health_add(health, doubt < DOUBT_CHECKING ? partial : HEALTH_ALL, advice, "%s", cause);
+    enum trust_state state = trust_voted(master);
+    const char *cause = trust_explain(state, &advice);
+    if (cause && state != TRUST_CHECKING)
+        health_add(health, trust_may_read(master) ? partial : HEALTH_ALL, advice, "%s", cause);
 }
 
 /* Reports problems with etcd or the leader. Being a follower is not a problem, because changes are
@@ -587,14 +590,14 @@ static void check_volumes(struct master *master, struct health *health)
     struct volumes *volumes = master->volumes;
     unsigned replicas = master->config->replicas;
     struct volume_summary summary = {.settling = volumes_settling(volumes, replicas)};
-    enum index_doubt doubt = shards_doubt(master->shards);
     summarize_volumes(&summary, volumes);
-    /* Until a quorum of the volumes has responded since startup (trust.c), the master writes to no
+    /* Until a quorum of the volumes has responded since startup (votes.c), the master writes to no
      * volume, not even a healthy one. The missing quorum is then the reason why no volume is
      * writable. Add that finding before the others, so that it leads the summary. */
-    bool held = doubt == DOUBT_NO_QUORUM && summary.writable + summary.partly_writable == 0;
+    bool held =
+        trust_voted(master) == TRUST_NO_QUORUM && summary.writable + summary.partly_writable == 0;
     if (held)
-        check_doubt(doubt, HEALTH_WRITES, health);
+        check_trust(master, HEALTH_WRITES, health);
     report_availability(&summary, replicas, master->config->min_replicas, health);
     health_of_draining(volumes, replicas, health);
     for (size_t i = 0; i < summary.note_count; i++)
@@ -602,7 +605,7 @@ static void check_volumes(struct master *master, struct health *health)
     report_warnings(&summary, health);
     report_layout(volumes, health);
     if (!held)
-        check_doubt(doubt, HEALTH_SOME_READS, health);
+        check_trust(master, HEALTH_SOME_READS, health);
 }
 
 /* --- Replica counts and the complete summary --- */
@@ -689,7 +692,7 @@ void health_of_master(struct master *master, struct health *health)
     if (!sharded || !view.emptied)
         check_volumes(master, health);
     else
-        check_doubt(shards_doubt(master->shards), HEALTH_SOME_READS, health);
+        check_trust(master, HEALTH_SOME_READS, health);
     check_reloads(master, health);
 }
 

@@ -13,6 +13,7 @@
 #include "common/format/properties.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
+#include "master/index/trust.h"
 #include "master/objects/put.h"
 #include "master/shards/map/shards.h"
 
@@ -59,7 +60,7 @@ static void finish(struct shard_request *request, enum status st, const char *te
 {
     char why[SHARDS_WHY];
     if (!text && st == ST_LAGGING)
-        text = shards_why_untrusted(request->worker->master->shards, why);
+        text = trust_why(request->worker->master, why);
     if (!text)
         text = st == ST_SHARD_UNAVAILABLE && !request->hops
                    ? shards_why(request->worker->master->shards, request->shard, why)

@@ -21,6 +21,7 @@
 #include "master/index/index.h"
 #include "master/index/keylock.h"
 #include "master/index/record_cache.h"
+#include "master/index/trust.h"
 #include "master/objects/confirm.h"
 #include "master/objects/shard_client.h"
 #include "master/objects/sidecar.h"
@@ -396,9 +397,9 @@ static void find(struct worker *worker, const struct key *key, struct stored *ob
     enum status st = object ? stored_read(worker->master, object) : stored_exists(worker, key);
     struct key buffer;
     if (st == ST_NOT_FOUND)
-        st = shards_miss(worker->master->shards);
+        st = trust_miss(worker->master);
     bool lacks_meta = object && st == ST_NO_METADATA;
-    bool must_confirm = (!st || lacks_meta) && index_restored(worker->master->index);
+    bool must_confirm = (!st || lacks_meta) && trust_must_confirm(worker->master);
     bool needs_request = st == ST_WRONG_SHARD || lacks_meta || must_confirm;
     struct lookup *lookup = needs_request ? malloc(sizeof *lookup) : NULL;
     if (!lookup) {

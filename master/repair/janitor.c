@@ -27,6 +27,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/repair/audit.h"
 #include "master/repair/key_walk.h"
 #include "master/repair/late_md5.h"
@@ -317,7 +318,7 @@ static void begin_round(void *arg)
     if (is_leader)
         probe_index(janitor);
     /* Skip the round. No key can be locked while the index is marked as restored. */
-    if (!is_leader || index_restored(master->index)) {
+    if (!is_leader || !trust_may_maintain(master)) {
         loop_timer_set(janitor->timer, PAUSE_MS);
         return;
     }

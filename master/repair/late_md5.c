@@ -22,6 +22,7 @@
 #include "common/format/features.h"
 #include "common/http/http_client.h"
 #include "master/config.h"
+#include "master/index/trust.h"
 #include "master/repair/census.h"
 #include "master/repair/janitor.h"
 #include "master/repair/locked_record.h"
@@ -453,7 +454,7 @@ bool late_md5_schedule(struct late_md5 *late, const struct key *key, bool urgent
 bool late_md5_demand(struct master *master, const struct key *key)
 {
     struct record rec;
-    if (!index_may_be_suspect(master->index, key) || index_restored(master->index))
+    if (!index_may_be_suspect(master->index, key) || !trust_may_maintain(master))
         return false;
     bool pending = !index_get_all(master->index, key, &rec) && record_awaits_md5(&rec);
     record_free(&rec);

@@ -17,6 +17,7 @@
 #include "common/format/xml.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
+#include "master/index/trust.h"
 #include "master/objects/catalog.h"
 #include "master/objects/put.h"
 #include "master/objects/stored.h"
@@ -32,7 +33,6 @@
 #include "master/s3/removal.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
-#include "master/shards/map/shards.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz0123456789"
 
@@ -89,8 +89,7 @@ static void searched(void *arg, enum status st)
     }
     if (!st && search->page.next.len && search->will_mark)
         search->s3->bucket_unmarked = true;
-    search_end(search,
-               st || search->page.next.len ? st : shards_miss(search->s3->worker->master->shards));
+    search_end(search, st || search->page.next.len ? st : trust_miss(search->s3->worker->master));
 }
 
 /* Returns the length of the "/BUCKET/" at the start of a key. */

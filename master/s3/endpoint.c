@@ -8,7 +8,7 @@
  * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
  *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
  * 3. index_current() waits if the index still has to be checked against the volume servers, and
- *    fails the request if the index cannot be trusted (enum index_doubt in shards.h).
+ *    fails the request if the index cannot be trusted (index/trust.h).
  * 4. index_trusted() checks that the request is allowed (allows.h), which it can do only now that
  *    the bucket's settings are up to date. authorized() checks that the bucket exists.
  * 5. bucket_checked() starts the operation.

@@ -22,6 +22,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/objects/catalog.h"
 #include "master/objects/stored.h"
 #include "master/s3/names.h"
@@ -168,9 +169,9 @@ static void tick(void *arg)
     unsigned max_age_ms = master->config->abandon_after_ms;
     loop_timer_set(expiry->timer, TICK_MS);
     if (expiry->running || (!master->config->s3 && !shards_active(master->shards)) ||
-        !master_may_write(master) || index_restored(master->index))
+        !master_may_write(master) || !trust_may_maintain(master))
         return;
-    if (shards_active(master->shards) && !master->index_accepted)
+    if (shards_active(master->shards) && !trust_is_accepted(master))
         /* Do not scan until a volume server has accepted this index. An outdated index may lack the
          * marker of an open upload, and the scan would then delete that upload's parts on other
          * shards. */

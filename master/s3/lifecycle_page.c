@@ -21,6 +21,7 @@
 #include "common/base/log.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/index/trust.h"
 #include "master/objects/history.h"
 #include "master/s3/expiry.h"
 #include "master/s3/names.h"
@@ -45,7 +46,7 @@ bool lifecycle_page_may_work(const struct lifecycle_page *page)
 {
     const struct master *master = page->worker->master;
     return !page->stopped && master_may_write(master) && bucket_settings_trusted(master) &&
-           (!shards_active(master->shards) || master->index_accepted);
+           (!shards_active(master->shards) || trust_is_accepted(master));
 }
 
 const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page)

@@ -7,13 +7,13 @@
 #include "common/access/payload.h"
 #include "common/base/log.h"
 #include "master/context.h"
+#include "master/index/trust.h"
 #include "master/objects/stored.h"
 #include "master/s3/form.h"
 #include "master/s3/host.h"
 #include "master/s3/probe.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
-#include "master/shards/map/shards.h"
 
 enum { LOG_PERIOD_MS = 10000, LOG_LINES_PER_PERIOD = 20, LOG_PATH_MAX = 256, MESSAGE_SIZE = 1024 };
 
@@ -184,9 +184,9 @@ void s3_fail(struct s3 *s3, enum status st, const char *why)
 {
     if (st == ST_DENIED && account_is_anonymous(s3->signer.account))
         st = ST_UNSIGNED;
-    char text[SHARDS_WHY];
+    char text[TRUST_WHY];
     if (st == ST_LAGGING && !why)
-        why = shards_why_untrusted(s3->worker->master->shards, text);
+        why = trust_why(s3->worker->master, text);
     if (st == ST_CHECKSUM && !why && s3->payload)
         why = payload_why(s3->payload);
     enum s3_error error = s3->form ? form_error(s3->form, &why) : S3_OK;

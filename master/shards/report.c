@@ -24,6 +24,7 @@
 #include "master/buckets/table.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
+#include "master/index/trust.h"
 #include "master/shards/internal.h"
 #include "master/volumes/volumes.h"
 
@@ -57,7 +58,7 @@ bool report_is_ready(struct shards *shards)
  * VOUCH_MS. A joining shard gets the list at once. */
 static bool may_send_volumes(const struct master *master, const struct shard_map *requester)
 {
-    return master->index_accepted || requester->joins == requester->self ||
+    return trust_is_accepted(master) || requester->joins == requester->self ||
            loop_now_ms() - master->started_ms > VOUCH_MS;
 }
 

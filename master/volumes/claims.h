@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
-#include "master/volumes/trust.h"
+#include "master/volumes/votes.h"
 
 struct claims;
 struct plain_owner;

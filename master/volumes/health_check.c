@@ -30,6 +30,7 @@
 #include "master/buckets/any_versioned.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/claims.h"
 #include "master/volumes/disk_memory.h"
@@ -38,8 +39,8 @@
 #include "master/volumes/plain_owner.h"
 #include "master/volumes/registry.h"
 #include "master/volumes/sharing.h"
-#include "master/volumes/trust.h"
 #include "master/volumes/volumes.h"
+#include "master/volumes/votes.h"
 
 /* The period is short, so that an unresponsive volume is noticed at most half a second plus
  * --voltimeout after it stops responding. A few small requests per second are no burden on a
@@ -77,7 +78,7 @@ struct health_check {
     struct check **checks; /* One for each entry of the volume table. */
     size_t count;
     unsigned periods;
-    struct trust *trust;
+    struct votes *votes;
     struct member_list *members;
     struct disk_saver saver;
     struct index_change restored;     /* Marks the index as restored if it is outdated. */
@@ -147,7 +148,7 @@ static void save_disks(struct check *check, const char *name, struct volume_fact
     if (facts->removed || (facts->fresh && facts->id[0]))
         return;
     disk_memory_save(&check->health->saver, master, disks_learn(master->volumes, name));
-    if (check->saving || !master_may_write(master) || index_restored(master->index) ||
+    if (check->saving || !master_may_write(master) || !trust_may_maintain(master) ||
         index_health(master->index))
         return;
     check->decides = !shards_active(master->shards) || shards_keep_volumes(master->shards);
@@ -164,7 +165,7 @@ static void save_zoning(struct check *check, const char *name, const struct volu
     struct zoning zoning = facts->zoning;
     if (check->saving || !zoning_merge(&zoning, &report->zoning) || facts->fresh ||
         strcmp(facts->id, report->id) != 0 || !master_may_write(master) ||
-        index_restored(master->index) || index_health(master->index) ||
+        !trust_may_maintain(master) || index_health(master->index) ||
         (shards_active(master->shards) && !shards_keep_volumes(master->shards)))
         return;
     char weight[WEIGHT_TEXT];
@@ -220,7 +221,7 @@ static void send_name(struct check *check, const char *name)
 static void restored_saved(void *arg, enum status st)
 {
     struct health_check *health = arg;
-    health->worker->master->marking_restored = false;
+    trust_end_marking(health->worker->master);
     if (!st)
         log_event(LOG_ERROR, "health",
                   "event=older-index error=\"the volumes have changes that are not in this index\" "
@@ -239,11 +240,10 @@ static void restored_saved(void *arg, enum status st)
 static void mark_restored(struct health_check *health, const char *shards)
 {
     struct master *master = health->worker->master;
-    if (master->index_accepted || master->marking_restored || index_restored(master->index))
+    if (!trust_begin_marking(master))
         return;
     if (shards)
         log_event(LOG_ERROR, "health", "event=unknown-shards error=\"%s\"", shards);
-    master->marking_restored = true;
     index_change_begin(&health->restored, health->worker->loop, restored_saved, health);
     index_change_restored(&health->restored, true);
     index_commit(master->index, &health->restored);
@@ -298,15 +298,14 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     memcpy(id, report.id, sizeof id);
     /* The volume may have been removed during the check. */
     bool removed = volumes_is_removed(volumes, name);
-    claims_hold(check->claims, trust_hold(check->health->trust));
-    bool ours = !removed && claims_check(check->claims, name, &report, !master->index_accepted);
+    claims_hold(check->claims, votes_hold(check->health->votes));
+    bool ours = !removed && claims_check(check->claims, name, &report, !trust_is_accepted(master));
     if (claims_found_newer(check->claims))
         mark_restored(check->health, report.unknown_shards ? report.why : NULL);
-    if (!removed &&
-        trust_record_vote(check->health->trust, check->volume, claims_vote(check->claims)))
+    if (!removed && votes_record(check->health->votes, check->volume, claims_vote(check->claims)))
         loop_timer_set(check->health->timer, 0); /* The disks may be claimed now. */
-    if (ours && report.owners && !trust_hold(check->health->trust))
-        master->index_accepted = true;
+    if (ours && report.owners && !votes_hold(check->health->votes))
+        trust_note_accepted(master);
     sharing_free(&sharing);
     restrict_if_old(master, name, &report);
     warn_if_open(check, name, &report);
@@ -422,7 +421,7 @@ static void health_tick(void *arg)
         return;
     begin_epoch(health);
     add_checks(health, volumes_count(health->worker->master->volumes));
-    trust_update(health->trust);
+    votes_update(health->votes);
     member_list_update(health->members);
     bool all = health->periods++ % UP_PERIODS == 0;
     struct volumes *volumes = health->worker->master->volumes;
@@ -451,9 +450,9 @@ struct health_check *health_check_new(struct worker *worker)
         return NULL;
     health->worker = worker;
     health->timer = loop_timer_new(worker->loop, health_tick, health);
-    health->trust = trust_new(worker->master);
+    health->votes = votes_new(worker->master);
     health->members = member_list_new(worker);
-    if (!health->timer || !health->trust || !health->members) {
+    if (!health->timer || !health->votes || !health->members) {
         health_check_free(health);
         return NULL;
     }
@@ -480,7 +479,7 @@ void health_check_free(void *job)
         free(health->checks[i]);
     }
     member_list_free(health->members);
-    trust_free(health->trust);
+    votes_free(health->votes);
     index_change_free(&health->epoch);
     index_change_free(&health->restored);
     free(health->checks);

@@ -14,6 +14,7 @@
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/reach.h"
 #include "master/volumes/volumes.h"
@@ -72,7 +73,7 @@ void member_list_free(struct member_list *list)
  * leader of the first shard, and not after a restore. */
 static bool has_all_volumes(struct master *master)
 {
-    if (!master_may_write(master) || index_restored(master->index))
+    if (!master_may_write(master) || !trust_may_maintain(master))
         return false;
     if (!shards_active(master->shards))
         return true;

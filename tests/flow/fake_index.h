@@ -172,6 +172,11 @@ uint64_t index_restored_made_ms(const struct index *index UNUSED)
     return 0;
 }
 
+bool index_outdated(const struct index *index UNUSED)
+{
+    return false;
+}
+
 bool index_restored(const struct index *index UNUSED)
 {
     return fake_index.restored;

@@ -121,6 +121,11 @@ static inline void scan_is(unsigned count)
     fake_scan.gone = count;
 }
 
+bool index_restored(const struct index *index UNUSED)
+{
+    return false;
+}
+
 bool index_outdated(const struct index *index UNUSED)
 {
     return false;

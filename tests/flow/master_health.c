@@ -17,6 +17,11 @@ bool shards_view(struct shards *shards UNUSED, struct shard_view *view UNUSED)
     return false;
 }
 
+bool index_outdated(const struct index *index UNUSED)
+{
+    return false;
+}
+
 bool index_restored(const struct index *index UNUSED)
 {
     return false;

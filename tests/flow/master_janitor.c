@@ -141,6 +141,11 @@ static struct index_change *fake_probe;
 static uint64_t loss_count;
 static size_t writable;
 
+bool index_outdated(const struct index *index UNUSED)
+{
+    return false;
+}
+
 bool index_restored(const struct index *index UNUSED)
 {
     return false;

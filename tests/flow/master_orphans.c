@@ -153,7 +153,8 @@ END_TEST
 START_TEST(a_shard_removes_nothing_while_keys_move)
 {
     struct shard_map *map = shard_map_new(2);
-    struct shards shards = {.active = true, .lock = PTHREAD_RWLOCK_INITIALIZER, .map = map};
+    struct shards shards = {
+        .master = &fake_master, .active = true, .lock = PTHREAD_RWLOCK_INITIALIZER, .map = map};
     *map = (struct shard_map){.number = 2, .count = 2, .since_ms = _i == 2 ? STORED_MS + 1 : 0};
     map->shards[0].name = 1;
     map->shards[1].name = 2;

@@ -176,6 +176,11 @@ void index_commit(struct index *index UNUSED, struct index_change *change)
     world.pending = change;
 }
 
+bool index_outdated(const struct index *index UNUSED)
+{
+    return false;
+}
+
 bool index_restored(const struct index *index UNUSED)
 {
     return false;

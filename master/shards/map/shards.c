@@ -13,6 +13,7 @@
 
 #include "common/base/json.h"
 #include "common/base/log.h"
+#include "master/index/trust.h"
 #include "master/shards/map/state.h"
 
 bool shards_active(struct shards *shards)
@@ -68,66 +69,6 @@ bool shards_keep_volumes(struct shards *shards)
     bool is_first = shard_map_first(map) == map->self;
     shards_release(shards);
     return is_first;
-}
-
-void shards_set_doubt(struct shards *shards, enum index_doubt doubt)
-{
-    shards->doubt = doubt;
-}
-
-enum index_doubt shards_doubt(struct shards *shards)
-{
-    enum index_doubt doubt = shards ? shards->doubt : DOUBT_NONE;
-    return doubt == DOUBT_UNCONFIRMED && shards->written ? DOUBT_NONE : doubt;
-}
-
-void shards_note_write(struct shards *shards)
-{
-    if (shards && !shards->written)
-        shards->written = true;
-}
-
-const char *shards_explain_doubt(enum index_doubt doubt, const char **advice)
-{
-    switch (doubt) {
-    case DOUBT_NO_QUORUM:
-        *advice = "Start the other volumes. If one is gone for good, run 'larder remove-volume "
-                  "--lost HOST:PORT'";
-        return "fewer than half of the volumes have responded since the master started, so it "
-               "cannot tell whether its index is the latest";
-    case DOUBT_UNCONFIRMED:
-        *advice = "Start or add the volumes. If this is a new store, writing any object also ends "
-                  "this state";
-        return "the index is empty and most of its volumes have not responded, so it cannot tell "
-               "which keys exist";
-    case DOUBT_SUPERSEDED:
-        *advice = "Stop this master, and use the one that has the newer index";
-        return "a master with a newer copy of this index has taken over the volumes";
-    case DOUBT_NO_VOLUME:
-        *advice = "Start a volume, and add it with 'larder add-volume HOST:PORT' unless it "
-                  "registers itself. If the store had volumes before, this is not its index: is "
-                  "--db right? See larder-recovery(7)";
-        return "the index is new, and no volume has accepted it yet";
-    case DOUBT_MIXED:
-    case DOUBT_OTHER_STORE:
-        *advice = "Use that store's index: is --db right? If it is lost, see larder-recovery(7). "
-                  "If the volume was named by mistake, run 'larder remove-volume --lost "
-                  "HOST:PORT', which leaves its files alone";
-        return doubt == DOUBT_MIXED
-                   ? "a volume belongs to another store, so this index may lack keys that exist"
-                   : "the index is empty, but a volume belongs to another store";
-    case DOUBT_SHARD_GONE:
-        *advice = "Stop this master. To use it again, start it with an empty --db and --join URL";
-        return "the volumes say that this shard was removed, or that the store was rebuilt without "
-               "it";
-    default:
-        return NULL;
-    }
-}
-
-enum status shards_miss(struct shards *shards)
-{
-    return shards && (shards_doubt(shards) || shards->restored) ? ST_LAGGING : ST_NOT_FOUND;
 }
 
 /* --- updates from the index --- */
@@ -256,7 +197,7 @@ bool shards_has_history(struct shards *shards, const struct key *key)
 bool shards_find(struct shards *shards, const struct key *key, unsigned *other)
 {
     *other = 0;
-    if (shards_doubt(shards) >= DOUBT_CHECKING)
+    if (shards && !trust_may_read(shards->master))
         return false;
     if (!shards_active(shards))
         return !shards_are_unknown(shards);
@@ -313,31 +254,12 @@ unsigned shards_laggard(const struct shards *shards)
     return 0;
 }
 
-const char *shards_why_untrusted(struct shards *shards, char text[SHARDS_WHY])
-{
-    enum index_doubt doubt = shards_doubt(shards);
-    const char *advice = "Try again, or see 'larder status'";
-    const char *cause = shards_explain_doubt(doubt, &advice);
-    if (doubt == DOUBT_CHECKING) {
-        cause = "the volumes have not confirmed this master's index yet";
-    } else if (doubt < DOUBT_CHECKING && shards && shards->restored) {
-        cause = "the index was restored from a backup or is an outdated copy, so it does not know "
-                "what was written, replaced or deleted since";
-        advice = "If you have a newer index, restart this master with it. Otherwise, run 'larder "
-                 "verify --repair'";
-    }
-    if (!cause)
-        return NULL;
-    (void)snprintf(text, SHARDS_WHY, "%s. %s", cause, advice);
-    return text;
-}
-
 const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_WHY])
 {
     char address[SHARD_ADDRESS];
     const char *why = "does not respond: start its master, or see 'larder status'";
     bool unknown = shards_are_unknown(shards);
-    if (!shard && shards_doubt(shards) >= DOUBT_CHECKING && shards_why_untrusted(shards, text))
+    if (!shard && !trust_may_read(shards->master) && trust_why(shards->master, text))
         return text;
     if (shards_address(shards, shard, address))
         why = "is not serving requests now; try again, or see 'larder status'";

@@ -15,6 +15,7 @@
 
 #include "common/base/status.h"
 #include "common/format/shard_map.h"
+#include "master/index/trust.h"
 
 struct http_call;
 struct http_call_spec;
@@ -82,33 +83,6 @@ bool shards_are_unknown(struct shards *shards) MUST_CHECK;
 /* Returns true if this is the first shard, which maintains the volume list for all shards. */
 bool shards_keep_volumes(struct shards *shards) MUST_CHECK;
 
-/* The reasons why the volume servers have not confirmed this index. master/volumes/trust.c decides
- * which one applies. */
-enum index_doubt {
-    DOUBT_NONE,
-    /* With DOUBT_NO_QUORUM, DOUBT_UNCONFIRMED and DOUBT_MIXED, the keys in the index are served,
-     * but the store may have other keys that the index lacks. */
-    DOUBT_NO_QUORUM,
-    DOUBT_UNCONFIRMED, /* listings are refused until the first write */
-    DOUBT_MIXED,       /* listings are refused */
-    DOUBT_CHECKING,    /* reads wait for the first health checks */
-    /* In the remaining states, all reads and writes are refused. */
-    DOUBT_NO_VOLUME,
-    DOUBT_OTHER_STORE,
-    DOUBT_SUPERSEDED,
-    DOUBT_SHARD_GONE
-};
-void shards_set_doubt(struct shards *shards, enum index_doubt doubt);
-enum index_doubt shards_doubt(struct shards *shards);
-/* Ends DOUBT_UNCONFIRMED immediately, so that a client can list what it has just written. */
-void shards_note_write(struct shards *shards);
-/* Returns a description of the doubt for operators, and sets *advice. Returns NULL if there is
- * nothing to report. */
-const char *shards_explain_doubt(enum index_doubt doubt, const char **advice);
-/* Returns the status for a key that is not in the index: ST_NOT_FOUND, or ST_LAGGING if the index
- * may be outdated and the key could exist anyway. */
-enum status shards_miss(struct shards *shards) MUST_CHECK;
-
 /* These functions lock and unlock the map for reading. While the lock is held, do not block or call
  * other functions in this header. */
 const struct shard_map *shards_hold(struct shards *shards);
@@ -120,11 +94,8 @@ bool shards_address(struct shards *shards, unsigned shard, char address[SHARD_AD
 
 /* shards_why() explains to a client why a shard is unavailable. A `shard` of 0 means this one. It
  * writes the message to `text` and returns `text`. */
-enum { SHARDS_WHY = 512 };
+enum { SHARDS_WHY = TRUST_WHY };
 const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_WHY]);
-/* Explains in `text` why the index is not trusted, and what to do. Returns NULL if it is trusted.
- */
-const char *shards_why_untrusted(struct shards *shards, char text[SHARDS_WHY]);
 
 /* --- waiting until the index can be read (wait.c) --- */
 

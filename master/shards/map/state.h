@@ -40,9 +40,7 @@ struct purge_progress {
 struct shards {
     struct master *master;
     _Atomic bool active;
-    _Atomic bool unknown; /* see shards_note_unknown() */
-    _Atomic enum index_doubt doubt;
-    _Atomic bool written;            /* see shards_note_write() */
+    _Atomic bool unknown;            /* see shards_note_unknown() */
     _Atomic bool low_on_space;       /* true if the index disk is nearly full */
     _Atomic uint64_t volumes_digest; /* see struct shard_report */
     /* These members are set at startup. */

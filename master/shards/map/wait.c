@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "common/base/pool.h"
-#include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/shards/map/state.h"
 
 enum { POLL_MS = 2 };
@@ -42,16 +42,15 @@ struct wait {
 
 static bool wait_check(const struct wait *wait)
 {
-    struct shards *shards = wait->worker->master->shards;
+    const struct master *master = wait->worker->master;
     bool late = loop_now_ms() >= wait->until_ms;
-    enum index_doubt doubt = shards_doubt(shards);
     /* In a cluster, keep waiting even if the volume servers have refused the index. A master in a
      * cluster starts with an empty index and fills it from the cluster's log. The volume servers
      * may therefore accept the index at the next health check. */
-    bool may_pass = doubt == DOUBT_CHECKING || wait->worker->master->cluster;
-    if (doubt >= DOUBT_CHECKING)
+    bool may_pass = trust_voted(master) == TRUST_CHECKING || master->cluster;
+    if (!trust_may_read(master))
         return wait->check(wait, late || !may_pass ? ST_LAGGING : ST_OK);
-    return wait->check(wait, late || shards->restored ? ST_SHARD_UNAVAILABLE : ST_OK);
+    return wait->check(wait, late || master->shards->restored ? ST_SHARD_UNAVAILABLE : ST_OK);
 }
 
 static void wait_due(void *arg)
@@ -85,7 +84,7 @@ static void wait_start(struct wait *first)
 
 static bool check_trust(const struct wait *wait, enum status failure)
 {
-    bool trusted = shards_doubt(wait->worker->master->shards) < DOUBT_CHECKING;
+    bool trusted = trust_may_read(wait->worker->master);
     if (trusted || failure)
         wait->trusted(wait->arg, trusted ? ST_OK : failure);
     return trusted || failure;
@@ -94,7 +93,7 @@ static bool check_trust(const struct wait *wait, enum status failure)
 void shards_await_trust_eager(struct worker *worker, void (*done)(void *arg, enum status st),
                               void *arg)
 {
-    if (shards_doubt(worker->master->shards) < DOUBT_CHECKING)
+    if (trust_may_read(worker->master))
         done(arg, ST_OK);
     else
         wait_start(
@@ -165,12 +164,6 @@ static bool is_unsharded(struct shards *shards)
     return !shards_active(shards) && !shards_are_unknown(shards);
 }
 
-static bool is_incomplete(const struct master *master)
-{
-    enum index_doubt doubt = shards_doubt(master->shards);
-    return doubt == DOUBT_UNCONFIRMED || doubt == DOUBT_MIXED || index_outdated(master->index);
-}
-
 /* Submits the job once the batch that was in flight at the start of the wait has been handed over.
  * There is no need to wait for later batches, because their records were still current when the
  * scan was requested. */
@@ -182,10 +175,10 @@ static bool check_batch(const struct wait *wait, enum status failure)
     bool ready = shards_serves(shards) &&
                  (map->number != wait->number || strcmp(map->given, wait->sent) >= 0);
     shards_release(shards);
-    ready = (ready || is_unsharded(shards)) && shards_doubt(shards) < DOUBT_CHECKING;
-    if (ready && wait->complete && is_incomplete(wait->worker->master))
+    ready = (ready || is_unsharded(shards)) && trust_may_read(wait->worker->master);
+    if (ready && wait->complete && !trust_may_list(wait->worker->master))
         refuse(wait->worker, wait->refused, wait->job->arg, ST_LAGGING,
-               shards_why_untrusted(shards, why));
+               trust_why(wait->worker->master, why));
     else if (ready)
         submit(wait->worker, wait->job, wait->refused);
     else if (failure)
@@ -197,7 +190,7 @@ static void submit_when_ready(struct worker *worker, struct pool_job *job, shard
                               bool complete)
 {
     struct shards *shards = worker->master->shards;
-    if (is_unsharded(shards) && !shards_doubt(shards) && !index_outdated(worker->master->index)) {
+    if (is_unsharded(shards) && trust_may_list(worker->master)) {
         submit(worker, job, refused);
         return;
     }

@@ -1,5 +1,5 @@
 /*
- * This file decides whether the index can be trusted, by counting the votes of the volumes.
+ * Counts the votes of the volumes, and reports the resulting state to index/trust.h.
  *
  * A volume that was offline while a newer copy of the index was in use cannot distinguish an
  * outdated copy from the current one. If the outdated copy claimed that volume, the current index
@@ -19,14 +19,14 @@
  *
  * - The master accepts writes as soon as one volume accepts the index.
  * - It does not report a key as missing until most volumes have responded.
- * - After the first write, it assumes that the store is new. It doubts the index again if volumes
- *   turn out to belong to another store (see find_doubt()).
+ * - After the first write, it assumes that the store is new. It distrusts the index again if
+ *   volumes turn out to belong to another store (see judge()).
  * - If it still has no volumes after REGISTER_MS, it assumes that the store is new and empty.
  *
- * A doubted index returns 503 instead of 404, and refuses listings. If it is empty and a volume
+ * A distrusted index returns 503 instead of 404, and refuses listings. If it is empty and a volume
  * belongs to another store, it refuses all reads and writes.
  */
-#include "master/volumes/trust.h"
+#include "master/volumes/votes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,6 +35,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
+#include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
@@ -45,9 +46,9 @@ enum {
     FOUNDING_MS = 10 * 60 * 1000
 };
 
-struct trust {
+struct votes {
     struct master *master;
-    enum vote *votes; /* The votes, indexed by position in the volume table. */
+    enum vote *of; /* The votes, indexed by position in the volume table. */
     size_t count;
     uint64_t started_ms;
     bool has_quorum;
@@ -56,7 +57,7 @@ struct trust {
 };
 
 struct vote_count {
-    size_t votes[VOTES]; /* The number of volumes with each vote. */
+    size_t with[VOTES]; /* The number of volumes with each vote. */
     size_t members;
     size_t claimed; /* The number of volumes that this index has claimed before. */
     /* These count only volumes that this index has never claimed. */
@@ -68,14 +69,14 @@ struct vote_count {
     size_t voters, unchecked, unjudged, responded;
 };
 
-static bool has_keys(struct trust *trust)
+static bool has_keys(struct votes *votes)
 {
     struct index_cursor cursor;
-    if (trust->has_keys)
+    if (votes->has_keys)
         return true;
-    index_cursor_begin(&cursor, trust->master->index, "/", 1, NULL);
-    trust->has_keys = index_cursor_next(&cursor);
-    return index_cursor_end(&cursor) || trust->has_keys;
+    index_cursor_begin(&cursor, votes->master->index, "/", 1, NULL);
+    votes->has_keys = index_cursor_next(&cursor);
+    return index_cursor_end(&cursor) || votes->has_keys;
 }
 
 /*
@@ -85,18 +86,18 @@ static bool has_keys(struct trust *trust)
  * Once the index has keys, `fresh` volumes do take part, because some of them may hold objects: a
  * WebDAV server without an identity stays `fresh` even after it has been claimed.
  */
-static struct vote_count count_votes(struct trust *trust)
+static struct vote_count count_votes(struct votes *votes)
 {
-    struct volumes *volumes = trust->master->volumes;
+    struct volumes *volumes = votes->master->volumes;
     struct vote_count counts = {.voters = 0};
-    bool all_count = !trust->has_quorum && has_keys(trust);
+    bool all_count = !votes->has_quorum && has_keys(votes);
     for (size_t i = 0, count = volumes_count(volumes); i < count; i++) {
         struct volume_facts facts;
         const char *name = volumes_name(volumes, i);
-        enum vote vote = i < trust->count ? trust->votes[i] : VOTE_UNCHECKED;
+        enum vote vote = i < votes->count ? votes->of[i] : VOTE_UNCHECKED;
         if (!volumes_facts(volumes, name, &facts) || facts.removed)
             continue;
-        counts.votes[vote]++;
+        counts.with[vote]++;
         counts.members++;
         counts.claimed += !facts.fresh;
         counts.silent += facts.fresh && vote <= VOTE_NO_RESPONSE;
@@ -105,7 +106,7 @@ static struct vote_count count_votes(struct trust *trust)
         if (facts.fresh && vote == VOTE_OTHER_STORE) {
             counts.foreign++;
             counts.founders +=
-                facts.added_ms < index_created_ms(trust->master->index) + FOUNDING_MS;
+                facts.added_ms < index_created_ms(votes->master->index) + FOUNDING_MS;
         }
         bool lost = vote == VOTE_NO_RESPONSE && !volumes_keeps(volumes, name);
         if (lost || (facts.fresh && !all_count))
@@ -118,156 +119,155 @@ static struct vote_count count_votes(struct trust *trust)
     return counts;
 }
 
-/* Returns true if a volume has shown that the index is outdated, but health_check.c has not marked
+/* Returns true if a volume has shown that the index is outdated, but check_result.c has not marked
  * the index as restored yet. The index must not be used in the meantime. */
 static bool is_outdated(const struct master *master, const struct vote_count *counts)
 {
-    return counts->votes[VOTE_NEWER_INDEX] && !master->index_accepted &&
-           !index_restored(master->index);
+    return counts->with[VOTE_NEWER_INDEX] && trust_would_be_outdated(master);
 }
 
 /* Returns true if the votes form a quorum. A restored index needs none: it claims nothing until it
  * is repaired, and the repair reads every volume that the operator has not excluded. */
-static bool reaches_quorum(const struct trust *trust, const struct vote_count *counts)
+static bool reaches_quorum(const struct votes *votes, const struct vote_count *counts)
 {
-    if (index_restored(trust->master->index))
+    if (index_restored(votes->master->index))
         return true;
-    if (counts->unchecked || counts->unjudged || is_outdated(trust->master, counts))
+    if (counts->unchecked || counts->unjudged || is_outdated(votes->master, counts))
         return false;
     if (2 * counts->responded == counts->voters)
-        return !counts->voters || loop_now_ms() - trust->started_ms >= TIE_MS;
+        return !counts->voters || loop_now_ms() - votes->started_ms >= TIE_MS;
     return 2 * counts->responded > counts->voters;
 }
 
-/* Returns the reason to doubt an empty index, if any. A volume of another store is such a reason
+/* Returns the state of an empty index. A volume of another store is a reason to distrust it
  * even if other volumes accept the index, because a blank volume accepts any index. */
-static enum index_doubt doubt_empty_index(const struct trust *trust,
+static enum trust_state judge_empty_index(const struct votes *votes,
                                           const struct vote_count *counts, size_t accepts)
 {
-    const size_t *votes = counts->votes;
+    const size_t *with = counts->with;
     if (!counts->members)
-        return loop_now_ms() - trust->started_ms < REGISTER_MS ? DOUBT_CHECKING : DOUBT_NONE;
-    if (votes[VOTE_OTHER_STORE] || !accepts) {
-        if ((votes[VOTE_UNCHECKED] || votes[VOTE_UNCLAIMED]) && !counts->claimed)
-            return DOUBT_CHECKING;
-        if (votes[VOTE_OTHER_STORE])
-            return DOUBT_OTHER_STORE;
+        return loop_now_ms() - votes->started_ms < REGISTER_MS ? TRUST_CHECKING : TRUST_FULL;
+    if (with[VOTE_OTHER_STORE] || !accepts) {
+        if ((with[VOTE_UNCHECKED] || with[VOTE_UNCLAIMED]) && !counts->claimed)
+            return TRUST_CHECKING;
+        if (with[VOTE_OTHER_STORE])
+            return TRUST_OTHER_STORE;
         if (!counts->claimed)
-            return DOUBT_NO_VOLUME;
+            return TRUST_NO_VOLUME;
     }
-    return DOUBT_NONE;
+    return TRUST_FULL;
 }
 
 /*
- * Returns the doubt that results from a missing quorum. This doubt restricts reads. Claims must
- * wait for the full quorum, but the doubt ends earlier in two cases:
+ * Returns the state that results from a missing quorum, which restricts reads. Claims must wait for
+ * the full quorum, but the restriction ends earlier in two cases:
  *
  * - If a majority has responded, it ends even if some volumes are still unchecked.
  * - If all volumes have been checked and exactly half have responded, it ends without the wait of
  *   TIE_MS.
  */
-static enum index_doubt doubt_quorum(const struct trust *trust, const struct vote_count *counts)
+static enum trust_state judge_quorum(const struct votes *votes, const struct vote_count *counts)
 {
-    if (is_outdated(trust->master, counts))
-        return DOUBT_CHECKING;
-    if (trust->has_quorum)
-        return DOUBT_NONE;
-    if (counts->unjudged && master_term(trust->master))
-        return DOUBT_CHECKING;
+    if (is_outdated(votes->master, counts))
+        return TRUST_CHECKING;
+    if (votes->has_quorum)
+        return TRUST_FULL;
+    if (counts->unjudged && master_term(votes->master))
+        return TRUST_CHECKING;
     if (2 * counts->responded > counts->voters)
-        return DOUBT_NONE;
+        return TRUST_FULL;
     if (counts->unchecked)
-        return DOUBT_CHECKING;
-    return 2 * counts->responded == counts->voters ? DOUBT_NONE : DOUBT_NO_QUORUM;
+        return TRUST_CHECKING;
+    return 2 * counts->responded == counts->voters ? TRUST_FULL : TRUST_NO_QUORUM;
 }
 
-static enum index_doubt find_doubt(struct trust *trust, const struct vote_count *counts)
+static enum trust_state judge(struct votes *votes, const struct vote_count *counts)
 {
-    struct master *master = trust->master;
-    const size_t *votes = counts->votes;
-    size_t accepts = votes[VOTE_ACCEPTS] + votes[VOTE_UNJUDGED] + votes[VOTE_NEWER_INDEX];
-    if (votes[VOTE_SHARD_GONE] > accepts)
-        return DOUBT_SHARD_GONE;
+    struct master *master = votes->master;
+    const size_t *with = counts->with;
+    size_t accepts = with[VOTE_ACCEPTS] + with[VOTE_UNJUDGED] + with[VOTE_NEWER_INDEX];
+    if (with[VOTE_SHARD_GONE] > accepts)
+        return TRUST_SHARD_GONE;
     /* The index is superseded if more volumes report a newer index than accept this one. That does
      * not apply in a cluster: a former leader gets the same reports, but it catches up from the
      * log. */
-    if (master->index_accepted && !master->cluster &&
-        votes[VOTE_NEWER_INDEX] > votes[VOTE_ACCEPTS] && !index_restored(master->index))
-        return DOUBT_SUPERSEDED;
+    if (trust_is_accepted(master) && !master->cluster &&
+        with[VOTE_NEWER_INDEX] > with[VOTE_ACCEPTS] && !index_restored(master->index))
+        return TRUST_SUPERSEDED;
     bool unsharded = !shards_active(master->shards);
-    bool empty = unsharded && !has_keys(trust);
-    enum index_doubt doubt = empty ? doubt_empty_index(trust, counts, accepts) : DOUBT_NONE;
-    if (!doubt)
-        doubt = doubt_quorum(trust, counts);
-    if (doubt)
-        return doubt;
-    /* Volumes of another store cast doubt on the index if one of them is a founder, or if there are
+    bool empty = unsharded && !has_keys(votes);
+    enum trust_state state = empty ? judge_empty_index(votes, counts, accepts) : TRUST_FULL;
+    if (state == TRUST_FULL)
+        state = judge_quorum(votes, counts);
+    if (state != TRUST_FULL)
+        return state;
+    /* Volumes of another store make the index suspect if one of them is a founder, or if there are
      * several and they are at least half of all volumes. A single such volume that was added later
      * does not. */
     if (unsharded &&
         (counts->founders || (counts->foreign > 1 && 2 * counts->foreign >= counts->members)))
-        return DOUBT_MIXED;
+        return TRUST_MIXED;
     if (empty && counts->joining)
-        return DOUBT_CHECKING;
-    return empty && counts->silent && 2 * counts->silent >= counts->members ? DOUBT_UNCONFIRMED
-                                                                            : DOUBT_NONE;
+        return TRUST_CHECKING;
+    return empty && counts->silent && 2 * counts->silent >= counts->members ? TRUST_UNCONFIRMED
+                                                                            : TRUST_FULL;
 }
 
-void trust_update(struct trust *trust)
+void votes_update(struct votes *votes)
 {
-    struct vote_count counts = count_votes(trust);
-    trust->has_quorum = trust->has_quorum || reaches_quorum(trust, &counts);
-    enum index_doubt doubt = find_doubt(trust, &counts);
-    trust->hold[0] = '\0';
-    if (doubt == DOUBT_NO_QUORUM)
-        (void)snprintf(trust->hold, sizeof trust->hold,
+    struct vote_count counts = count_votes(votes);
+    votes->has_quorum = votes->has_quorum || reaches_quorum(votes, &counts);
+    enum trust_state state = judge(votes, &counts);
+    votes->hold[0] = '\0';
+    if (state == TRUST_NO_QUORUM)
+        (void)snprintf(votes->hold, sizeof votes->hold,
                        "the master does not write to it yet, because only %zu of %zu volumes have "
                        "responded since the start, and a newer index may have used the others",
                        counts.responded, counts.voters);
-    shards_set_doubt(trust->master->shards, doubt);
+    trust_set_voted(votes->master, state);
 }
 
 /* If memory runs out, the volume counts as unchecked until its next check. */
-bool trust_record_vote(struct trust *trust, size_t volume, enum vote vote)
+bool votes_record(struct votes *votes, size_t volume, enum vote vote)
 {
-    if (volume >= trust->count) {
-        enum vote *more = realloc(trust->votes, (volume + 1) * sizeof *more);
+    if (volume >= votes->count) {
+        enum vote *more = realloc(votes->of, (volume + 1) * sizeof *more);
         if (!more)
             return false;
-        trust->votes = more;
-        while (trust->count <= volume)
-            more[trust->count++] = VOTE_UNCHECKED;
+        votes->of = more;
+        while (votes->count <= volume)
+            more[votes->count++] = VOTE_UNCHECKED;
     }
     /* A volume of another store keeps that vote while it is offline, and while the master tries to
      * claim it. The claim succeeds only if the volume is empty. */
-    if (trust->votes[volume] == vote || (trust->votes[volume] == VOTE_OTHER_STORE &&
-                                         (vote == VOTE_NO_RESPONSE || vote == VOTE_UNCLAIMED)))
+    if (votes->of[volume] == vote || (votes->of[volume] == VOTE_OTHER_STORE &&
+                                      (vote == VOTE_NO_RESPONSE || vote == VOTE_UNCLAIMED)))
         return false;
-    bool had_quorum = trust->has_quorum;
-    trust->votes[volume] = vote;
-    trust_update(trust);
-    return trust->has_quorum && !had_quorum;
+    bool had_quorum = votes->has_quorum;
+    votes->of[volume] = vote;
+    votes_update(votes);
+    return votes->has_quorum && !had_quorum;
 }
 
-const char *trust_hold(const struct trust *trust)
+const char *votes_hold(const struct votes *votes)
 {
-    return trust->has_quorum ? NULL : trust->hold;
+    return votes->has_quorum ? NULL : votes->hold;
 }
 
-struct trust *trust_new(struct master *master)
+struct votes *votes_new(struct master *master)
 {
-    struct trust *trust = calloc(1, sizeof *trust);
-    if (!trust)
+    struct votes *votes = calloc(1, sizeof *votes);
+    if (!votes)
         return NULL;
-    trust->master = master;
-    trust->started_ms = loop_now_ms();
-    trust_update(trust);
-    return trust;
+    votes->master = master;
+    votes->started_ms = loop_now_ms();
+    votes_update(votes);
+    return votes;
 }
 
-void trust_free(struct trust *trust)
+void votes_free(struct votes *votes)
 {
-    if (trust)
-        free(trust->votes);
-    free(trust);
+    if (votes)
+        free(votes->of);
+    free(votes);
 }

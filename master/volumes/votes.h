@@ -1,11 +1,11 @@
 /*
  * This module decides, from the health checks of all volumes, whether this index is the right one
  * for them. The decision controls whether the master may claim disks, and whether it may report
- * that a key does not exist (enum index_doubt). The module runs on the event loop of the health
+ * that a key does not exist (index/trust.h). The module runs on the event loop of the health
  * checks.
  */
-#ifndef LARDER_MASTER_TRUST_H
-#define LARDER_MASTER_TRUST_H
+#ifndef LARDER_MASTER_VOTES_H
+#define LARDER_MASTER_VOTES_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@
 #include "common/base/attr.h"
 
 struct master;
-struct trust;
+struct votes;
 
 /* A vote is what the last health check of one volume indicates about this index. */
 enum vote {
@@ -31,18 +31,18 @@ enum vote {
 };
 
 /* Returns NULL if memory runs out. */
-struct trust *trust_new(struct master *master) MUST_CHECK;
-void trust_free(struct trust *trust);
+struct votes *votes_new(struct master *master) MUST_CHECK;
+void votes_free(struct votes *votes);
 
 /* Records the vote of the volume at this position in the table. Returns true if this vote completed
  * the quorum, in which case the volumes should be checked again at once. */
-bool trust_record_vote(struct trust *trust, size_t volume, enum vote vote) MUST_CHECK;
+bool votes_record(struct votes *votes, size_t volume, enum vote vote) MUST_CHECK;
 /* Reevaluates the votes, to account for elapsed time and for volumes that were added, removed or
  * lost. Call it regularly. */
-void trust_update(struct trust *trust);
+void votes_update(struct votes *votes);
 
 /* Returns NULL if disks may be claimed. Otherwise returns the reason, for operators, which is ""
  * while the wait is a normal part of startup. */
-const char *trust_hold(const struct trust *trust);
+const char *votes_hold(const struct votes *votes);
 
 #endif

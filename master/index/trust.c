@@ -1,0 +1,176 @@
+/* The table of what each state of trust allows. See trust.h. */
+#include "master/index/trust.h"
+
+#include <stdio.h>
+
+#include "master/context.h"
+#include "master/index/index.h"
+
+enum permission {
+    READ = 1,      /* Serve the keys that the index has. */
+    BELIEVE = 2,   /* Do so without asking the volumes. */
+    MISS = 4,      /* Say that other keys do not exist. */
+    LIST = 8,      /* Serve listings. */
+    WRITE = 16,    /* Change keys for clients. */
+    MAINTAIN = 32, /* Run the background jobs. */
+    EVERYTHING = 63,
+    /* The votes never withhold these two. */
+    BASIC = BELIEVE | MAINTAIN
+};
+
+#define WRONG_INDEX_ADVICE                                                                         \
+    "Use that store's index: is --db right? If it is lost, see larder-recovery(7). If the volume " \
+    "was named by mistake, run 'larder remove-volume --lost HOST:PORT', which leaves its files "   \
+    "alone"
+#define RESTORED_CAUSE                                                                             \
+    "the index was restored from a backup or is an outdated copy, so it does not know what was "   \
+    "written, replaced or deleted since"
+#define RESTORED_ADVICE                                                                            \
+    "If you have a newer index, restart this master with it. Otherwise, run 'larder verify "       \
+    "--repair'"
+
+static const struct {
+    unsigned allows;
+    const char *cause, *advice;
+} states[TRUST_STATES] = {
+    [TRUST_FULL] = {EVERYTHING, NULL, NULL},
+    /* A write waits for the claims on the disks (objects/edit.c), so it need not be refused. */
+    [TRUST_CHECKING] = {BASIC | WRITE, "the volumes have not confirmed this master's index yet",
+                        "Try again, or see 'larder status'"},
+    [TRUST_NO_QUORUM] = {BASIC | READ | LIST,
+                         "fewer than half of the volumes have responded since the master started, "
+                         "so it cannot tell whether its index is the latest",
+                         "Start the other volumes. If one is gone for good, run 'larder "
+                         "remove-volume --lost HOST:PORT'"},
+    [TRUST_UNCONFIRMED] = {BASIC | READ | WRITE,
+                           "the index is empty and most of its volumes have not responded, so it "
+                           "cannot tell which keys exist",
+                           "Start or add the volumes. If this is a new store, writing any object "
+                           "also ends this state"},
+    [TRUST_MIXED] = {BASIC | READ | WRITE,
+                     "a volume belongs to another store, so this index may lack keys that exist",
+                     WRONG_INDEX_ADVICE},
+    [TRUST_NO_VOLUME] = {BASIC, "the index is new, and no volume has accepted it yet",
+                         "Start a volume, and add it with 'larder add-volume HOST:PORT' unless it "
+                         "registers itself. If the store had volumes before, this is not its "
+                         "index: is --db right? See larder-recovery(7)"},
+    [TRUST_OTHER_STORE] = {BASIC, "the index is empty, but a volume belongs to another store",
+                           WRONG_INDEX_ADVICE},
+    [TRUST_SUPERSEDED] = {BASIC,
+                          "a master with a newer copy of this index has taken over the volumes",
+                          "Stop this master, and use the one that has the newer index"},
+    [TRUST_SHARD_GONE] = {BASIC,
+                          "the volumes say that this shard was removed, or that the store was "
+                          "rebuilt without it",
+                          "Stop this master. To use it again, start it with an empty --db and "
+                          "--join URL"},
+    [TRUST_MARKING] = {EVERYTHING & ~WRITE, NULL, NULL},
+    [TRUST_OUTDATED] = {READ, RESTORED_CAUSE, RESTORED_ADVICE},
+    [TRUST_RESTORED] = {READ | LIST, RESTORED_CAUSE, RESTORED_ADVICE},
+};
+
+enum trust_state trust_voted(const struct master *master)
+{
+    enum trust_state state = (enum trust_state)master->trust.voted;
+    return state == TRUST_UNCONFIRMED && master->trust.written ? TRUST_FULL : state;
+}
+
+static enum trust_state marked(const struct master *master)
+{
+    /* This flag is read first, because it is cleared only after the mark has been set. */
+    bool marking = master->trust.marking;
+    if (index_restored(master->index))
+        return index_outdated(master->index) ? TRUST_OUTDATED : TRUST_RESTORED;
+    return marking ? TRUST_MARKING : TRUST_FULL;
+}
+
+static bool allows(const struct master *master, enum permission permission)
+{
+    return states[trust_voted(master)].allows & states[marked(master)].allows & permission;
+}
+
+bool trust_may_read(const struct master *master)
+{
+    return allows(master, READ);
+}
+
+bool trust_must_confirm(const struct master *master)
+{
+    return !allows(master, BELIEVE);
+}
+
+enum status trust_miss(const struct master *master)
+{
+    return allows(master, MISS) ? ST_NOT_FOUND : ST_LAGGING;
+}
+
+bool trust_may_list(const struct master *master)
+{
+    return allows(master, LIST);
+}
+
+enum status trust_check_write(const struct master *master)
+{
+    if (!(states[marked(master)].allows & WRITE))
+        return ST_READ_ONLY;
+    return states[trust_voted(master)].allows & WRITE ? ST_OK : ST_UNAVAILABLE;
+}
+
+bool trust_may_maintain(const struct master *master)
+{
+    return allows(master, MAINTAIN);
+}
+
+bool trust_is_accepted(const struct master *master)
+{
+    return master->trust.accepted;
+}
+
+const char *trust_explain(enum trust_state state, const char **advice)
+{
+    *advice = states[state].advice;
+    return states[state].cause;
+}
+
+/* If both the votes and the mark restrict the index, the one that restricts it more is named. */
+const char *trust_why(const struct master *master, char text[TRUST_WHY])
+{
+    enum trust_state voted = trust_voted(master);
+    enum trust_state mark = marked(master);
+    enum trust_state state = states[mark].cause && states[voted].allows & READ ? mark : voted;
+    if (!states[state].cause)
+        return NULL;
+    (void)snprintf(text, TRUST_WHY, "%s. %s", states[state].cause, states[state].advice);
+    return text;
+}
+
+void trust_set_voted(struct master *master, enum trust_state state)
+{
+    master->trust.voted = state;
+}
+
+void trust_note_accepted(struct master *master)
+{
+    master->trust.accepted = true;
+}
+
+void trust_note_write(struct master *master)
+{
+    if (!master->trust.written) /* Storing it every time would make the cores share a cache line. */
+        master->trust.written = true;
+}
+
+bool trust_would_be_outdated(const struct master *master)
+{
+    return !master->trust.accepted && !index_restored(master->index);
+}
+
+bool trust_begin_marking(struct master *master)
+{
+    return trust_would_be_outdated(master) && !atomic_exchange(&master->trust.marking, true);
+}
+
+void trust_end_marking(struct master *master)
+{
+    master->trust.marking = false;
+}
