@@ -585,7 +585,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
         first = report->id[0] && !facts->id[0];
         memcpy(facts->id, report->id, sizeof facts->id);
         /* A new volume must not get objects before its zone and weight apply. They are saved
-         * together with its identity. Later changes go through the registry (health_check.c). */
+         * together with its identity. Later changes go through the registry (check_facts.c). */
         struct zoning before = facts->zoning;
         if ((first || facts->fresh) && zoning_merge(&facts->zoning, &report->zoning))
             volumes_zoning_changed(volumes, volume, &before);

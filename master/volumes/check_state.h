@@ -1,0 +1,69 @@
+/* The state of the health checks. It is private to health_check.c and the check_*.c files, which
+ * all run on the first event loop. */
+#ifndef LARDER_MASTER_CHECK_STATE_H
+#define LARDER_MASTER_CHECK_STATE_H
+
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/volumes/disk_memory.h"
+#include "master/volumes/registry.h"
+#include "master/volumes/volumes.h"
+
+/* The state of the health checks of one volume. */
+struct check {
+    struct health_check *health;
+    size_t volume;
+    char address[VOLUME_NAME_MAX + 1]; /* The address to which the last check was sent. */
+    struct http_call *call;            /* The check in progress, or NULL. */
+    struct registry_change change;     /* Saves the volume's ID or disks in the index. */
+    char id[IDENTITY_SIZE + 1];
+    struct zoning zoning;        /* The zone and weight that `change` saves. */
+    bool saving;                 /* `change` is in progress. */
+    bool decides;                /* See disks_update(). */
+    struct http_call *name_call; /* The request from check_send_name() in progress, or NULL. */
+    uint64_t name_sent_ms;       /* When the name was last sent, from loop_now_ms(), or 0. */
+    bool open;                 /* A warning that the volume accepts unsigned requests was logged. */
+    bool unsaved;              /* The volume's ID is not in the index yet. */
+    struct plain_owner *plain; /* Sends the checks, and tracks the owner of a WebDAV volume. */
+    struct claims *claims;     /* The claims on the volume's disks. */
+};
+
+struct health_check {
+    struct worker *worker;
+    struct loop_timer *timer;
+    struct check **checks; /* One for each entry of the volume table. */
+    size_t count;
+    unsigned periods;
+    struct votes *votes;
+    struct member_list *members;
+    struct disk_saver saver;
+    struct index_change restored;     /* Marks the index as restored if it is outdated. */
+    bool stopping;                    /* The disks are being released, and checks have stopped. */
+    struct index_change epoch;        /* Begins this master's epoch in a cluster. */
+    char epoch_id[IDENTITY_SIZE + 1]; /* The ID of the epoch that is being committed. */
+    uint64_t epoch_term; /* The term of that epoch, or 0 if no commit is in progress. */
+};
+
+static inline struct master *check_master(const struct check *check)
+{
+    return check->health->worker->master;
+}
+
+static inline const char *check_volume_name(const struct check *check)
+{
+    return volumes_name(check_master(check)->volumes, check->volume);
+}
+
+/* --- check_result.c --- */
+void check_apply_report(struct check *check, struct volume_report *report);
+
+/* --- check_facts.c --- */
+void check_save_facts(struct check *check, const struct volume_report *report, bool ours);
+
+/* --- check_name.c --- */
+void check_send_name(struct check *check, const struct volume_report *report);
+
+/* --- check_epoch.c --- */
+void check_begin_epoch(struct health_check *health);
+
+#endif
