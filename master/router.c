@@ -35,8 +35,8 @@
 #include "master/objects/edit.h"
 #include "master/objects/shard_client.h"
 #include "master/s3/endpoint.h"
-#include "master/shards/members.h"
 #include "master/shards/route.h"
+#include "master/shards/shard_requests.h"
 
 /* Sets of methods. HEAD is handled like GET, and the HTTP server leaves out the body. */
 enum {

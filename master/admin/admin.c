@@ -32,8 +32,8 @@
 #include "master/repair/janitor.h"
 #include "master/shards/broadcast.h"
 #include "master/shards/map/shards.h"
-#include "master/shards/members.h"
 #include "master/shards/route.h"
+#include "master/shards/shard_requests.h"
 #include "master/shards/view.h"
 #include "master/volumes/volumes.h"
 

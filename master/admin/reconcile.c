@@ -33,8 +33,8 @@
 #include "master/http/input.h"
 #include "master/index/index.h"
 #include "master/repair/janitor.h"
-#include "master/shards/members.h"
 #include "master/shards/restored.h"
+#include "master/shards/shard_requests.h"
 #include "master/volumes/volumes.h"
 
 enum {

@@ -14,9 +14,10 @@
 #include "master/cluster/etcd.h"
 
 enum {
-    TRY_MS = 1500,   /* the timeout for one attempt to append */
-    DOUBT_MS = 5000, /* how long to retry after an unknown outcome; covers an election in etcd */
-    FETCH_MS = 5000  /* the timeout for a fetch, which is at most 16 MiB */
+    TRY_MS = 1500, /* the timeout for one attempt to append */
+    UNKNOWN_RETRY_MS =
+        5000,       /* how long to retry after an unknown outcome; covers an election in etcd */
+    FETCH_MS = 5000 /* the timeout for a fetch, which is at most 16 MiB */
 };
 
 /* --- keys --- */
@@ -161,26 +162,26 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
                          const struct oplog_claim *claim, struct entry *entry)
 {
     struct append append = {.keys = keys, .claim = claim, .bytes = BUF_INIT};
-    uint64_t in_doubt_ms = 0; /* when an attempt first had an unknown outcome, or 0 */
+    uint64_t unknown_since_ms = 0; /* when an attempt first had an unknown outcome, or 0 */
     enum status st = prepare(&append, entry);
     for (bool again = false; !st; again = true) {
         /* Check before the first attempt too, because the commit may have been queued for a long
          * time. */
         if (!claim->may_try(claim->arg, again)) {
-            st = in_doubt_ms ? ST_OUTCOME_UNKNOWN : ST_NOT_LEADER;
+            st = unknown_since_ms ? ST_OUTCOME_UNKNOWN : ST_NOT_LEADER;
             break;
         }
         st = try_append(&append, etcd);
         /* Only these two results also settle an earlier attempt whose outcome is unknown. */
         if (st == ST_OK || st == ST_NOT_LEADER)
             break;
-        if (st == ST_OUTCOME_UNKNOWN && !in_doubt_ms)
-            in_doubt_ms = loop_now_ms();
-        if (st != ST_UNAVAILABLE && !in_doubt_ms)
+        if (st == ST_OUTCOME_UNKNOWN && !unknown_since_ms)
+            unknown_since_ms = loop_now_ms();
+        if (st != ST_UNAVAILABLE && !unknown_since_ms)
             break;
-        /* Give up after DOUBT_MS. All other writes wait for this append, and the retries would
-         * otherwise continue for as long as the lease is renewed. */
-        bool expired = in_doubt_ms && loop_now_ms() - in_doubt_ms >= DOUBT_MS;
+        /* Give up after UNKNOWN_RETRY_MS. All other writes wait for this append, and the retries
+         * would otherwise continue for as long as the lease is renewed. */
+        bool expired = unknown_since_ms && loop_now_ms() - unknown_since_ms >= UNKNOWN_RETRY_MS;
         st = expired ? ST_OUTCOME_UNKNOWN : ST_OK;
     }
     buf_free(&append.bytes);

@@ -18,7 +18,7 @@
 #include "common/http/http_request.h"
 #include "master/cluster/cluster.h"
 #include "master/context.h"
-#include "master/shards/members.h"
+#include "master/shards/shard_requests.h"
 
 enum { SPREAD_MS = 4000, SPREAD_POLL_MS = 20 };
 

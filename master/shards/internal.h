@@ -65,7 +65,7 @@ void volume_list_write(struct volumes *volumes, struct buf *out);
 bool volume_list_adopt(struct worker *worker, const struct json *list, void (*done)(void *arg),
                        void *arg) MUST_CHECK;
 
-/* --- members.c --- */
+/* --- shard_requests.c --- */
 
 /* Ends a completed move, or recovers the positions of a restored index, if the status of the peers
  * allows it. Call it from a `decide` callback. */

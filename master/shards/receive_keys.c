@@ -13,7 +13,7 @@
 #include "common/http/http_request.h"
 #include "master/repair/janitor.h"
 #include "master/shards/internal.h"
-#include "master/shards/members.h"
+#include "master/shards/shard_requests.h"
 
 struct batch {
     struct master *master;

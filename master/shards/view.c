@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "master/shards/internal.h"
-#include "master/shards/members.h"
+#include "master/shards/shard_requests.h"
 
 bool shards_view(struct shards *shards, struct shard_view *view)
 {

@@ -10,7 +10,7 @@
 #include "common/base/md5.h"
 #include "master/repair/janitor.h"
 #include "master/shards/internal.h"
-#include "master/shards/members.h"
+#include "master/shards/shard_requests.h"
 #include "master/volumes/registry.h"
 
 void volume_list_write(struct volumes *volumes, struct buf *out)

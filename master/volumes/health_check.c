@@ -15,7 +15,7 @@
 #include "common/http/http_client.h"
 #include "master/volumes/check_state.h"
 #include "master/volumes/claims.h"
-#include "master/volumes/members.h"
+#include "master/volumes/member_list.h"
 #include "master/volumes/plain_owner.h"
 #include "master/volumes/sharing.h"
 #include "master/volumes/votes.h"

@@ -1,8 +1,8 @@
 /* Who may bring a restored index and the volumes together, over fakes: one at a time. */
 #include "master/admin/admin.h"
 #include "master/repair/janitor.h"
-#include "master/shards/members.h"
 #include "master/shards/restored.h"
+#include "master/shards/shard_requests.h"
 #include "master/volumes/volumes.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"

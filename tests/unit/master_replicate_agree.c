@@ -9,7 +9,7 @@ static void set_up(void)
     setup();
     ck_assert_int_eq(md5_pair(big, BIG, NULL, 0, digest), ST_OK);
     md5_hex(digest, big_md5);
-    fake_worker.master->doubt_until_ms = 0;
+    fake_worker.master->own_md5_until_ms = 0;
 }
 
 /* All of the value goes through the window, to whoever takes it. */

@@ -29,7 +29,7 @@
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/history.h"
 #include "tools/larder/recovery/inventory.h"
-#include "tools/larder/recovery/members.h"
+#include "tools/larder/recovery/missing_volumes.h"
 #include "tools/larder/recovery/newindex.h"
 #include "tools/larder/recovery/resolve.h"
 #include "tools/larder/recovery/scan.h"

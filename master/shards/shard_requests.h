@@ -2,8 +2,8 @@
  * The request handlers with which shards exchange heartbeats and keys, and with which shards are
  * added and removed.
  */
-#ifndef LARDER_MASTER_MEMBERS_H
-#define LARDER_MASTER_MEMBERS_H
+#ifndef LARDER_MASTER_SHARD_REQUESTS_H
+#define LARDER_MASTER_SHARD_REQUESTS_H
 
 #include "master/shards/map/shards.h"
 

@@ -3,7 +3,7 @@
  * store's volumes on every volume. The version of a list is the time at which it was written, and
  * the newest list counts.
  */
-#include "tools/larder/recovery/members.h"
+#include "tools/larder/recovery/missing_volumes.h"
 
 #include <stdio.h>
 #include <stdlib.h>

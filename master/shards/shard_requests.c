@@ -8,7 +8,7 @@
  * members_advance() ends a move when all keys have arrived. A new move starts only when all shards
  * have the current list, so that no shard skips a version.
  */
-#include "master/shards/members.h"
+#include "master/shards/shard_requests.h"
 
 #include <stdarg.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
  * Finds volumes that are missing from a restored index or from --volumes. It uses the member list
  * that the master stores on every volume; see larder-files(5), 'Members'. These functions block.
  */
-#ifndef LARDER_TOOLS_MEMBERS_H
-#define LARDER_TOOLS_MEMBERS_H
+#ifndef LARDER_TOOLS_MISSING_VOLUMES_H
+#define LARDER_TOOLS_MISSING_VOLUMES_H
 
 #include "common/base/attr.h"
 #include "common/base/status.h"

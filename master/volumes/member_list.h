@@ -3,8 +3,8 @@
  * A backup of the index lacks the volumes that were added later, so `larder verify --repair` and
  * `larder rebuild` find them in this list. The module runs on the event loop of the health checks.
  */
-#ifndef LARDER_MASTER_MEMBERS_LIST_H
-#define LARDER_MASTER_MEMBERS_LIST_H
+#ifndef LARDER_MASTER_MEMBER_LIST_H
+#define LARDER_MASTER_MEMBER_LIST_H
 
 #include <stddef.h>
 

@@ -1,8 +1,8 @@
 /*
  * This file builds the list of the store's volumes, and sends it to each volume whenever it
- * changes. See members.h.
+ * changes. See member_list.h.
  */
-#include "master/volumes/members.h"
+#include "master/volumes/member_list.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
