@@ -1,6 +1,6 @@
 /*
  * This file writes JSON strings, and wraps jansson for reading so that no other file includes its
- * header. Other JSON values are simple enough for callers to print them directly.
+ * header. json_writer.c writes everything else.
  */
 #include "common/base/json.h"
 

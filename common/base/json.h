@@ -1,8 +1,5 @@
-/*
- * These functions write JSON strings and parse JSON with jansson. Output is appended directly to a
- * buffer instead of being built as a tree, because a tree for a listing of a million names would
- * waste memory.
- */
+/* These functions escape JSON strings, and parse JSON with jansson. To write a document, use
+ * json_writer.h. */
 #ifndef LARDER_COMMON_JSON_H
 #define LARDER_COMMON_JSON_H
 
