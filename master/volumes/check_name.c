@@ -4,7 +4,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/format/key.h"
-#include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "master/volumes/check_state.h"
 
@@ -45,8 +45,8 @@ void check_send_name(struct check *check, const struct volume_report *report)
     static const char *const headers[] = {"Larder-Internal: 1", NULL};
     struct worker *worker = check->health->worker;
     struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s/admin/name?name=", url_scheme(), check->address);
-    key_encode(&url, name, strlen(name));
+    url_begin(&url, check->address, "/admin/name");
+    url_put_text(&url, "name", name);
     const struct http_call_spec spec = {.method = "POST",
                                         .url = buf_text(&url),
                                         .headers = headers,

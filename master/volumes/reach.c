@@ -13,6 +13,7 @@
 
 #include "common/base/buf.h"
 #include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_batch_format.h"
 #include "common/http/http_client.h"
 #include "master/index/index.h"
@@ -93,7 +94,7 @@ struct http_call *reach_address(struct worker *worker, const char *address, cons
     struct headers headers = {.count = 0};
     struct buf url = BUF_INIT;
 
-    buf_addf(&url, "%s%s%s", url_scheme(), address, path);
+    url_begin(&url, address, path);
     add_all(&headers, worker->master, spec->headers, NULL, sender);
     full.url = buf_text(&url);
     full.headers = headers.lines;
