@@ -16,6 +16,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/md5.h"
 #include "common/base/pool.h"
@@ -137,8 +138,12 @@ static void digest_reply(void *arg)
 {
     struct digest *digest = arg;
     struct buf text = BUF_INIT;
-    buf_addf(&text, "{\"sequence\":%" PRIu64 ",\"keys\":%" PRIu64 ",\"digest\":\"%s\"}\n",
-             digest->sequence, digest->keys, digest->text);
+    json_begin(&text);
+    json_put_uint(&text, "sequence", digest->sequence);
+    json_put_uint(&text, "keys", digest->keys);
+    json_put_text(&text, "digest", digest->text);
+    json_close_object(&text);
+    json_break(&text);
     if (digest->st)
         http_reply_status(digest->req, digest->st, NULL);
     else

@@ -5,11 +5,11 @@
  * /admin/keys returns one page of records. The pager (pager.h) calls keys_read() to read the page
  * from the local index, or merges it from all shards. keys_send() then sends the complete page.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/format/key.h"
 #include "common/format/record.h"
 #include "common/http/http_server.h"
@@ -47,22 +47,20 @@ static void keys_send(void *arg, enum status st, const char *why);
 
 /* --- Formatting a record as JSON --- */
 
-static void add_encoded(struct buf *out, const char *key, size_t len)
+/* Adds a percent-encoded key, which contains nothing that JSON would have to escape. */
+static void add_encoded(struct buf *out, const char *name, const char *key, size_t len)
 {
-    buf_addc(out, '"');
+    json_put_raw(out, name, "\"");
     key_encode(out, key, len);
     buf_addc(out, '"');
 }
 
-/* Appends an array of replica locations. They need no JSON escaping, because address_volume_name()
- * rejects volume names with double quotes or backslashes. That is the only check: the record
- * decoder accepts those characters. */
 static void add_strings(struct buf *out, const char *name, char *const *list, size_t count)
 {
-    buf_addf(out, ",\"%s\":[", name);
+    json_open_array(out, name);
     for (size_t i = 0; i < count; i++)
-        buf_addf(out, "%s\"%s\"", i ? "," : "", list[i]);
-    buf_addc(out, ']');
+        json_put_text(out, NULL, list[i]);
+    json_close_array(out);
 }
 
 /* Appends the locations that the placement algorithm would choose now. The tools compare them with
@@ -75,23 +73,26 @@ static void add_wanted(const struct master *master, struct buf *out, const struc
         out->failed = true; /* Fail the request rather than omit this field. */
         return;
     }
-    buf_adds(out, ",\"wanted\":[");
+    json_open_array(out, "wanted");
     for (size_t i = 0; i < count; i++)
-        buf_addf(out, "%s\"%s\"", i ? "," : "", ranked[i].place);
-    buf_addc(out, ']');
+        json_put_text(out, NULL, ranked[i].place);
+    json_close_array(out);
     free(ranked);
 }
 
 /* Appends the garbage list. Due times are omitted, because only the janitor needs them. */
 static void add_garbage(struct buf *out, const struct garbage_list *garbage)
 {
-    buf_adds(out, ",\"garbage\":[");
+    json_open_array(out, "garbage");
     for (size_t i = 0; i < garbage->count; i++) {
         const struct garbage_entry *copy = &garbage->list[i];
-        buf_addf(out, "%s{\"generation\":%" PRIu64 ",\"naming\":\"%s\",\"volume\":\"%s\"}",
-                 i ? "," : "", copy->generation, naming_text(copy->naming), copy->place);
+        json_open_object(out, NULL);
+        json_put_uint(out, "generation", copy->generation);
+        json_put_text(out, "naming", naming_text(copy->naming));
+        json_put_text(out, "volume", copy->place);
+        json_close_object(out);
     }
-    buf_addc(out, ']');
+    json_close_array(out);
 }
 
 /* Appends the replica locations whose bits are set, if there are any. */
@@ -115,7 +116,7 @@ static void add_available(const struct master *master, struct buf *out, const st
         count_replicas(master->volumes, (const char *const *)rec->places, rec->place_count, rec)
             .intact;
     if (rec->state == KEY_LIVE && available < master->config->replicas)
-        buf_addf(out, ",\"available\":%zu", available);
+        json_put_uint(out, "available", available);
 }
 
 /* Appends a record as a JSON object. Optional fields are omitted if they are empty or false. See
@@ -123,30 +124,32 @@ static void add_available(const struct master *master, struct buf *out, const st
 static void add_record(const struct master *master, struct buf *out, const struct key *key,
                        const struct record *rec)
 {
-    buf_adds(out, "{\"key\":");
-    add_encoded(out, key->bytes, key->len);
-    buf_addf(out, ",\"state\":\"%s\",\"generation\":%" PRIu64 ",\"naming\":\"%s\",\"md5\":\"%s\"",
-             key_state_text(rec->state), rec->generation, naming_text(rec->naming), rec->md5);
+    json_begin(out);
+    add_encoded(out, "key", key->bytes, key->len);
+    json_put_text(out, "state", key_state_text(rec->state));
+    json_put_uint(out, "generation", rec->generation);
+    json_put_text(out, "naming", naming_text(rec->naming));
+    json_put_text(out, "md5", rec->md5);
     add_strings(out, "volumes", rec->places, rec->place_count);
     add_wanted(master, out, key);
     add_available(master, out, rec);
     if (rec->under_replicated)
-        buf_adds(out, ",\"few\":true");
+        json_put_bool(out, "few", true);
     if (rec->md5_pending)
-        buf_addf(out, ",\"md5_pending\":%" PRIu64, rec->md5_pending);
+        json_put_uint(out, "md5_pending", rec->md5_pending);
     if (rec->suspect)
-        buf_adds(out, ",\"suspect\":true");
+        json_put_bool(out, "suspect", true);
     add_bad_replicas(out, "missing", rec, rec->bad.missing);
     add_bad_replicas(out, "corrupt", rec, rec->bad.corrupt);
     if (rec->has_tombstone)
-        buf_addf(out, ",\"tombstone\":%" PRIu64, rec->tombstone);
+        json_put_uint(out, "tombstone", rec->tombstone);
     if (rec->garbage.count)
         add_garbage(out, &rec->garbage);
     if (rec->holder_count)
         add_strings(out, "holders", rec->holders, rec->holder_count);
     if (rec->maybe_count)
         add_strings(out, "maybes", rec->maybes, rec->maybe_count);
-    buf_addc(out, '}');
+    json_close_object(out);
 }
 
 /* --- Reading a page --- */
@@ -183,7 +186,8 @@ static void add_row(struct keys *keys, const struct entry_op *row)
     if (keys->rows) {
         entry_add_op(&keys->text, "", row->key, row->key_len, row->value, row->value_len);
     } else {
-        buf_adds(&keys->text, keys->text.len ? ",\n" : "\n");
+        json_break(&keys->text);
+        json_put_raw(&keys->text, NULL, ""); /* The row is JSON, but does not end in a NUL. */
         buf_add(&keys->text, row->value, row->value_len);
     }
 }
@@ -301,11 +305,13 @@ static void keys_send(void *arg, enum status st, const char *why)
         http_text_reply(keys->req, 200, MERGE_ROWS, &keys->text);
     } else {
         struct buf page = BUF_INIT;
-        buf_adds(&page, "{\"next\":");
-        add_encoded(&page, buf_text(&keys->next), keys->next.len);
-        buf_adds(&page, ",\"records\":[");
+        json_begin(&page);
+        add_encoded(&page, "next", buf_text(&keys->next), keys->next.len);
+        json_open_array(&page, "records");
         buf_add(&page, buf_text(&keys->text), keys->text.len);
-        buf_adds(&page, "]}\n");
+        json_close_array(&page);
+        json_close_object(&page);
+        json_break(&page);
         http_text_reply(keys->req, 200, HTTP_TEXT_JSON, &page);
         buf_free(&page);
     }
@@ -333,7 +339,7 @@ static void send_record(struct worker *worker, struct http_request *req, const s
         http_reply_status(req, st, NULL);
     } else {
         add_record(worker->master, &text, key, &rec);
-        buf_addc(&text, '\n');
+        json_break(&text);
         http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
     }
     buf_free(&text);

@@ -35,11 +35,13 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/format/key.h"
 #include "common/format/placement.h"
 #include "common/format/record.h"
+#include "common/format/url.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "master/admin/admin.h"
@@ -229,11 +231,14 @@ static void member_flushed(void *arg, enum status st)
 static void reply_count(struct member *member)
 {
     struct buf text = BUF_INIT;
-    buf_addf(&text, "{\"keys\":%" PRIu64, member->keys);
-    if (member->with_work)
-        buf_addf(&text, ",\"work\":%" PRIu64 ",\"draining\":%s", member->work,
-                 member->draining ? "true" : "false");
-    buf_adds(&text, "}\n");
+    json_begin(&text);
+    json_put_uint(&text, "keys", member->keys);
+    if (member->with_work) {
+        json_put_uint(&text, "work", member->work);
+        json_put_bool(&text, "draining", member->draining);
+    }
+    json_close_object(&text);
+    json_break(&text);
     http_text_reply(member->req, 200, HTTP_TEXT_JSON, &text);
     buf_free(&text);
     flush_loops_free(&member->flush);
@@ -296,8 +301,10 @@ static void count_on_shards(struct member *member)
     unsigned unaware = member->action == ACTION_REMOVE ? shards_with_old_volumes(shards, true) : 0;
     char why[SHARDS_WHY];
     struct buf path = BUF_INIT;
-    buf_addf(&path, "/admin/volume-keys?own%s&volume=", member->with_work ? "&work" : "");
-    key_encode(&path, member->name, strlen(member->name));
+    buf_adds(&path, "/admin/volume-keys?own");
+    if (member->with_work)
+        url_put_flag(&path, "work");
+    url_put_text(&path, "volume", member->name);
     if (unaware)
         member_finish(member, ST_SHARD_UNAVAILABLE, "the drain has not reached all shards: %s",
                       shards_why(shards, unaware, why));

@@ -50,6 +50,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/base/version.h"
@@ -172,6 +173,64 @@ static void measure_capacity(struct master *master, const struct census_report *
 
 /* --- GET /admin/status --- */
 
+static void add_store(struct master *master, struct buf *out)
+{
+    const struct config *config = master->config;
+    char id[IDENTITY_SIZE + 1];
+    index_id(master->index, id);
+    json_put_text(out, "version", LARDER_VERSION);
+    json_put_text(out, "id", id);
+    json_put_uint(out, "sequence", index_sequence(master->index));
+    json_put_uint(out, "uptime", (loop_now_ms() - master->started_ms) / 1000);
+    json_put_bool(out, "restored", index_restored(master->index));
+    json_put_uint(out, "restored_made", index_restored_made_ms(master->index));
+    json_break(out);
+    json_put_uint(out, "replicas", config->replicas);
+    json_put_uint(out, "min_replicas", config->min_replicas);
+    json_put_uint(out, "subvolumes", config->subvolumes);
+    json_put_uint(out, "volumes", volumes_members(master->volumes));
+    json_break(out);
+}
+
+static void add_index(struct master *master, struct buf *out)
+{
+    enum status st = index_health(master->index);
+    json_put_text(out, "index", st ? status_text(st) : "ok");
+    json_put_uint(out, "damaged_records", index_corrupt_count(master->index));
+    json_open_object(out, "queues");
+    json_put_uint(out, "commits", index_queued(master->index));
+    json_put_uint(out, "pool", pool_queued(master->pool));
+    json_put_uint(out, "locked_keys", keylock_count(master->locks));
+    json_close_object(out);
+    json_break(out);
+}
+
+static void add_room(const struct capacity *capacity, bool exact, struct buf *out)
+{
+    json_open_object(out, "room");
+    json_put_uint(out, "total", capacity->total);
+    json_put_uint(out, "free", capacity->free);
+    json_put_uint(out, "values_estimate", capacity->object_bytes);
+    json_put_bool(out, "at_most", capacity->at_most);
+    json_put_bool(out, "exact", exact);
+    json_close_object(out);
+    json_break(out);
+}
+
+static void add_requests(const struct master *master, struct buf *out)
+{
+    struct http_server_stats sum = sum_http_stats(master);
+    json_open_object(out, "requests");
+    json_put_uint(out, "connections", sum.connections);
+    json_put_uint(out, "total", sum.requests);
+    json_put_uint(out, "refused", sum.refused);
+    json_put_uint(out, "2xx", sum.responses[2]);
+    json_put_uint(out, "3xx", sum.responses[3]);
+    json_put_uint(out, "4xx", sum.responses[4]);
+    json_put_uint(out, "5xx", sum.responses[5]);
+    json_close_object(out);
+}
+
 /* Sends the status. `all` holds the responses of all shards, or is NULL to describe only this
  * master. */
 static void reply_status(struct master *master, struct http_request *req,
@@ -179,16 +238,13 @@ static void reply_status(struct master *master, struct http_request *req,
 {
     bool part = http_request_has(req, "part");
     struct buf text = BUF_INIT;
-    struct http_server_stats sum = sum_http_stats(master);
     const struct config *config = master->config;
     uint64_t waiting;
     uint64_t settled;
-    char id[IDENTITY_SIZE + 1];
     struct health health;
     struct census_report census;
     struct capacity capacity;
     janitor_counters(master->janitor, &waiting, &settled);
-    index_id(master->index, id);
     (all || part ? health_of_master : health_assess)(master, &health);
     census_get_report(master->census, &census);
     measure_capacity(master, &census, &capacity);
@@ -206,31 +262,16 @@ static void reply_status(struct master *master, struct http_request *req,
         status_add_problems(all, &health);
         health_of_replicas(master->volumes, &census, config->replicas, &health);
     }
-    buf_addc(&text, '{');
+    json_begin(&text);
     health_json(&health, &text);
     survival_json(&survival, &census, config, &text);
-    buf_addf(&text,
-             "\"version\":\"%s\",\"id\":\"%s\",\"sequence\":%" PRIu64 ",\"uptime\":%" PRIu64
-             ",\"restored\":%s,\"restored_made\":%" PRIu64
-             ",\n\"replicas\":%u,\"min_replicas\":%u,\"subvolumes\":%u,\"volumes\":%zu,\n",
-             LARDER_VERSION, id, index_sequence(master->index),
-             (loop_now_ms() - master->started_ms) / 1000,
-             index_restored(master->index) ? "true" : "false",
-             index_restored_made_ms(master->index), config->replicas, config->min_replicas,
-             config->subvolumes, volumes_members(master->volumes));
-    buf_addf(&text,
-             "\"index\":\"%s\",\"damaged_records\":%" PRIu64
-             ",\"queues\":{\"commits\":%zu,\"pool\":%zu,\"locked_keys\":%zu},\n"
-             "\"work\":%" PRIu64 ",\"settled\":%" PRIu64 ",\n",
-             index_health(master->index) ? status_text(index_health(master->index)) : "ok",
-             index_corrupt_count(master->index), index_queued(master->index),
-             pool_queued(master->pool), keylock_count(master->locks), waiting, settled);
+    add_store(master, &text);
+    add_index(master, &text);
+    json_put_uint(&text, "work", waiting);
+    json_put_uint(&text, "settled", settled);
+    json_break(&text);
     census_json(&census, config->replicas, &text);
-    buf_addf(&text,
-             "\"room\":{\"total\":%" PRIu64 ",\"free\":%" PRIu64 ",\"values_estimate\":%" PRIu64
-             ",\"at_most\":%s,\"exact\":%s},\n",
-             capacity.total, capacity.free, capacity.object_bytes,
-             capacity.at_most ? "true" : "false", census.exact ? "true" : "false");
+    add_room(&capacity, census.exact, &text);
     if (all)
         status_write_shards(all, &text);
     else
@@ -238,13 +279,11 @@ static void reply_status(struct master *master, struct http_request *req,
     if (part)
         status_write_shard_part(master, &census, &text);
     if (shards_active(master->shards))
-        buf_addf(&text, "\"shard\":%u,", shards_self(master->shards));
+        json_put_uint(&text, "shard", shards_self(master->shards));
     cluster_json(master->cluster, &text);
-    buf_addf(&text,
-             "\"requests\":{\"connections\":%" PRIu64 ",\"total\":%" PRIu64 ",\"refused\":%" PRIu64
-             ",\"2xx\":%" PRIu64 ",\"3xx\":%" PRIu64 ",\"4xx\":%" PRIu64 ",\"5xx\":%" PRIu64 "}}\n",
-             sum.connections, sum.requests, sum.refused, sum.responses[2], sum.responses[3],
-             sum.responses[4], sum.responses[5]);
+    add_requests(master, &text);
+    json_close_object(&text);
+    json_break(&text);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
     buf_free(&text);
 }

@@ -18,11 +18,11 @@
  */
 #include "master/admin/status_shards.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "master/admin/survival.h"
 #include "master/context.h"
 #include "master/objects/health.h"
@@ -38,11 +38,16 @@ void status_write_shard_part(struct master *master, const struct census_report *
     uint64_t total = census->keys + census->count.unlinked + census->internal.keys + census->moved;
     if (!view.sending || total < view.passed)
         total = view.passed;
-    buf_addf(out,
-             "\"part\":{\"writes\":%d,\"serves\":%d,\"awaited\":%u,\"passed\":%" PRIu64
-             ",\"total\":%" PRIu64 ",\"moved\":%" PRIu64 ",\"own_unreadable\":%" PRIu64 "},\n",
-             master_may_write(master), view.serves, view.awaited, view.passed, total, view.moved,
-             census->internal.replicas[0]);
+    json_open_object(out, "part");
+    json_put_uint(out, "writes", master_may_write(master));
+    json_put_uint(out, "serves", view.serves);
+    json_put_uint(out, "awaited", view.awaited);
+    json_put_uint(out, "passed", view.passed);
+    json_put_uint(out, "total", total);
+    json_put_uint(out, "moved", view.moved);
+    json_put_uint(out, "own_unreadable", census->internal.replicas[0]);
+    json_close_object(out);
+    json_break(out);
 }
 
 /* --- Combining numbers --- */
@@ -145,18 +150,20 @@ static void write_maintenance(const struct shard_responses *all, struct buf *out
         {"audit", "rounds", STATUS_MIN, false},
         {"audit", "finished", STATUS_MIN, false},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    const size_t count = sizeof rows / sizeof rows[0];
+    for (size_t i = 0; i < count; i++) {
         uint64_t number = status_fold(all, rows[i].group, rows[i].name, rows[i].fold);
-        if (i && !strcmp(rows[i].group, rows[i - 1].group))
-            buf_addc(out, ',');
-        else
-            buf_addf(out, "%s\"%s\":{", i ? "},\n" : "", rows[i].group);
+        if (i == 0 || strcmp(rows[i].group, rows[i - 1].group) != 0)
+            json_open_object(out, rows[i].group);
         if (rows[i].flag)
-            buf_addf(out, "\"%s\":%s", rows[i].name, number ? "true" : "false");
+            json_put_bool(out, rows[i].name, number != 0);
         else
-            buf_addf(out, "\"%s\":%" PRIu64, rows[i].name, number);
+            json_put_uint(out, rows[i].name, number);
+        if (i + 1 == count || strcmp(rows[i].group, rows[i + 1].group) != 0) {
+            json_close_object(out);
+            json_break(out);
+        }
     }
-    buf_adds(out, "},\n");
 }
 
 /* --- Describing each shard --- */
@@ -192,38 +199,44 @@ static void write_shard(const struct shard_map *map, const struct shard *shard,
                         const struct shard_response *response, struct buf *out)
 {
     char address[SHARD_ADDRESS];
-    buf_addf(out, "{\"name\":%u,\"state\":\"%s\",\"masters\":[", shard->name,
-             state_of(map, shard->name, response->json));
-    json_add_string(out, response->address, strlen(response->address));
+    json_open_object(out, NULL);
+    json_put_uint(out, "name", shard->name);
+    json_put_text(out, "state", state_of(map, shard->name, response->json));
+    json_open_array(out, "masters");
+    json_put_text(out, NULL, response->address);
     for (size_t i = 0; shard_master(shard, i, address); i++)
-        if (strcmp(address, response->address) != 0) {
-            buf_addc(out, ',');
-            json_add_string(out, address, strlen(address));
-        }
-    buf_addc(out, ']');
-    if (response->json)
-        buf_addf(out, ",\"keys\":%" PRIu64 ",\"list\":%" PRIu64 ",\"rounds\":%" PRIu64,
-                 number_of(response->json, "census", "keys"), response->number,
-                 number_of(response->json, "repair", "rounds"));
-    buf_addc(out, '}');
+        if (strcmp(address, response->address) != 0)
+            json_put_text(out, NULL, address);
+    json_close_array(out);
+    if (response->json) {
+        json_put_uint(out, "keys", number_of(response->json, "census", "keys"));
+        json_put_uint(out, "list", response->number);
+        json_put_uint(out, "rounds", number_of(response->json, "repair", "rounds"));
+    }
+    json_close_object(out);
 }
 
 void status_write_shards(const struct shard_responses *all, struct buf *out)
 {
     const struct shard_map *map = all->map;
     write_maintenance(all, out);
-    buf_addf(out, "\"partial\":%s,\"shards\":[", is_partial(all) ? "true" : "false");
+    json_put_bool(out, "partial", is_partial(all));
+    json_open_array(out, "shards");
     for (size_t i = 0; i < map->count; i++) {
-        buf_adds(out, i ? ",\n" : "\n");
+        json_break(out);
         write_shard(map, &map->shards[i], &all->list[i], out);
     }
-    buf_adds(out, "],\n");
-    if (shard_map_is_moving(map))
-        buf_addf(out,
-                 "\"move\":{\"joins\":%u,\"leaves\":%u,\"passed\":%" PRIu64 ",\"total\":%" PRIu64
-                 ",\"moved\":%" PRIu64 ",\"awaited\":%" PRIu64 "},\n",
-                 map->joins, map->leaves, status_fold(all, "part", "passed", STATUS_SUM),
-                 status_fold(all, "part", "total", STATUS_SUM),
-                 status_fold(all, "part", "moved", STATUS_SUM),
-                 status_fold(all, "part", "awaited", STATUS_MAX));
+    json_close_array(out);
+    json_break(out);
+    if (!shard_map_is_moving(map))
+        return;
+    json_open_object(out, "move");
+    json_put_uint(out, "joins", map->joins);
+    json_put_uint(out, "leaves", map->leaves);
+    json_put_uint(out, "passed", status_fold(all, "part", "passed", STATUS_SUM));
+    json_put_uint(out, "total", status_fold(all, "part", "total", STATUS_SUM));
+    json_put_uint(out, "moved", status_fold(all, "part", "moved", STATUS_SUM));
+    json_put_uint(out, "awaited", status_fold(all, "part", "awaited", STATUS_MAX));
+    json_close_object(out);
+    json_break(out);
 }

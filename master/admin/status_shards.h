@@ -32,8 +32,8 @@ void status_merge_survival(const struct shard_responses *all, const struct censu
 /* Adds the shards' problems that `health` lacks, and one for each shard that did not respond. */
 void status_add_problems(const struct shard_responses *all, struct health *health);
 
-/* These two functions append JSON members, each followed by a comma. The first appends "part". The
- * second appends "repair", "sweep", "audit", "partial", "shards" and, during a move, "move". */
+/* These two functions append JSON members. The first appends "part". The second appends "repair",
+ * "sweep", "audit", "partial", "shards" and, during a move, "move". */
 void status_write_shard_part(struct master *master, const struct census_report *census,
                              struct buf *out);
 void status_write_shards(const struct shard_responses *all, struct buf *out);

@@ -5,6 +5,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -139,58 +140,79 @@ static void add_statement(struct buf *out, const struct survival *survival)
     }
 }
 
-/* Appends the elements of the array "notes". The last one is always about the masters. */
+/* Adds the text that has been composed in `text`, and empties that buffer. */
+static void put_composed(struct buf *out, const char *name, struct buf *text)
+{
+    json_put_text(out, name, buf_text(text));
+    out->failed |= !buf_ok(text);
+    buf_free(text);
+}
+
+static const char *note_on_masters(const struct survival *survival)
+{
+    if (!survival->single_master)
+        return "To stay available, the store needs a master and a majority of etcd's nodes.";
+    if (survival->sharded)
+        return "A shard with a single master is unavailable while that master's machine is down.";
+    return "The store is unavailable while the master's machine is down.";
+}
+
+/* Adds the array "notes". The last note is always about the masters. */
 static void add_notes(struct buf *out, const struct survival *survival, const struct config *config)
 {
+    struct buf note = BUF_INIT;
+    json_open_array(out, "notes");
     if (survival->disks > 0 && survival->disks < survival->volumes)
-        buf_adds(out, "\"Volumes that share a file system count as one disk.\",");
-    if (survival->crowded && !survival->unknown)
-        buf_addf(out, "\"%" PRIu64 " %s replicas %s too few %ss; repair %s.\",", survival->crowded,
+        json_put_text(out, NULL, "Volumes that share a file system count as one disk.");
+    if (survival->crowded && !survival->unknown) {
+        buf_addf(&note, "%" PRIu64 " %s replicas %s too few %ss; repair %s.", survival->crowded,
                  survival->crowded == 1 ? "key has its" : "keys have their",
                  survival->machines ? "on" : "in", zone_word(survival),
                  survival->zone_closed ? "will move them when other volumes can accept them"
                                        : "is moving them");
-    if (survival->volumes > 0 && config->min_replicas > 1)
-        buf_addf(out, "\"Surviving means losing no data; writes need %u available volumes.\",",
+        put_composed(out, NULL, &note);
+    }
+    if (survival->volumes > 0 && config->min_replicas > 1) {
+        buf_addf(&note, "Surviving means losing no data; writes need %u available volumes.",
                  config->min_replicas);
-    else if (survival->volumes > 0)
-        buf_adds(out, "\"Surviving means losing no data.\",");
-    if (!survival->single_master)
-        buf_adds(out, "\"To stay available, the store needs a master and a majority of etcd's "
-                      "nodes.\"");
-    else if (survival->sharded)
-        buf_adds(out, "\"A shard with a single master is unavailable while that master's machine "
-                      "is down.\"");
-    else
-        buf_adds(out, "\"The store is unavailable while the master's machine is down.\"");
+        put_composed(out, NULL, &note);
+    } else if (survival->volumes > 0) {
+        json_put_text(out, NULL, "Surviving means losing no data.");
+    }
+    json_put_text(out, NULL, note_on_masters(survival));
+    json_close_array(out);
 }
 
 static void add_number(struct buf *out, const char *name, int64_t number)
 {
     if (number < 0)
-        buf_addf(out, "\"%s\":null,", name);
+        json_put_raw(out, name, "null");
     else
-        buf_addf(out, "\"%s\":%" PRId64 ",", name, number);
+        json_put_int(out, name, number);
 }
 
-/* None of the texts contains a character that JSON would have to escape. */
 void survival_json(const struct survival *survival, const struct census_report *census,
                    const struct config *config, struct buf *out)
 {
-    buf_addf(out, "\"survives\":{\"known\":%s,", survival->unknown ? "false" : "true");
+    struct buf text = BUF_INIT;
+    if (survival->unknown)
+        buf_adds(&text, survival->unknown);
+    else if (survival->volumes == 0)
+        buf_addf(&text, "no failure: %s", why_no_failure(census, config));
+    else
+        add_statement(&text, survival);
+
+    json_open_object(out, "survives");
+    json_put_bool(out, "known", !survival->unknown);
     add_number(out, "zones", survival->zones);
     add_number(out, "disks", survival->disks);
     add_number(out, "volumes", survival->volumes);
-    buf_addf(out, "\"machines\":%s,\"crowded\":%" PRIu64 ",\"single_master\":%s,\n\"text\":\"",
-             survival->zones >= 0 && survival->machines ? "true" : "false", survival->crowded,
-             survival->single_master ? "true" : "false");
-    if (survival->unknown)
-        buf_adds(out, survival->unknown);
-    else if (survival->volumes == 0)
-        buf_addf(out, "no failure: %s", why_no_failure(census, config));
-    else
-        add_statement(out, survival);
-    buf_adds(out, "\",\"notes\":[");
+    json_put_bool(out, "machines", survival->zones >= 0 && survival->machines);
+    json_put_uint(out, "crowded", survival->crowded);
+    json_put_bool(out, "single_master", survival->single_master);
+    json_break(out);
+    put_composed(out, "text", &text);
     add_notes(out, survival, config);
-    buf_adds(out, "]},\n");
+    json_close_object(out);
+    json_break(out);
 }

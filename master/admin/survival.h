@@ -38,7 +38,7 @@ void survival_merge_shard(struct survival *survival, const struct json *page);
 /* Withdraws the statement. `why` must be a string literal. */
 void survival_set_unknown(struct survival *survival, const char *why);
 
-/* Appends the JSON member "survives", followed by a comma. `census` must cover the same keys. */
+/* Appends the JSON member "survives". `census` must cover the same keys. */
 void survival_json(const struct survival *survival, const struct census_report *census,
                    const struct config *config, struct buf *out);
 

@@ -9,28 +9,22 @@
 #include "common/access/secret.h"
 #include "common/access/signature.h"
 #include "common/base/buf.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/format/key.h"
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
+#include "master/api/json_key.h"
 #include "master/config.h"
 #include "master/context.h"
-
-static void add_flag(struct buf *out, const char *name, bool value)
-{
-    buf_addf(out, ",\"%s\":%s", name, value ? "true" : "false");
-}
 
 /* Appends the members that say what the account may do with all keys that start with `prefix`. */
 static void add_permissions(struct buf *out, const struct account *account, const char *prefix)
 {
     size_t len = strlen(prefix);
-    buf_adds(out, "\"prefix\":\"");
-    key_encode(out, prefix, len);
-    buf_addc(out, '"');
-    add_flag(out, "list", account_may(account, RIGHT_READ, prefix, len));
-    add_flag(out, "download", account_may(account, RIGHT_DOWNLOAD, prefix, len));
-    add_flag(out, "write", account_may(account, RIGHT_WRITE, prefix, len));
+    json_put_key(out, "prefix", prefix, len);
+    json_put_bool(out, "list", account_may(account, RIGHT_READ, prefix, len));
+    json_put_bool(out, "download", account_may(account, RIGHT_DOWNLOAD, prefix, len));
+    json_put_bool(out, "write", account_may(account, RIGHT_WRITE, prefix, len));
 }
 
 static bool names_prefix(const struct account *account, const char *prefix)
@@ -50,37 +44,36 @@ static void add_prefixes(struct buf *out, const struct account *account,
         if (owner != account &&
             (names_prefix(account, at) || !account_may(account, RIGHT_DOWNLOAD, at, strlen(at))))
             continue;
-        buf_adds(out, out->len ? ",{" : "{");
+        json_open_object(out, NULL);
         add_permissions(out, account, at);
-        buf_addc(out, '}');
+        json_close_object(out);
     }
 }
 
 static void describe(const struct master *master, struct http_request *req,
                      const struct account *account, const char *prefix)
 {
-    struct buf out = BUF_INIT, prefixes = BUF_INIT;
+    struct buf out = BUF_INIT;
     struct account *anonymous;
     bool named = account && !account_is_anonymous(account);
+    json_begin(&out);
+    add_permissions(&out, account, prefix);
+    json_put_bool(&out, "admin", account_may(account, RIGHT_ADMIN, "/", 1));
+    json_put_bool(&out, "overwrite", master->config->overwrite);
+    if (named)
+        json_put_text(&out, "name", account_name(account));
+    json_open_array(&out, "prefixes");
     if (account)
-        add_prefixes(&prefixes, account, account);
+        add_prefixes(&out, account, account);
     if (named && credentials_find(master->credentials, NULL, &anonymous)) {
-        add_prefixes(&prefixes, account, anonymous);
+        add_prefixes(&out, account, anonymous);
         account_release(anonymous);
     }
-    buf_addc(&out, '{');
-    add_permissions(&out, account, prefix);
-    add_flag(&out, "admin", account_may(account, RIGHT_ADMIN, "/", 1));
-    add_flag(&out, "overwrite", master->config->overwrite);
-    if (named) {
-        buf_adds(&out, ",\"name\":");
-        json_add_string(&out, account_name(account), strlen(account_name(account)));
-    }
-    buf_addf(&out, ",\"prefixes\":[%s]}\n", buf_text(&prefixes));
-    out.failed |= !buf_ok(&prefixes);
+    json_close_array(&out);
+    json_close_object(&out);
+    json_break(&out);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &out);
     buf_free(&out);
-    buf_free(&prefixes);
 }
 
 void account_start(struct worker *worker, struct http_request *req)

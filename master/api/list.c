@@ -20,6 +20,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "master/api/api.h"
@@ -107,6 +108,7 @@ static bool add_key(struct list *list, const char *key, size_t len, bool piece_i
         buf_add(&list->next, key, len);
         return false;
     }
+    /* The writer cannot place this comma, because a later piece begins in an empty buffer. */
     if (list->count++ && !list->rows)
         buf_addc(&list->keys, ',');
     if (list->rows)
@@ -156,13 +158,15 @@ static void prepare_merge(void *arg, struct buf *path)
 static void add_json(const struct list *list, struct buf *text)
 {
     if (!list->started) {
-        buf_adds(text, "{\"next\":");
-        json_add_string(text, buf_text(&list->next), list->limit ? list->next.len : 0);
-        buf_adds(text, ",\"keys\":[");
+        json_begin(text);
+        json_put_bytes(text, "next", buf_text(&list->next), list->limit ? list->next.len : 0);
+        json_open_array(text, "keys");
     }
     buf_add(text, buf_text(&list->keys), list->keys.len);
-    if (list->limit || !list->next.len)
-        buf_adds(text, "]}");
+    if (list->limit || !list->next.len) {
+        json_close_array(text);
+        json_close_object(text);
+    }
 }
 
 /* Sends the piece that has been read, or the error. Frees `list`, unless the piece is streamed. */

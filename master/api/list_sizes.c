@@ -7,13 +7,14 @@
  * - GET /admin/catalog and /admin/versions return the local shard's part of such a page, encoded as
  * rows (merge.h). Another master requests it in order to merge the parts from all shards.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/base/json_writer.h"
 #include "common/format/key.h"
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
 #include "master/api/api.h"
+#include "master/api/json_key.h"
 #include "master/http/input.h"
 #include "master/objects/catalog.h"
 
@@ -25,32 +26,37 @@ struct list {
     struct catalog page;
 };
 
-static void add_version(struct buf *out, const struct catalog_entry *entry)
+static void add_object(struct buf *out, const struct catalog_entry *entry)
 {
     char id[VERSION_ID_TEXT];
-    buf_addf(out, ",\"version\":\"%s\",\"latest\":%s,\"marker\":%s",
-             version_id_text(entry->version, id), entry->latest ? "true" : "false",
-             entry->marker ? "true" : "false");
+    json_open_object(out, NULL);
+    json_put_key(out, "key", entry->key, entry->len);
+    if (entry->version.kind) {
+        json_put_text(out, "version", version_id_text(entry->version, id));
+        json_put_bool(out, "latest", entry->latest);
+        json_put_bool(out, "marker", entry->marker);
+    }
+    json_put_uint(out, "size", entry->size);
+    json_put_uint(out, "time", entry->time_ms);
+    json_put_text(out, "md5", entry->marker ? "" : entry->md5);
+    json_close_object(out);
 }
 
-static void add_entries(struct buf *out, const struct catalog *page, enum catalog_kind kind)
+/* Adds an array of the page's entries of one kind. */
+static void add_entries(struct buf *out, const char *name, const struct catalog *page,
+                        enum catalog_kind kind)
 {
-    const char *comma = "";
-    for (const struct catalog_entry *entry = page->entries; entry < page->entries + page->count;
-         entry++) {
+    json_open_array(out, name);
+    for (size_t i = 0; i < page->count; i++) {
+        const struct catalog_entry *entry = &page->entries[i];
         if (entry->kind != kind)
             continue;
-        buf_adds(out, comma);
-        buf_adds(out, kind == CATALOG_OBJECT ? "{\"key\":\"" : "\"");
-        key_encode(out, entry->key, entry->len);
-        buf_addc(out, '"');
-        if (entry->version.kind)
-            add_version(out, entry);
         if (kind == CATALOG_OBJECT)
-            buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64 ",\"md5\":\"%s\"}", entry->size,
-                     entry->time_ms, entry->marker ? "" : entry->md5);
-        comma = ",";
+            add_object(out, entry);
+        else
+            json_put_key(out, NULL, entry->key, entry->len);
     }
+    json_close_array(out);
 }
 
 static void send_page(void *arg, enum status st)
@@ -63,13 +69,12 @@ static void send_page(void *arg, enum status st)
         catalog_add_rows(&list->page, &text);
         http_text_reply(list->req, 200, MERGE_ROWS, &text);
     } else {
-        buf_adds(&text, "{\"next\":\"");
-        key_encode(&text, list->page.next.data, list->page.next.len);
-        buf_addf(&text, "\",\"%s\":[", list->page.versions ? "versions" : "values");
-        add_entries(&text, &list->page, CATALOG_OBJECT);
-        buf_adds(&text, "],\"folders\":[");
-        add_entries(&text, &list->page, CATALOG_FOLDER);
-        buf_adds(&text, "]}");
+        json_begin(&text);
+        json_put_key(&text, "next", list->page.next.data, list->page.next.len);
+        add_entries(&text, list->page.versions ? "versions" : "values", &list->page,
+                    CATALOG_OBJECT);
+        add_entries(&text, "folders", &list->page, CATALOG_FOLDER);
+        json_close_object(&text);
         http_text_reply(list->req, 200, HTTP_TEXT_JSON, &text);
     }
     buf_free(&text);

@@ -5,6 +5,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
 #include "master/http/input.h"
@@ -17,11 +18,11 @@ static void changed(void *req, enum status st, const struct setting_error *error
         return;
     }
     const char *why = error->why[0] ? error->why : status_text(st);
-    buf_adds(&text, "{\"code\":");
-    json_add_string(&text, error->code, strlen(error->code));
-    buf_adds(&text, ",\"message\":");
-    json_add_string(&text, why, strlen(why));
-    buf_adds(&text, "}\n");
+    json_begin(&text);
+    json_put_text(&text, "code", error->code);
+    json_put_text(&text, "message", why);
+    json_close_object(&text);
+    json_break(&text);
     http_text_reply(req, status_http(st), HTTP_TEXT_JSON, &text);
     buf_free(&text);
 }

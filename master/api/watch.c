@@ -29,11 +29,13 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "master/api/api.h"
+#include "master/api/json_key.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
@@ -109,7 +111,10 @@ static void add_range(const struct watch *watch, struct buf *out)
 {
     uint64_t oldest, newest;
     changes_range(watch->worker->master->changes, &oldest, &newest);
-    buf_addf(out, "{\"oldest\":%" PRIu64 ",\"sequence\":%" PRIu64 "}", oldest, newest);
+    json_begin(out);
+    json_put_uint(out, "oldest", oldest);
+    json_put_uint(out, "sequence", newest);
+    json_close_object(out);
 }
 
 static void send_text(struct watch *watch)
@@ -221,15 +226,15 @@ void watch_feed(struct worker *worker, struct http_request *req)
 /* Appends an event without its closing brace, so that a merged watch can add its own sequence. */
 static void add_event(struct buf *out, const struct changes_item *item, bool numbered)
 {
-    buf_addf(out, "event: %s\ndata: {\"key\":\"", changes_event_text(item->event));
-    key_encode(out, item->key, item->key_len);
-    buf_addc(out, '"');
+    buf_addf(out, "event: %s\ndata: ", changes_event_text(item->event));
+    json_begin(out);
+    json_put_key(out, "key", item->key, item->key_len);
     if (numbered)
-        buf_addf(out, ",\"sequence\":%" PRIu64, item->sequence);
+        json_put_uint(out, "sequence", item->sequence);
     if (item->has_size)
-        buf_addf(out, ",\"size\":%" PRIu64, item->size);
+        json_put_uint(out, "size", item->size);
     if (*item->md5)
-        buf_addf(out, ",\"md5\":\"%s\"", item->md5);
+        json_put_text(out, "md5", item->md5);
 }
 
 /* Stops the watch in front of an event whose MD5 may be pending, and returns true if it did. No
@@ -281,7 +286,8 @@ static bool add_item(void *arg, const struct changes_item *item)
     } else {
         buf_addf(&watch->text, "id: %" PRIu64 "\n", item->sequence);
         add_event(&watch->text, item, true);
-        buf_adds(&watch->text, "}\n\n");
+        json_close_object(&watch->text);
+        buf_adds(&watch->text, "\n\n");
     }
     return watch->text.len < WATCH_PIECE;
 }

@@ -22,6 +22,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/record.h"
@@ -293,12 +294,15 @@ void audit_free(struct audit *audit)
 void audit_json(struct audit *audit, struct buf *out)
 {
     bool running = atomic_load(&audit->demanded) || atomic_load(&audit->running);
-    buf_addf(out,
-             "\"audit\":{\"running\":%s,\"forced\":%s,\"keys\":%" PRIu64 ",\"suspects\":%" PRIu64
-             ",\"files\":%" PRIu64 ",\"orphans\":%" PRIu64 ",\"rounds\":%" PRIu64
-             ",\"finished\":%" PRIu64 "},\n",
-             running ? "true" : "false", atomic_load(&audit->forced) ? "true" : "false",
-             atomic_load(&audit->keys), atomic_load(&audit->suspects), atomic_load(&audit->files),
-             atomic_load(&audit->orphan_count), atomic_load(&audit->rounds),
-             atomic_load(&audit->finished_ms));
+    json_open_object(out, "audit");
+    json_put_bool(out, "running", running);
+    json_put_bool(out, "forced", atomic_load(&audit->forced));
+    json_put_uint(out, "keys", atomic_load(&audit->keys));
+    json_put_uint(out, "suspects", atomic_load(&audit->suspects));
+    json_put_uint(out, "files", atomic_load(&audit->files));
+    json_put_uint(out, "orphans", atomic_load(&audit->orphan_count));
+    json_put_uint(out, "rounds", atomic_load(&audit->rounds));
+    json_put_uint(out, "finished", atomic_load(&audit->finished_ms));
+    json_close_object(out);
+    json_break(out);
 }

@@ -33,7 +33,7 @@ void audit_tick(struct audit *audit);
 void audit_stop(struct audit *audit);
 bool audit_idle(const struct audit *audit);
 void audit_free(struct audit *audit);
-/* Appends the JSON member "audit", followed by a comma. May be called from any thread. */
+/* Appends the JSON member "audit". May be called from any thread. */
 void audit_json(struct audit *audit, struct buf *out);
 
 #endif

@@ -10,13 +10,13 @@
  */
 #include "master/repair/census.h"
 
-#include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/format/meta.h"
 #include "common/format/record.h"
@@ -349,20 +349,27 @@ uint64_t census_below(const struct census_count *count, unsigned wanted)
 void census_json(const struct census_report *report, unsigned wanted, struct buf *out)
 {
     const struct census_count *count = &report->count;
-    buf_addf(out,
-             "\"census\":{\"keys\":%" PRIu64 ",\"unlinked\":%" PRIu64
-             ",\"whole\":%s,\"counted\":%" PRIu64 ",\"age_seconds\":%" PRIu64
-             ",\"wanted\":%u,\"below\":%" PRIu64 ",\"own\":%" PRIu64 ",\"own_below\":%" PRIu64
-             ",\"doubtful\":%" PRIu64 ",\"own_doubtful\":%" PRIu64 ",\"reported\":%" PRIu64
-             ",\"own_reported\":%" PRIu64 ",\"copies\":[",
-             report->keys, count->unlinked, report->complete ? "true" : "false", count->keys,
-             report->age_ms / 1000, wanted, census_below(count, wanted), report->internal.keys,
-             census_below(&report->internal, wanted), count->doubtful, report->internal.doubtful,
-             count->reported, report->internal.reported);
+    json_open_object(out, "census");
+    json_put_uint(out, "keys", report->keys);
+    json_put_uint(out, "unlinked", count->unlinked);
+    json_put_bool(out, "whole", report->complete);
+    json_put_uint(out, "counted", count->keys);
+    json_put_uint(out, "age_seconds", report->age_ms / 1000);
+    json_put_uint(out, "wanted", wanted);
+    json_put_uint(out, "below", census_below(count, wanted));
+    json_put_uint(out, "own", report->internal.keys);
+    json_put_uint(out, "own_below", census_below(&report->internal, wanted));
+    json_put_uint(out, "doubtful", count->doubtful);
+    json_put_uint(out, "own_doubtful", report->internal.doubtful);
+    json_put_uint(out, "reported", count->reported);
+    json_put_uint(out, "own_reported", report->internal.reported);
+    json_open_array(out, "copies");
     unsigned last = CENSUS_REPLICAS;
     while (last > wanted && !count->replicas[last])
         last--;
     for (unsigned i = 0; i <= last; i++)
-        buf_addf(out, "%s%" PRIu64, i ? "," : "", count->replicas[i]);
-    buf_adds(out, "]},\n");
+        json_put_uint(out, NULL, count->replicas[i]);
+    json_close_array(out);
+    json_close_object(out);
+    json_break(out);
 }

@@ -78,7 +78,7 @@ void census_get_report(struct census *census, struct census_report *report);
  * CENSUS_REPLICAS or more are never included, even if `wanted` is higher. */
 uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
 
-/* Appends the JSON member "census", followed by a comma. */
+/* Appends the JSON member "census". */
 void census_json(const struct census_report *report, unsigned wanted, struct buf *out);
 
 #endif

@@ -21,6 +21,7 @@
 #include <sys/param.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/format/record.h"
 #include "common/http/http_batch_format.h"
@@ -575,11 +576,13 @@ static uint64_t oldest_seconds(const struct janitor *janitor)
  * work. */
 void janitor_json(struct janitor *janitor, struct buf *out)
 {
-    buf_addf(out,
-             "\"repair\":{\"queue\":%" PRIu64 ",\"oldest_seconds\":%" PRIu64 ",\"rounds\":%" PRIu64
-             ",\"unrepairable\":%" PRIu64 "},\n",
-             atomic_load(&janitor->repairs), oldest_seconds(janitor), atomic_load(&janitor->rounds),
-             atomic_load(&janitor->unrepairable));
+    json_open_object(out, "repair");
+    json_put_uint(out, "queue", atomic_load(&janitor->repairs));
+    json_put_uint(out, "oldest_seconds", oldest_seconds(janitor));
+    json_put_uint(out, "rounds", atomic_load(&janitor->rounds));
+    json_put_uint(out, "unrepairable", atomic_load(&janitor->unrepairable));
+    json_close_object(out);
+    json_break(out);
     sweep_json(janitor->sweep, out);
     audit_json(janitor->audit, out);
 }

@@ -24,6 +24,7 @@
 #include <stdlib.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/record.h"
@@ -344,9 +345,11 @@ void sweep_json(struct sweep *sweep, struct buf *out)
 {
     bool running = atomic_load(&sweep->demanded) || atomic_load(&sweep->running) ||
                    volumes_await_sweep(sweep->worker->master->volumes);
-    buf_addf(out,
-             "\"sweep\":{\"running\":%s,\"keys\":%" PRIu64 ",\"flagged\":%" PRIu64
-             ",\"finished\":%" PRIu64 "},\n",
-             running ? "true" : "false", atomic_load(&sweep->scanned), atomic_load(&sweep->flagged),
-             atomic_load(&sweep->finished_ms));
+    json_open_object(out, "sweep");
+    json_put_bool(out, "running", running);
+    json_put_uint(out, "keys", atomic_load(&sweep->scanned));
+    json_put_uint(out, "flagged", atomic_load(&sweep->flagged));
+    json_put_uint(out, "finished", atomic_load(&sweep->finished_ms));
+    json_close_object(out);
+    json_break(out);
 }

@@ -36,7 +36,7 @@ void sweep_request(struct sweep *sweep);
 void sweep_stop(struct sweep *sweep);
 bool sweep_idle(const struct sweep *sweep);
 void sweep_free(struct sweep *sweep);
-/* Appends the JSON member "sweep", followed by a comma. May be called from any thread. */
+/* Appends the JSON member "sweep". May be called from any thread. */
 void sweep_json(struct sweep *sweep, struct buf *out);
 
 #endif

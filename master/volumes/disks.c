@@ -30,6 +30,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "master/volumes/volumes_state.h"
@@ -322,11 +323,16 @@ void disks_describe_shared(struct buf *out, const struct volume_facts *facts)
     char name[DISK_NAME];
     size_t count = 0;
     if (facts->replaced_ms)
-        buf_addf(out, ",\"replaced\":%" PRIu64, facts->replaced_ms);
-    for (size_t i = 1; i < VOLUME_DISKS; i++)
-        if (facts->given_up[i])
-            buf_addf(out, "%s\"%s\"", count++ ? "," : ",\"given_up\":[", disks_name(i, name));
-    buf_adds(out, count ? "]" : "");
+        json_put_uint(out, "replaced", facts->replaced_ms);
+    for (size_t i = 1; i < VOLUME_DISKS; i++) {
+        if (!facts->given_up[i])
+            continue;
+        if (count++ == 0)
+            json_open_array(out, "given_up");
+        json_put_text(out, NULL, disks_name(i, name));
+    }
+    if (count)
+        json_close_array(out);
 }
 
 /* Begins the JSON object for one disk, with the members that disks_describe_memory() and
@@ -334,9 +340,12 @@ void disks_describe_shared(struct buf *out, const struct volume_facts *facts)
 static void begin_disk(struct buf *out, size_t slot, const struct disk_memory *disk)
 {
     char name[DISK_NAME];
-    buf_addf(out,
-             "\"%s\":{\"replacements\":%" PRIu64 ",\"mark\":\"%" PRIx64 "\",\"stamp\":%" PRIu64,
-             disks_name(slot, name), disk->replacements, disk->mark, disk->stamp);
+    char mark[sizeof "ffffffffffffffff"];
+    (void)snprintf(mark, sizeof mark, "%" PRIx64, disk->mark);
+    json_open_object(out, disks_name(slot, name));
+    json_put_uint(out, "replacements", disk->replacements);
+    json_put_text(out, "mark", mark);
+    json_put_uint(out, "stamp", disk->stamp);
 }
 
 void disks_describe_memory(struct volumes *volumes, const char *name, struct buf *out)
@@ -347,30 +356,36 @@ void disks_describe_memory(struct volumes *volumes, const char *name, struct buf
     for (size_t i = 0; volume && i < VOLUME_DISKS; i++) {
         if (!volume->memory[i].mark && !volume->memory[i].stamp)
             continue;
-        buf_addc(out, count++ ? ',' : '{');
+        if (count++ == 0)
+            json_begin(out);
         begin_disk(out, i, &volume->memory[i]);
-        buf_addc(out, '}');
+        json_close_object(out);
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    buf_adds(out, count ? "}" : "");
+    if (count)
+        json_close_object(out);
 }
 
 void disks_describe_local(struct buf *out, const struct volume_facts *facts)
 {
     size_t count = 0;
     if (facts->local.replaced_ms)
-        buf_addf(out, ",\"replaced_seen\":%" PRIu64, facts->local.replaced_ms);
+        json_put_uint(out, "replaced_seen", facts->local.replaced_ms);
     for (size_t i = 0; i < VOLUME_DISKS; i++) {
         const struct disk_facts *disk = &facts->local.disks[i];
         if (!disk->replacements)
             continue;
-        buf_adds(out, count++ ? "," : ",\"disks\":{");
+        if (count++ == 0)
+            json_open_object(out, "disks");
         begin_disk(out, i, &(struct disk_memory){disk->replacements, disk->mark, disk->stamp});
         if (disk->swept_ms)
-            buf_addf(out, ",\"swept\":%" PRIu64, disk->swept_ms);
-        buf_adds(out, disk->unswept ? ",\"unswept\":true}" : "}");
+            json_put_uint(out, "swept", disk->swept_ms);
+        if (disk->unswept)
+            json_put_bool(out, "unswept", true);
+        json_close_object(out);
     }
-    buf_adds(out, count ? "}" : "");
+    if (count)
+        json_close_object(out);
 }
 
 static struct disk_memory parse_disk(const struct json *json)

@@ -82,8 +82,7 @@ enum { DISK_NAME = 24 };
 const char *disks_name(size_t number, char name[DISK_NAME]);
 bool disks_is_given_up(const struct volume *volume, const char *disk);
 
-/* --- Members of the volume's JSON object in the index. Each is written with a leading comma.
- * --- */
+/* --- Members of the volume's JSON object in the index --- */
 
 /* Appends the facts that all shards share. */
 void disks_describe_shared(struct buf *out, const struct volume_facts *facts);

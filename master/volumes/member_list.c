@@ -4,11 +4,11 @@
  */
 #include "master/volumes/member_list.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/http/http_client.h"
@@ -83,7 +83,6 @@ static bool has_all_volumes(struct master *master)
     return first;
 }
 
-/* Names and addresses were validated on input, so they need no escaping. */
 void member_list_update(struct member_list *list)
 {
     struct volumes *volumes = list->worker->master->volumes;
@@ -94,10 +93,11 @@ void member_list_update(struct member_list *list)
         const char *name = volumes_name(volumes, i);
         if (!volumes_facts(volumes, name, &facts) || facts.removed)
             continue;
-        buf_addf(&now, "%s{\"name\":\"%s\",\"address\":\"%s\"", now.len ? "," : "", name,
-                 facts.address);
+        json_open_object(&now, NULL);
+        json_put_text(&now, "name", name);
+        json_put_text(&now, "address", facts.address);
         zoning_describe(&now, &facts.zoning);
-        buf_addc(&now, '}');
+        json_close_object(&now);
     }
     if (!buf_ok(&now) || strcmp(buf_text(&now), buf_text(&list->volumes)) == 0) {
         buf_free(&now);
@@ -154,9 +154,15 @@ void member_list_send(struct member_list *list, size_t volume)
     delivery->sending = list->version;
     index_store(master->index, store);
     buf_clear(&delivery->body);
-    buf_addf(&delivery->body,
-             "{\"store\":\"%s\",\"version\":%" PRIu64 ",\"self\":\"%s\",\"volumes\":[%s]}\n", store,
-             list->version, delivery->name, buf_text(&list->volumes));
+    json_begin(&delivery->body);
+    json_put_text(&delivery->body, "store", store);
+    json_put_uint(&delivery->body, "version", list->version);
+    json_put_text(&delivery->body, "self", delivery->name);
+    json_open_array(&delivery->body, "volumes");
+    json_put_raw(&delivery->body, NULL, buf_text(&list->volumes));
+    json_close_array(&delivery->body);
+    json_close_object(&delivery->body);
+    json_break(&delivery->body);
     const struct http_call_spec spec = {.method = "PUT",
                                         .has_body = true,
                                         .body = buf_text(&delivery->body),

@@ -7,12 +7,12 @@
  * directly, with facts that the index has already. Other code gets copies of the facts, which it
  * may keep indefinitely but which may become outdated.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/format/address.h"
 #include "common/format/shares.h"
@@ -21,15 +21,21 @@
 
 /* --- JSON --- */
 
-/* Appends the shared facts, and leaves the JSON object open. Names, addresses and identities were
- * validated on input, so they need no escaping. */
+/* Appends the shared facts, and leaves the JSON object open. Shards compare this text, so the order
+ * of the members must not change. */
 static void describe_shared(struct buf *out, const char *name, const struct volume_facts *facts)
 {
-    buf_addf(out, "{\"id\":\"%s\",\"added\":%" PRIu64, facts->id, facts->added_ms);
+    json_begin(out);
+    json_put_text(out, "id", facts->id);
+    json_put_uint(out, "added", facts->added_ms);
     if (facts->address[0] && strcmp(facts->address, name) != 0)
-        buf_addf(out, ",\"address\":\"%s\"", facts->address);
-    buf_addf(out, "%s%s%s", facts->draining ? ",\"draining\":true" : "",
-             facts->removed ? ",\"removed\":true" : "", facts->fresh ? ",\"fresh\":true" : "");
+        json_put_text(out, "address", facts->address);
+    if (facts->draining)
+        json_put_bool(out, "draining", true);
+    if (facts->removed)
+        json_put_bool(out, "removed", true);
+    if (facts->fresh)
+        json_put_bool(out, "fresh", true);
     zoning_describe(out, &facts->zoning);
     disks_describe_shared(out, facts);
 }
@@ -38,13 +44,13 @@ void volumes_describe(struct buf *out, const char *name, const struct volume_fac
 {
     describe_shared(out, name, facts);
     disks_describe_local(out, facts);
-    buf_addc(out, '}');
+    json_close_object(out);
 }
 
 void volumes_describe_shared(struct buf *out, const char *name, const struct volume_facts *facts)
 {
     describe_shared(out, name, facts);
-    buf_addc(out, '}');
+    json_close_object(out);
 }
 
 void volumes_read(struct volume_facts *facts, const char *text)

@@ -3,10 +3,9 @@
  * the volume table's read lock, so its result is consistent and it may run on any event loop.
  */
 #include <inttypes.h>
-#include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
@@ -55,22 +54,23 @@ static const char *state_name(const struct volume *volume)
     return volume->lost ? "lost" : volume_state_text(state);
 }
 
-/* Appends a JSON member for each disk. Disk names come from the volume server, so they are
- * escaped. */
+/* Appends a JSON member for each disk. */
 static void subvolumes_json(const struct volume *volume, struct buf *out)
 {
     for (size_t j = 0; j < volume->subvolume_count; j++) {
         const struct subvolume_report *sub = &volume->subvolumes[j];
         /* A stall is out of date if the volume server no longer responds. */
         bool outdated = sub->stalled_ms && volume->state == VOLUME_DOWN;
-        buf_adds(out, j ? "," : "");
-        json_add_string(out, sub->name, strlen(sub->name));
-        buf_addf(out,
-                 ":{\"state\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"errors\":%" PRIu64
-                 "%s%s}",
-                 volume_state_text(outdated ? VOLUME_DOWN : sub->state), sub->free, sub->total,
-                 sub->errors, sub->stalled_ms && !outdated ? ",\"stalled\":true" : "",
-                 disks_is_given_up(volume, sub->name) ? ",\"given_up\":true" : "");
+        json_open_object(out, sub->name);
+        json_put_text(out, "state", volume_state_text(outdated ? VOLUME_DOWN : sub->state));
+        json_put_uint(out, "free", sub->free);
+        json_put_uint(out, "total", sub->total);
+        json_put_uint(out, "errors", sub->errors);
+        if (sub->stalled_ms && !outdated)
+            json_put_bool(out, "stalled", true);
+        if (disks_is_given_up(volume, sub->name))
+            json_put_bool(out, "given_up", true);
+        json_close_object(out);
     }
 }
 
@@ -78,34 +78,46 @@ static void subvolumes_json(const struct volume *volume, struct buf *out)
 static void zoning_json(const struct zoning *zoning, struct buf *out)
 {
     char weight[WEIGHT_TEXT];
-    buf_addf(out, ",\"zone\":\"%s\",\"weight\":%s,\"weight_millionths\":%" PRIu64, zoning->zone,
-             zoning_weight_text(zoning, weight), zoning_weight(zoning));
+    json_put_text(out, "zone", zoning->zone);
+    json_put_raw(out, "weight", zoning_weight_text(zoning, weight));
+    json_put_uint(out, "weight_millionths", zoning_weight(zoning));
+}
+
+static void volume_json(const struct volume *volume, struct buf *out)
+{
+    json_open_object(out, NULL);
+    json_put_text(out, "name", volume->name);
+    json_put_text(out, "address", volume->facts.address);
+    json_put_text(out, "state", state_name(volume));
+    json_put_text(out, "kind", volume->kind == VOLUME_LARDER ? "larder" : "plain");
+    json_put_text(out, "id", volume->facts.id);
+    json_put_uint(out, "free", volume->free);
+    json_put_uint(out, "total", volume->total);
+    json_put_uint(out, "errors", volume->errors);
+    json_open_object(out, "subvolumes");
+    subvolumes_json(volume, out);
+    json_close_object(out);
+    json_put_uint(out, "added", volume->facts.added_ms);
+    zoning_json(&volume->facts.zoning, out);
+    json_put_text(out, "why", volume->why);
+    json_close_object(out);
 }
 
 void volumes_json(struct volumes *volumes, struct buf *out)
 {
-    buf_adds(out, "{\"volumes\":[");
+    json_begin(out);
+    json_open_array(out, "volumes");
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    for (size_t i = 0, shown = 0; i < volumes->count; i++) {
-        const struct volume *volume = volumes->list[i];
-        if (volume->facts.removed)
+    for (size_t i = 0; i < volumes->count; i++) {
+        if (volumes->list[i]->facts.removed)
             continue;
-        buf_addf(out,
-                 "%s\n{\"name\":\"%s\",\"address\":\"%s\",\"state\":\"%s\",\"kind\":\"%s\","
-                 "\"id\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"errors\":%" PRIu64
-                 ",\"subvolumes\":{",
-                 shown++ ? "," : "", volume->name, volume->facts.address, state_name(volume),
-                 volume->kind == VOLUME_LARDER ? "larder" : "plain", volume->facts.id, volume->free,
-                 volume->total, volume->errors);
-        subvolumes_json(volume, out);
-        buf_addf(out, "},\"added\":%" PRIu64, volume->facts.added_ms);
-        zoning_json(&volume->facts.zoning, out);
-        buf_adds(out, ",\"why\":");
-        json_add_string(out, volume->why, strlen(volume->why));
-        buf_adds(out, "}");
+        json_break(out);
+        volume_json(volumes->list[i], out);
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    buf_adds(out, "]}\n");
+    json_close_array(out);
+    json_close_object(out);
+    json_break(out);
 }
 
 void volumes_metrics(struct volumes *volumes, struct buf *out)
