@@ -193,7 +193,8 @@ static void count_keys(void *arg)
                          : ST_NO_MEMORY;
     if (!st)
         st = index_snapshot_scan(snapshot, &after, count_entry, member);
-    member->st = st ? st : member->st;
+    if (st)
+        member->st = st;
     index_snapshot_free(snapshot);
     buf_free(&after);
 }

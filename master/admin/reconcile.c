@@ -218,8 +218,10 @@ static void reconcile_end(void *arg, enum status st)
 {
     struct reconcile *reconcile = arg;
     reconcile->again = st == ST_BUSY;
-    if (st)
-        reconcile_finish(reconcile, reconcile->again ? ST_OK : st, NULL);
+    if (reconcile->again)
+        reconcile_finish(reconcile, ST_OK, NULL);
+    else if (st)
+        reconcile_finish(reconcile, st, NULL);
     else
         change_state(reconcile, false);
 }

@@ -96,10 +96,13 @@ static enum action action_of(const struct permit *permit)
     const struct http_request *req = permit->req;
     if (permit->permission == PERMIT_READ)
         return lists_versions(req) ? ACTION_ListBucketVersions : ACTION_ListBucket;
-    enum action action = permit->permission == PERMIT_DOWNLOAD || permit->at_source
-                             ? ACTION_GetObject
-                         : http_request_method(req) == HTTP_PUT ? ACTION_PutObject
-                                                                : ACTION_DeleteObject;
+    enum action action;
+    if (permit->permission == PERMIT_DOWNLOAD || permit->at_source)
+        action = ACTION_GetObject;
+    else if (http_request_method(req) == HTTP_PUT)
+        action = ACTION_PutObject;
+    else
+        action = ACTION_DeleteObject;
     return named_version(req).kind ? action_on_version(action) : action;
 }
 

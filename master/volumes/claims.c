@@ -182,17 +182,18 @@ static void claim_done(void *arg, struct http_call *call, enum status st)
     struct disk *disk = arg;
     struct claims *claims = disk->claims;
     int status = st ? -1 : http_call_status(call);
-    int refused = status == 200 ? 0 : status;
+    bool claimed = status == 200;
     disk->call = NULL;
-    claims->changed = claims->changed || !refused;
-    claims->ours = claims->ours || !refused;
-    if (refused && refused != disk->refused) {
+    if (claimed) {
+        claims->changed = true;
+        claims->ours = true;
+    } else if (status != disk->refused) {
         size_t len;
         const char *text = st ? status_text(st) : http_call_body(call, &len);
         log_event(LOG_WARN, "claims", "volume=%s disk=%s event=not-claimed error=\"%.*s\"",
                   claims->name, disk->name, (int)strcspn(text, "\r\n"), text);
     }
-    disk->refused = refused;
+    disk->refused = claimed ? 0 : status;
     claims->in_progress--;
     claim_next(claims);
     if (claims->in_progress == 0 && claims->changed)

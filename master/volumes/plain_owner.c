@@ -417,10 +417,11 @@ static void released(void *arg, struct http_call *call, enum status st)
     struct plain_owner *plain = arg;
     int status = st ? 0 : http_call_status(call);
     plain->release_call = NULL;
-    if (plain->leftovers)
-        plain->release_call =
-            start(plain, "DELETE", plain->address,
-                  --plain->leftovers ? OWNER_FILE : OWNER_LIST_FILE, released, plain);
+    if (plain->leftovers) {
+        plain->leftovers--;
+        const char *file = plain->leftovers ? OWNER_FILE : OWNER_LIST_FILE;
+        plain->release_call = start(plain, "DELETE", plain->address, file, released, plain);
+    }
     if (status / 100 != 2 && status != 404)
         log_event(LOG_WARN, "plain-owner",
                   "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master will "
@@ -439,7 +440,12 @@ void plain_owner_end(struct plain_owner *plain, const char *address, bool leaves
     if (!ours || plain->release_call || !may_own(plain->worker->master))
         return;
     plain->ours = plain->claiming = plain->written = false;
-    plain->leftovers = !shared ? 0 : plain->shard > 1 ? 2 : 1;
+    if (!shared)
+        plain->leftovers = 0;
+    else if (plain->shard > 1)
+        plain->leftovers = 2; /* OWNER_FILE, then OWNER_LIST_FILE. */
+    else
+        plain->leftovers = 1; /* Only OWNER_LIST_FILE. */
     owner_file(plain->shard, file);
     plain->step = HEALTH;
     (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_RELEASED);

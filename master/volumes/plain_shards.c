@@ -84,9 +84,11 @@ const char *plain_shards_request(const struct plain_shards *shards, char file[OW
         owner_file(shards->current, file);
     else
         (void)snprintf(file, OWNER_FILE_SIZE, OWNER_LIST_FILE);
-    return shards->step == PLAIN_REMOVE       ? "DELETE"
-           : shards->step == PLAIN_WRITE_LIST ? "PUT"
-                                              : "GET";
+    if (shards->step == PLAIN_REMOVE)
+        return "DELETE";
+    if (shards->step == PLAIN_WRITE_LIST)
+        return "PUT";
+    return "GET";
 }
 
 void plain_shards_advance(struct plain_shards *shards, const char *text)
