@@ -1,13 +1,13 @@
 /* Encodes, parses and frees the settings of one bucket. */
 #include "master/buckets/value.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "master/buckets/versioning.h"
 
 const struct bucket_settings *bucket_settings_hold(const struct bucket_settings *settings)
@@ -33,14 +33,12 @@ void bucket_settings_release(const struct bucket_settings *settings)
 
 void settings_encode(struct buf *out, uint64_t number, const char *const text[SETTING_COUNT])
 {
-    buf_addf(out, "{\"number\":%" PRIu64, number);
-    for (enum setting i = 0; i < SETTING_COUNT; i++) {
-        if (!text[i])
-            continue;
-        buf_addf(out, ",\"%s\":", setting_name(i));
-        json_add_string(out, text[i], strlen(text[i]));
-    }
-    buf_addc(out, '}');
+    json_begin(out);
+    json_put_uint(out, "number", number);
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (text[i])
+            json_put_text(out, setting_name(i), text[i]);
+    json_close_object(out);
 }
 
 static uint64_t number_of(const struct json *json)

@@ -11,7 +11,7 @@
 #include <time.h>
 
 #include "common/base/buf.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/address.h"
@@ -284,18 +284,22 @@ void cluster_json(struct cluster *cluster, struct buf *out)
         leader = cluster->address;
     else if (cluster_leader(cluster, other))
         leader = other;
-    buf_addf(out, "\"cluster\":{\"role\":\"%s\",\"address\":", follower_role(cluster));
-    json_add_string(out, cluster->address, strlen(cluster->address));
-    buf_adds(out, ",\"writer\":");
-    json_add_string(out, leader, strlen(leader));
-    buf_addf(out,
-             ",\"term\":%" PRIu64 ",\"head\":%" PRIu64 ",\"applied\":%" PRIu64
-             ",\"synced\":%" PRIu64 ",\"lag\":%" PRIu64 ",\"members\":[",
-             index_term(cluster->master->index), head, applied, cluster->synced, head - applied);
+    json_open_object(out, "cluster");
+    json_put_text(out, "role", follower_role(cluster));
+    json_put_text(out, "address", cluster->address);
+    json_put_text(out, "writer", leader);
+    json_put_uint(out, "term", index_term(cluster->master->index));
+    json_put_uint(out, "head", head);
+    json_put_uint(out, "applied", applied);
+    json_put_uint(out, "synced", cluster->synced);
+    json_put_uint(out, "lag", head - applied);
+    json_open_array(out, "members");
     (void)pthread_mutex_lock(&cluster->lock);
-    buf_add(out, buf_text(&cluster->members), cluster->members.len);
+    json_put_raw(out, NULL, buf_text(&cluster->members));
     (void)pthread_mutex_unlock(&cluster->lock);
-    buf_adds(out, "]},\n");
+    json_close_array(out);
+    json_close_object(out);
+    json_break(out);
 }
 
 void cluster_metrics(struct cluster *cluster, struct buf *out)

@@ -90,7 +90,7 @@ void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint
 /* Waits until the index has reached `sequence`. */
 void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence);
 
-/* Appends the JSON member "cluster":{…} and a comma. Appends nothing if `cluster` is NULL. */
+/* Adds the member "cluster" to an open JSON object. Adds nothing if `cluster` is NULL. */
 void cluster_json(struct cluster *cluster, struct buf *out);
 void cluster_metrics(struct cluster *cluster, struct buf *out);
 

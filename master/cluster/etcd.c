@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
@@ -299,7 +300,7 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
 /* Appends a JSON member in base64, which the gateway uses for all bytes. */
 static void add_bytes(struct buf *out, const char *name, const void *bytes, size_t len)
 {
-    buf_addf(out, "\"%s\":\"", name);
+    json_put_raw(out, name, "\""); /* Base64 needs no escaping, so it is written in place. */
     base64_add(out, bytes, len);
     buf_addc(out, '"');
 }
@@ -309,16 +310,22 @@ static void add_text(struct buf *out, const char *name, const char *text)
     add_bytes(out, name, text, strlen(text));
 }
 
+/* Appends a JSON member with a 64-bit number, which the gateway represents as a string. */
+static void add_number(struct buf *out, const char *name, int64_t number)
+{
+    char digits[24];
+    (void)snprintf(digits, sizeof digits, "%" PRId64, number);
+    json_put_text(out, name, digits);
+}
+
 /* Starts a new request that names a key or a range of keys. */
 static void begin_range(struct buf *out, const char *key, const char *end)
 {
     buf_clear(out);
-    buf_addc(out, '{');
+    json_begin(out);
     add_text(out, "key", key);
-    if (end) {
-        buf_addc(out, ',');
+    if (end)
         add_text(out, "range_end", end);
-    }
 }
 
 enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsigned ms)
@@ -326,71 +333,76 @@ enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsign
     struct buf *out = &etcd->request;
     begin_range(out, range->key, range->end);
     if (range->limit)
-        buf_addf(out, ",\"limit\":\"%u\"", range->limit);
+        add_number(out, "limit", range->limit);
     if (range->local)
-        buf_adds(out, ",\"serializable\":true");
+        json_put_bool(out, "serializable", true);
     if (range->revision)
-        buf_addf(out, ",\"revision\":\"%" PRId64 "\"", range->revision);
-    buf_addc(out, '}');
+        add_number(out, "revision", range->revision);
+    json_close_object(out);
     return send(etcd, "kv/range", range->local ? READ_LOCAL : READ, ms);
 }
 
 enum status etcd_delete(struct etcd *etcd, const char *key, const char *end, unsigned ms)
 {
     begin_range(&etcd->request, key, end);
-    buf_addc(&etcd->request, '}');
+    json_close_object(&etcd->request);
     return send(etcd, "kv/deleterange", CHANGE, ms);
 }
 
 /* Appends a test for equality. The member names are those in etcd's rpc.proto. */
 static void add_compare(struct buf *out, const struct etcd_compare *compare)
 {
-    buf_adds(out, "{\"result\":\"EQUAL\",");
+    json_open_object(out, NULL);
+    json_put_text(out, "result", "EQUAL");
     add_text(out, "key", compare->key);
     if (compare->test == ETCD_VALUE) {
-        buf_adds(out, ",\"target\":\"VALUE\",");
+        json_put_text(out, "target", "VALUE");
         add_text(out, "value", compare->value);
     } else if (compare->test == ETCD_CREATED) {
-        buf_addf(out, ",\"target\":\"CREATE\",\"create_revision\":\"%" PRId64 "\"",
-                 compare->number);
+        json_put_text(out, "target", "CREATE");
+        add_number(out, "create_revision", compare->number);
     } else {
-        buf_addf(out, ",\"target\":\"LEASE\",\"lease\":\"%" PRId64 "\"", compare->number);
+        json_put_text(out, "target", "LEASE");
+        add_number(out, "lease", compare->number);
     }
-    buf_addc(out, '}');
+    json_close_object(out);
 }
 
 static void add_put(struct buf *out, const struct etcd_put *put)
 {
-    buf_adds(out, "{\"request_put\":{");
+    json_open_object(out, NULL);
+    json_open_object(out, "request_put");
     add_text(out, "key", put->key);
-    buf_addc(out, ',');
     add_bytes(out, "value", put->value, put->value_len ? put->value_len : strlen(put->value));
     if (put->lease)
-        buf_addf(out, ",\"lease\":\"%" PRId64 "\"", put->lease);
-    buf_adds(out, "}}");
+        add_number(out, "lease", put->lease);
+    json_close_object(out);
+    json_close_object(out);
 }
 
 enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms)
 {
     struct buf *out = &etcd->request;
     buf_clear(out);
-    buf_adds(out, "{\"compare\":[");
-    for (size_t i = 0; i < ETCD_COMPARES && txn->compares[i].key; i++) {
-        buf_adds(out, i ? "," : "");
+    json_begin(out);
+    json_open_array(out, "compare");
+    for (size_t i = 0; i < ETCD_COMPARES && txn->compares[i].key; i++)
         add_compare(out, &txn->compares[i]);
-    }
-    buf_adds(out, "],\"success\":[");
-    for (size_t i = 0; i < ETCD_PUTS && txn->puts[i].key; i++) {
-        buf_adds(out, i ? "," : "");
+    json_close_array(out);
+    json_open_array(out, "success");
+    for (size_t i = 0; i < ETCD_PUTS && txn->puts[i].key; i++)
         add_put(out, &txn->puts[i]);
-    }
-    buf_adds(out, "],\"failure\":[");
+    json_close_array(out);
+    json_open_array(out, "failure");
     if (txn->otherwise) {
-        buf_adds(out, "{\"request_range\":{");
+        json_open_object(out, NULL);
+        json_open_object(out, "request_range");
         add_text(out, "key", txn->otherwise);
-        buf_adds(out, "}}");
+        json_close_object(out);
+        json_close_object(out);
     }
-    buf_adds(out, "]}");
+    json_close_array(out);
+    json_close_object(out);
     return send(etcd, "kv/txn", GROWTH, ms);
 }
 
@@ -409,7 +421,9 @@ enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t n
         [ETCD_COMPACT] = {"kv/compaction", "revision", READ},
     };
     buf_clear(&etcd->request);
-    buf_addf(&etcd->request, "{\"%s\":\"%" PRId64 "\"}", commands[command].field, number);
+    json_begin(&etcd->request);
+    add_number(&etcd->request, commands[command].field, number);
+    json_close_object(&etcd->request);
     enum status st = send(etcd, commands[command].path, commands[command].kind, ms);
     bool gone = command == ETCD_KEEP_ALIVE && !st && etcd->response.ttl <= 0;
     return gone ? ST_NOT_FOUND : st;

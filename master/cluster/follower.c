@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/checkpoint/checkpoint_load.h"
@@ -123,7 +124,7 @@ void follower_note_rollback(struct cluster *cluster, uint64_t head)
 static enum status publish(struct index *index, const struct oplog_keys *keys, struct etcd *etcd)
 {
     char id[IDENTITY_SIZE + 1];
-    char store[160];
+    struct buf store = BUF_INIT;
     char head[24];
     bool blank = index_is_blank(index);
     /* Before creating the log, record in the index that it follows a log. In the other order, a
@@ -133,15 +134,22 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
     if (st)
         return st;
     index_id(index, id);
-    (void)snprintf(head, sizeof head, "%" PRIu64, index_sequence(index));
-    (void)snprintf(store, sizeof store, "{\"id\":\"%s\",\"base\":%s,\"born\":%" PRIu64 "%s}", id,
-                   head, index_created_ms(index), blank ? ",\"blank\":true" : "");
+    uint64_t base = index_sequence(index);
+    (void)snprintf(head, sizeof head, "%" PRIu64, base);
+    json_begin(&store);
+    json_put_text(&store, "id", id);
+    json_put_uint(&store, "base", base);
+    json_put_uint(&store, "born", index_created_ms(index));
+    if (blank)
+        json_put_bool(&store, "blank", true);
+    json_close_object(&store);
     const struct etcd_txn txn = {
         .compares = {{keys->store, ETCD_CREATED, .number = 0},
                      {keys->head, ETCD_CREATED, .number = 0}},
-        .puts = {{keys->store, store, 0, 0}, {keys->head, head, 0, 0}},
+        .puts = {{keys->store, buf_text(&store), 0, 0}, {keys->head, head, 0, 0}},
     };
-    st = etcd_txn(etcd, &txn, REQUEST_MS);
+    st = buf_ok(&store) ? etcd_txn(etcd, &txn, REQUEST_MS) : ST_NO_MEMORY;
+    buf_free(&store);
     /* After ST_CONFLICT, the caller reads PREFIX/store again. If that key has this index's ID, this
      * master did create the log. */
     if (st == ST_OUTCOME_UNKNOWN || (!st && !etcd_last(etcd)->succeeded))

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
@@ -70,21 +70,25 @@ static bool publish_position(struct log_gc *gc)
     struct cluster *cluster = gc->cluster;
     char member[OPLOG_KEY_MAX];
     char position[OPLOG_KEY_MAX];
-    char status[128];
-    char synced[24];
-    char value[sizeof synced + sizeof KNOWS_VERSIONS];
+    struct buf status = BUF_INIT;
+    char value[24 + sizeof KNOWS_VERSIONS];
     int64_t lease = election_lease(cluster);
     if (!lease)
         return false;
     (void)snprintf(member, sizeof member, "%.220s%.280s", cluster->keys.members, cluster->address);
     (void)snprintf(position, sizeof position, "%.220s%.280s", cluster->keys.positions,
                    cluster->address);
-    (void)snprintf(synced, sizeof synced, "%" PRIu64, cluster->synced);
-    (void)snprintf(status, sizeof status, "{\"applied\":%" PRIu64 ",\"synced\":%s,\"role\":\"%s\"}",
-                   index_sequence(cluster->master->index), synced, follower_role(cluster));
-    (void)snprintf(value, sizeof value, "%s" KNOWS_VERSIONS, synced);
-    const struct etcd_txn txn = {.puts = {{member, status, 0, lease}, {position, value, 0, 0}}};
-    enum status st = etcd_txn(gc->etcd, &txn, REQUEST_MS);
+    uint64_t synced = cluster->synced;
+    json_begin(&status);
+    json_put_uint(&status, "applied", index_sequence(cluster->master->index));
+    json_put_uint(&status, "synced", synced);
+    json_put_text(&status, "role", follower_role(cluster));
+    json_close_object(&status);
+    (void)snprintf(value, sizeof value, "%" PRIu64 KNOWS_VERSIONS, synced);
+    const struct etcd_txn txn = {
+        .puts = {{member, buf_text(&status), 0, lease}, {position, value, 0, 0}}};
+    enum status st = buf_ok(&status) ? etcd_txn(gc->etcd, &txn, REQUEST_MS) : ST_NO_MEMORY;
+    buf_free(&status);
     if (!st || st == ST_NO_SPACE)
         gc->full = st == ST_NO_SPACE;
     return !st;
@@ -106,10 +110,13 @@ static void read_members(struct log_gc *gc)
     buf_clear(&cluster->members);
     for (size_t i = 0; i < response->count; i++) {
         const struct etcd_kv *kv = &response->kvs[i];
-        buf_addf(&cluster->members, "%s{\"address\":", i ? "," : "");
-        json_add_string(&cluster->members, kv->key + skip, kv->key_len - skip);
+        json_open_object(&cluster->members, NULL);
+        json_put_bytes(&cluster->members, "address", kv->key + skip, kv->key_len - skip);
         /* Append the member's JSON object without its opening brace. */
-        buf_addf(&cluster->members, ",%s", kv->value_len ? kv->value + 1 : "}");
+        if (kv->value_len)
+            json_put_raw(&cluster->members, NULL, kv->value + 1);
+        else
+            json_close_object(&cluster->members);
     }
     (void)pthread_mutex_unlock(&cluster->lock);
 }

@@ -14,6 +14,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/http/http_tls.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
@@ -74,12 +75,6 @@ void health_summary(const struct health *health, char text[HEALTH_TEXT])
                    health->count ? health->list[0].what : "");
 }
 
-static void add_text(struct buf *out, const char *name, const char *text)
-{
-    buf_addf(out, "\"%s\":", name);
-    json_add_string(out, text, strlen(text));
-}
-
 /* The values of the JSON member "refuses", indexed by enum health_effect. */
 static const char *const effects[] = {
     "", "nothing", "some reads", "some writes", "some reads and writes", "writes", "all"};
@@ -88,18 +83,20 @@ void health_json(const struct health *health, struct buf *out)
 {
     char sentence[HEALTH_TEXT];
     health_summary(health, sentence);
-    buf_addf(out, "\"ready\":%s,", health_is_ready(health) ? "true" : "false");
-    add_text(out, "verdict", sentence);
-    buf_adds(out, ",\"problems\":[");
+    json_put_bool(out, "ready", health_is_ready(health));
+    json_put_text(out, "verdict", sentence);
+    json_open_array(out, "problems");
     for (size_t i = 0; i < health->count; i++) {
         const struct health_finding *finding = &health->list[i];
-        buf_adds(out, i ? ",\n{" : "\n{");
-        add_text(out, "problem", finding->what);
-        buf_addc(out, ',');
-        add_text(out, "advice", finding->advice);
-        buf_addf(out, ",\"refuses\":\"%s\"}", effects[finding->effect]);
+        json_break(out);
+        json_open_object(out, NULL);
+        json_put_text(out, "problem", finding->what);
+        json_put_text(out, "advice", finding->advice);
+        json_put_text(out, "refuses", effects[finding->effect]);
+        json_close_object(out);
     }
-    buf_adds(out, "],\n");
+    json_close_array(out);
+    json_break(out);
 }
 
 void health_merge_shard(struct health *health, const struct json *problems, unsigned shard,

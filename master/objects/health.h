@@ -69,7 +69,7 @@ void health_summary(const struct health *health, char text[HEALTH_TEXT]);
 const char *health_explain(struct master *master, enum status st,
                            char text[HEALTH_TEXT]) MUST_CHECK;
 
-/* Appends the JSON members "ready", "verdict" and "problems", each followed by a comma. */
+/* Adds the members "ready", "verdict" and "problems" to an open JSON object. */
 void health_json(const struct health *health, struct buf *out);
 
 /* Adds a finding, and truncates texts that are too long. `advice` may be NULL. If the list is full,

@@ -58,7 +58,7 @@ void report_receive(struct worker *worker, struct incoming_report *incoming);
 /* --- volume_list.c: copying the first shard's volume list --- */
 
 uint64_t volume_list_digest(struct volumes *volumes);
-/* Appends a comma and the JSON member "volumes":[…]. */
+/* Adds the member "volumes" to an open JSON object. */
 void volume_list_write(struct volumes *volumes, struct buf *out);
 /* Copies the volumes in `list` into this shard's registry, and then calls `done`. `list` must
  * remain valid until then. Returns false, and does not call `done`, if memory runs out. */

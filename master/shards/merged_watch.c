@@ -22,6 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/json_writer.h"
 #include "common/base/pool.h"
 #include "common/http/http_client.h"
 #include "common/http/http_request.h"
@@ -240,11 +241,12 @@ static bool can_resume(const struct merged_watch *watch)
 
 static void add_range(struct merged_watch *watch)
 {
-    buf_adds(&watch->text, "{\"oldest\":\"");
-    watch_id_write(&watch->oldest, &watch->text);
-    buf_adds(&watch->text, "\",\"sequence\":\"");
-    watch_id_write(&watch->newest, &watch->text);
-    buf_adds(&watch->text, "\"}\n");
+    json_begin(&watch->text);
+    json_put_text(&watch->text, "oldest", id_text(watch, &watch->oldest));
+    json_put_text(&watch->text, "sequence", id_text(watch, &watch->newest));
+    json_close_object(&watch->text);
+    json_break(&watch->text);
+    watch->text.failed |= !buf_ok(&watch->id_text);
 }
 
 static void ranges_received(void *arg, enum status st, const char *why)
@@ -430,8 +432,11 @@ static bool use_row(struct merged_watch *watch, size_t i)
     feed->used += len;
     if (row.value_len) {
         const char *id = id_text(watch, &watch->id);
-        buf_addf(&watch->text, "id: %s\n%.*s,\"sequence\":\"%s\"}\n\n", id, (int)row.value_len,
-                 row.value, id);
+        /* The row ends with the event's JSON object, which is still open. */
+        buf_addf(&watch->text, "id: %s\n%.*s", id, (int)row.value_len, row.value);
+        json_put_text(&watch->text, "sequence", id);
+        json_close_object(&watch->text);
+        buf_adds(&watch->text, "\n\n");
     }
     return true;
 }

@@ -18,6 +18,7 @@
  */
 #include <string.h>
 
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/http/http_text.h"
 #include "master/buckets/any_versioned.h"
@@ -85,7 +86,7 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
     bool placed = map->state == SHARD_PLACED && self && !strcmp(self->id, report.id);
     report.stale = !placed && (shards->restored || map->state != SHARD_NORMAL);
     report.map = shards->map;
-    buf_addc(out, '{');
+    json_begin(out);
     shard_report_write(&report, out);
     shards_release(shards);
     /* Normally the first shard sends the volume list. If its index was lost, any other shard sends
@@ -95,7 +96,8 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
                         (placed || may_send_volumes(master, requester->map))
                   : normal && requester->stale && requester->map->self == first))
         volume_list_write(master->volumes, out);
-    buf_adds(out, "}\n");
+    json_close_object(out);
+    json_break(out);
 }
 
 void report_reply(struct shards *shards, struct http_request *req,

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/md5.h"
 #include "master/repair/janitor.h"
 #include "master/shards/internal.h"
@@ -17,19 +18,19 @@ void volume_list_write(struct volumes *volumes, struct buf *out)
 {
     struct buf text = BUF_INIT;
     struct volume_facts facts;
-    buf_adds(out, ",\n\"volumes\":[");
+    json_break(out);
+    json_open_array(out, "volumes");
     for (size_t i = 0; i < volumes_count(volumes); i++) {
         const char *name = volumes_name(volumes, i);
         (void)volumes_facts(volumes, name, &facts);
         buf_truncate(&text, 0);
         volumes_describe_shared(&text, name, &facts);
-        buf_adds(out, i ? ",[" : "[");
-        json_add_string(out, name, strlen(name));
-        buf_addc(out, ',');
-        json_add_string(out, buf_text(&text), text.len);
-        buf_addc(out, ']');
+        json_open_array(out, NULL);
+        json_put_text(out, NULL, name);
+        json_put_bytes(out, NULL, buf_text(&text), text.len);
+        json_close_array(out);
     }
-    buf_addc(out, ']');
+    json_close_array(out);
     out->failed |= !buf_ok(&text);
     buf_free(&text);
 }
