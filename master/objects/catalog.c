@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/format/url.h"
 #include "master/context.h"
 #include "master/index/trust.h"
 #include "master/objects/catalog_scan.h"
@@ -101,8 +102,12 @@ static bool add_merged_row(void *arg, const struct entry_op *row)
 static void prepare_merge(void *arg, struct buf *path)
 {
     struct catalog *page = arg;
-    buf_addf(path, "/admin/%s?tail=%zu%s%s", page->versions ? "versions" : "catalog", page->tail,
-             page->names_only ? "&names" : "", page->internal ? "&hidden" : "");
+    buf_adds(path, page->versions ? "/admin/versions" : "/admin/catalog");
+    url_put_uint(path, "tail", page->tail);
+    if (page->names_only)
+        url_put_flag(path, "names");
+    if (page->internal)
+        url_put_flag(path, "hidden");
     merge_add_key(path, "prefix", &page->prefix);
     /* Omit a delimiter that is too long to occur in any key after the prefix. */
     if (page->prefix.len + page->delimiter.len <= KEY_CAPACITY)

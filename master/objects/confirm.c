@@ -24,6 +24,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/format/name.h"
+#include "common/format/url.h"
 #include "common/format/version.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
@@ -179,7 +180,8 @@ static void check_tombstones(struct confirmation *check)
     char volume[VOLUME_NAME_MAX + 1];
     (void)snprintf(volume, sizeof volume, "%.*s", (int)(disk - place), place);
     buf_clear(&check->path);
-    buf_addf(&check->path, "/admin/tombstones?place=%s", *disk ? disk : "/");
+    buf_adds(&check->path, "/admin/tombstones");
+    url_put_text(&check->path, "place", *disk ? disk : "/");
     if (!buf_ok(&check->path) || !reach_call(check->worker, volume, buf_text(&check->path), &spec))
         finish(check, ST_NO_MEMORY);
 }

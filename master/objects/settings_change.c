@@ -16,6 +16,7 @@
 
 #include "common/base/json.h"
 #include "common/format/index_keys.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "master/buckets/table.h"
 #include "master/context.h"
@@ -237,7 +238,9 @@ static enum status pass_on(struct changing *changing, unsigned shard)
     enum status st = ST_NO_MEMORY;
     buf_adds(&url, SETTINGS_CHANGE_PATH);
     key_encode(&url, changing->bucket, strlen(changing->bucket));
-    buf_addf(&url, "?hops=%u%s", changing->change.hops + 1, changing->change.clear ? "&clear" : "");
+    url_put_uint(&url, "hops", changing->change.hops + 1);
+    if (changing->change.clear)
+        url_put_flag(&url, "clear");
     settings_encode(&changing->value, 0, changing->change.text);
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = buf_text(&url),

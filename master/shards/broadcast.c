@@ -13,7 +13,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "common/http/http_request.h"
 #include "master/cluster/cluster.h"
@@ -70,7 +70,7 @@ static void send_request(struct broadcast *broadcast, size_t i)
     if (map->shards[i].name == map->self && master->cluster &&
         cluster_leader(master->cluster, leader))
         (void)snprintf(address, SHARD_ADDRESS, "%.*s", SHARD_ADDRESS - 1, leader);
-    buf_addf(&url, "%s%s%s", url_scheme(), address, broadcast->path);
+    url_begin(&url, address, broadcast->path);
     broadcast->slots[i] = broadcast;
     broadcast->spec.url = buf_text(&url);
     broadcast->spec.arg = &broadcast->slots[i];

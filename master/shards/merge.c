@@ -14,12 +14,12 @@
  */
 #include "master/shards/merge.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/pool.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
 
@@ -66,10 +66,15 @@ struct scan {
 
 static void send_requests(struct scan *scan, bool second);
 
+/* One byte more than any key can have is enough to sort and match as the full text would. */
+static size_t significant_length(const struct buf *bytes)
+{
+    return bytes->len <= KEY_CAPACITY ? bytes->len : KEY_CAPACITY + 1;
+}
+
 void merge_add_key(struct buf *path, const char *name, const struct buf *bytes)
 {
-    buf_addf(path, "&%s=", name);
-    key_encode(path, buf_text(bytes), bytes->len <= KEY_CAPACITY ? bytes->len : KEY_CAPACITY + 1);
+    url_put_bytes(path, name, buf_text(bytes), significant_length(bytes));
 }
 
 static void end_round(struct scan *scan)
@@ -182,18 +187,16 @@ static struct entry_op least_row(const struct scan *scan)
     return least;
 }
 
-/* Passes rows to the caller in key order. If another round is needed, sets `start` to the query
- * parameter for it; otherwise leaves `start` empty. */
+/* Passes rows to the caller in key order. If another round is needed, sets `start` to the key
+ * at which it begins; otherwise leaves `start` empty. */
 static void merge_rows(void *arg)
 {
     struct scan *scan = arg;
     buf_clear(&scan->start);
     while (!scan->st) {
         struct entry_op row = least_row(scan);
-        if (!row.value && row.key_len) {
-            buf_adds(&scan->start, "&start=");
-            key_encode(&scan->start, row.key, row.key_len);
-        }
+        if (!row.value && row.key_len)
+            buf_add(&scan->start, row.key, row.key_len);
         if (!row.value || !scan->merge->add_row(scan->merge->arg, &row))
             break;
         for (size_t i = 0; i < scan->count; i++)
@@ -273,8 +276,12 @@ static void send_requests(struct scan *scan, bool second)
 {
     struct buf url = BUF_INIT;
     unsigned shard = 0;
-    buf_addf(&url, "%s&own&rows%s&limit=%" PRIu64, buf_text(&scan->merge->path),
-             buf_text(&scan->start), rows_per_shard(scan));
+    buf_adds(&url, buf_text(&scan->merge->path));
+    url_put_flag(&url, "own");
+    url_put_flag(&url, "rows");
+    if (scan->start.len || scan->merge->start)
+        url_put_bytes(&url, "start", buf_text(&scan->start), scan->start.len);
+    url_put_uint(&url, "limit", rows_per_shard(scan));
     enum status st = buf_ok(&url) ? ST_OK : ST_NO_MEMORY;
     scan->second = second;
     for (struct response *response = scan->responses;
@@ -340,7 +347,7 @@ static void begin_scan(void *arg)
                       .needed_map = 1,
                       .deadline_ms = loop_now_ms() + SHARDS_WAIT_MS};
     if (merge->start)
-        merge_add_key(&scan->start, "start", merge->start);
+        buf_add(&scan->start, buf_text(merge->start), significant_length(merge->start));
     if (scan->timer && buf_ok(&merge->path) && buf_ok(&scan->start))
         begin_round(scan);
     else

@@ -24,6 +24,7 @@
 
 #include "common/base/json_writer.h"
 #include "common/base/pool.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
@@ -342,7 +343,8 @@ static enum status feed_open(struct feed *feed, uint64_t since)
         return known ? ST_SHARD_UNAVAILABLE : ST_GONE;
     buf_clear(&feed->rows);
     feed->used = 0;
-    buf_addf(&url, "%s&since=%" PRIu64, buf_text(&feed->watch->path), since);
+    buf_adds(&url, buf_text(&feed->watch->path));
+    url_put_uint(&url, "since", since);
     const struct http_call_spec spec = {.method = "GET",
                                         .url = url.data,
                                         .write = feed_received,
