@@ -149,8 +149,10 @@ static enum status erase(struct purge *purge)
     enum status st = ST_OK;
     for (size_t i = 0; i < garbage->count && purge->count < limit && !st; i++) {
         const struct garbage_entry *copy = &garbage->list[i];
-        if (copy->due <= now && volume_erasable(volumes_state(volumes, copy->place)) &&
-            (!purge->careful || volumes_settled(volumes, copy->place)))
+        if (copy->due > now || !volume_erasable(volumes_state(volumes, copy->place)))
+            continue;
+        bool must_wait = purge->careful && !volumes_settled(volumes, copy->place);
+        if (!must_wait)
             st = add_target(purge, copy->place, copy->generation, copy->naming);
     }
     return st ? st : send_deletes(purge, NULL, purge_erased);

@@ -59,9 +59,14 @@ const struct edit_flow delete_flow = {
  * the edit's own key, and the others are those of the history keys that it has changed. */
 static struct record *record_at(struct edit *edit, size_t i, const struct key **key)
 {
-    struct edit_version *version = i ? history_record(edit, i - 1) : NULL;
-    *key = version ? &version->key : &edit->key;
-    return version ? &version->rec : i ? NULL : &edit->rec;
+    *key = &edit->key;
+    if (i == 0)
+        return &edit->rec;
+    struct edit_version *version = history_record(edit, i - 1);
+    if (!version)
+        return NULL;
+    *key = &version->key;
+    return &version->rec;
 }
 
 static void purge_next(void *arg)

@@ -345,7 +345,8 @@ static enum status evaluate(const struct fanout_response *responses, size_t coun
     }
     if (!holds && !fails)
         return ST_UNAVAILABLE;
-    return (excluded ? fails > 0 : holds == 0) ? ST_CONDITION : ST_OK;
+    bool satisfied = excluded ? fails == 0 : holds > 0;
+    return satisfied ? ST_OK : ST_CONDITION;
 }
 
 static void edit_heads_done(void *arg, const struct fanout_response *responses, size_t count)

@@ -141,7 +141,11 @@ static enum status check_identity(const struct edit *edit, const struct key *key
         return ST_OK;
     enum status st = index_get_meta(edit->worker->master->index, key, rec, &text, &meta);
     buf_free(&text);
-    return st == ST_NOT_FOUND || (!st && meta.time_ms != seen->time_ms) ? ST_CONDITION : st;
+    if (st == ST_NOT_FOUND)
+        return ST_CONDITION;
+    if (st)
+        return st;
+    return meta.time_ms == seen->time_ms ? ST_OK : ST_CONDITION;
 }
 
 /* Every change of a property gives the version's sidecar (sidecar.h) a higher generation. */
@@ -167,7 +171,9 @@ static enum status check_properties(const struct edit *edit)
         return ST_OK;
     enum status st =
         history_properties_stamp(edit->worker->master->index, &edit->key, seen->generation, &stamp);
-    return st || stamp == seen->properties_stamp ? st : ST_CONDITION;
+    if (st)
+        return st;
+    return stamp == seen->properties_stamp ? ST_OK : ST_CONDITION;
 }
 
 /* An object under a version key is noncurrent. The null version may have been replaced since. */
@@ -185,11 +191,22 @@ static enum status check_newer(const struct edit *edit)
     return st;
 }
 
+/* Returns ST_CONDITION if the key has a version that is older than the named one. */
+static enum status check_none_older(const struct edit *edit)
+{
+    uint64_t older;
+    enum status st = generation_before(edit, edit->named->rec.generation, &older);
+    if (st == ST_NOT_FOUND)
+        return ST_OK;
+    if (st)
+        return st;
+    return ST_CONDITION;
+}
+
 static enum status check_seen(const struct edit *edit)
 {
     const struct version_seen *seen = edit->op.seen;
     const struct edit_version *named = edit->named;
-    uint64_t older;
     bool newest;
     enum status st = named ? check_identity(edit, &named->key, &named->rec)
                            : check_identity(edit, &edit->key, &edit->rec);
@@ -197,12 +214,11 @@ static enum status check_seen(const struct edit *edit)
         return st;
     if ((st = check_newer(edit)) || (st = history_is_newest(edit, &newest)))
         return st;
-    if (newest ? seen->noncurrent : seen->alone)
+    if (seen->noncurrent && newest)
         return ST_CONDITION;
-    if (!seen->alone)
-        return ST_OK;
-    st = generation_before(edit, named->rec.generation, &older);
-    return st == ST_NOT_FOUND ? ST_OK : st ? st : ST_CONDITION;
+    if (seen->alone && !newest)
+        return ST_CONDITION;
+    return seen->alone ? check_none_older(edit) : ST_OK;
 }
 
 enum status history_prepare(struct edit *edit, const struct edit_flow **flow)
@@ -211,7 +227,10 @@ enum status history_prepare(struct edit *edit, const struct edit_flow **flow)
     enum status st = edit->op.version.kind == VERSION_NONE ? ST_OK : find_named(edit);
     if (!st && edit->op.seen)
         st = check_seen(edit);
-    if (st || (*flow != &delete_flow && *flow != &unlink_flow) || (st = history_mode(edit, &mode)))
+    bool removes = *flow == &delete_flow || *flow == &unlink_flow;
+    if (st || !removes)
+        return st;
+    if ((st = history_mode(edit, &mode)))
         return st;
     if (edit->named && *flow == &unlink_flow) {
         edit->why = "a version cannot be unlinked. Delete it instead, or unlink the key";

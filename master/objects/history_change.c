@@ -158,10 +158,14 @@ static void lock_wanted_eager(struct edit *edit, enum status st, history_locked 
 /* Gives a record without a version the state that its work implies. */
 static void settle(struct record *rec)
 {
-    if (!rec->place_count)
-        rec->state = rec->has_tombstone   ? KEY_DELETED
-                     : rec->garbage.count ? KEY_PENDING
-                                          : KEY_ABSENT;
+    if (rec->place_count)
+        return;
+    if (rec->has_tombstone)
+        rec->state = KEY_DELETED;
+    else if (rec->garbage.count)
+        rec->state = KEY_PENDING;
+    else
+        rec->state = KEY_ABSENT;
 }
 
 /* Leaves only the record's garbage and tombstone. */
@@ -293,7 +297,10 @@ void history_lock_for_put_eager(struct edit *edit, bool versioned, uint64_t gene
         st = doom_sidecar(edit, current->generation);
     if (!st && versioned && naming_is_null(naming)) {
         st = want_existing(edit, null_id, &null_generation);
-        st = st == ST_NOT_FOUND ? ST_OK : st ? st : doom_sidecar(edit, null_generation);
+        if (!st)
+            st = doom_sidecar(edit, null_generation);
+        else if (st == ST_NOT_FOUND) /* There is no null version to replace. */
+            st = ST_OK;
     }
     if (!st && naming_is_marker(naming))
         st = want(edit, version_id_of(generation, naming));
@@ -313,7 +320,9 @@ enum status history_displace(struct edit *edit, enum naming naming)
         return st;
     if (!survives(current, naming)) {
         st = discard_null(edit, current, due);
-        return st || naming_is_null(naming) ? st : entomb_nulls(current);
+        if (!st && !naming_is_null(naming))
+            st = entomb_nulls(current);
+        return st;
     }
     struct slot *slot = find_slot(edit, id_of(current));
     st = read_meta(edit, slot, &edit->key, current);

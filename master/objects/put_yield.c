@@ -88,15 +88,19 @@ void put_request_lock(struct put *put)
 void put_relocked(struct put *put)
 {
     const struct record *rec = &put->edit.rec;
-    bool intact =
-        loop_wall_ms() < put->due && put_set_due(put, 0) == put->candidate_count &&
-        !(naming_is_null(put->naming) && rec->has_tombstone && rec->tombstone >= put->generation);
+    bool deleted_meanwhile =
+        naming_is_null(put->naming) && rec->has_tombstone && rec->tombstone >= put->generation;
+    bool intact = loop_wall_ms() < put->due && put_set_due(put, 0) == put->candidate_count &&
+                  !deleted_meanwhile;
     uint64_t next = 0;
     enum status st = put_next_generation(put, 0, &next);
     put->state = next > put->generation + 1 ? PUT_OVERTAKEN : PUT_WRITING;
-    put->failure = put->failure ? put->failure : st;
-    if (put->failure || !intact) {
-        put_end(put, put->failure ? put->failure : ST_CONFLICT);
+    if (!put->failure)
+        put->failure = st;
+    if (put->failure) {
+        put_end(put, put->failure);
+    } else if (!intact) {
+        put_end(put, ST_CONFLICT);
     } else if (rec->state == KEY_LIVE && !put->op.overwrite) {
         put_end(put, ST_EXISTS);
     } else if (put->ended) {

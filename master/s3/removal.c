@@ -79,7 +79,10 @@ static void deleted(void *arg, enum status st, const char *why, const char *md5 
 {
     struct run *run = arg;
     struct removal *removal = run->removal;
-    report(run, st == ST_NOT_FOUND && !*run->entry.match ? ST_OK : st, why);
+    bool unconditional = !*run->entry.match;
+    if (st == ST_NOT_FOUND && unconditional)
+        st = ST_OK;
+    report(run, st, why);
     if (!continue_run(run))
         window_finish(&removal->window);
 }
