@@ -19,13 +19,13 @@
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/index/index.h"
-#include "master/index/keylock.h"
 #include "master/index/record_cache.h"
 #include "master/index/trust.h"
 #include "master/objects/confirm.h"
 #include "master/objects/shard_client.h"
 #include "master/objects/sidecar.h"
 #include "master/repair/late_md5.h"
+#include "master/repair/locked_record.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/reach.h"
 #include "master/volumes/volumes.h"
@@ -39,7 +39,7 @@ struct lookup {
     struct stored *object; /* NULL if the caller only asks whether the object exists */
     uint64_t tried;
     bool lacks_meta;
-    struct index_change change;
+    struct locked_record entry; /* Used only while the metadata is saved. */
     void (*found)(void *arg, enum status st);
     void *arg;
 };
@@ -230,7 +230,6 @@ static void report(struct worker *worker, struct stored *object, enum status st,
 static void finish(struct lookup *lookup, enum status st)
 {
     report(lookup->worker, lookup->object, st, lookup->found, lookup->arg);
-    index_change_free(&lookup->change);
     free(lookup);
 }
 
@@ -302,8 +301,7 @@ static void query_shard(struct lookup *lookup, const struct key *key)
 static void meta_saved(void *arg, enum status st UNUSED)
 {
     struct lookup *lookup = arg;
-    struct key buffer;
-    keylock_release(lookup->worker->master->locks, stored_record_key(lookup->object, &buffer));
+    locked_record_close(&lookup->entry);
     finish(lookup, ST_OK);
 }
 
@@ -313,25 +311,23 @@ static void save_meta(struct lookup *lookup)
 {
     struct master *master = lookup->worker->master;
     const struct stored *object = lookup->object;
+    struct locked_record *entry = &lookup->entry;
     struct buf text = BUF_INIT;
-    struct record current;
     struct meta meta;
     struct key buffer;
-    const struct key *key = stored_record_key(object, &buffer);
-    if (!master_may_write(master) || !keylock_try_background(master->locks, key)) {
-        finish(lookup, ST_OK);
-        return;
-    }
-    if (!index_get_all(master->index, key, &current) && stored_is_current(object, &current) &&
-        index_get_meta(master->index, key, &current, &text, &meta) == ST_NOT_FOUND) {
-        index_change_begin(&lookup->change, lookup->worker->loop, meta_saved, lookup);
-        index_change_meta(&lookup->change, key, &current, &object->meta);
-        lookup->change.lazy = true;
-        index_commit(master->index, &lookup->change);
+    entry->worker = lookup->worker;
+    entry->key = *stored_record_key(object, &buffer);
+    bool unchanged = master_may_write(master) && !locked_record_open(entry) &&
+                     stored_is_current(object, &entry->rec);
+    if (unchanged &&
+        index_get_meta(master->index, &entry->key, &entry->rec, &text, &meta) == ST_NOT_FOUND) {
+        index_change_begin(&entry->change, entry->worker->loop, meta_saved, lookup);
+        index_change_meta(&entry->change, &entry->key, &entry->rec, &object->meta);
+        entry->change.lazy = true;
+        index_commit(master->index, &entry->change);
     } else {
         meta_saved(lookup, ST_OK);
     }
-    record_free(&current);
     buf_free(&text);
 }
 
