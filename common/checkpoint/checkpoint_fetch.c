@@ -6,7 +6,6 @@
  */
 #include "common/checkpoint/checkpoint_fetch.h"
 
-#include <inttypes.h>
 #include <string.h>
 #include <time.h>
 
@@ -14,7 +13,7 @@
 #include "common/base/loop.h"
 #include "common/base/md5.h"
 #include "common/checkpoint/checkpoint.h"
-#include "common/format/key.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 
 enum {
@@ -53,12 +52,12 @@ static void add_resume_query(struct buf *url, const struct checkpoint_reader *re
     const struct buf *key = checkpoint_reader_key(reader);
     char chain[MD5_HEX + 1];
     md5_hex(point->chain, chain);
-    buf_addf(url, "?id=%s&entries=%" PRIu64 "&bytes=%" PRIu64 "&chain=%s",
-             checkpoint_reader_header(reader)->id, point->entries, point->bytes, chain);
-    if (key->len) {
-        buf_adds(url, "&after=");
-        key_encode(url, key->data, key->len);
-    }
+    url_put_text(url, "id", checkpoint_reader_header(reader)->id);
+    url_put_uint(url, "entries", point->entries);
+    url_put_uint(url, "bytes", point->bytes);
+    url_put_text(url, "chain", chain);
+    if (key->len)
+        url_put_bytes(url, "after", key->data, key->len);
 }
 
 /* Returns true if a block has arrived since the last call, and in that case restarts the
@@ -134,7 +133,7 @@ static void attempt(struct fetch_state *state)
     if (checkpoint_reader_begun(spec->reader))
         add_resume_query(&url, spec->reader);
     else if (spec->local)
-        buf_adds(&url, "?own");
+        url_put_flag(&url, "own");
     const struct http_call_spec call = {.method = "GET",
                                         .url = buf_text(&url),
                                         .write = fetch_data,

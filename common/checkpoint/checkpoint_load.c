@@ -24,6 +24,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/durable.h"
+#include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/checkpoint/checkpoint_fetch.h"
 #include "common/format/index_keys.h"
@@ -230,6 +231,21 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
     return put(load, key, key_len, value, value_len);
 }
 
+/* Records which backup the index was restored from. */
+static enum status mark_restored(struct checkpoint_load *load)
+{
+    struct buf text = BUF_INIT;
+    json_begin(&text);
+    json_put_uint(&text, "made", load->head.made_ms);
+    json_put_uint(&text, "sequence", load->head.sequence);
+    json_close_object(&text);
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&text))
+        st = put(load, INDEX_RESTORED, strlen(INDEX_RESTORED), text.data, text.len);
+    buf_free(&text);
+    return st;
+}
+
 const struct checkpoint_sink checkpoint_load_sink = {load_head, load_entry, NULL};
 
 /*
@@ -254,9 +270,7 @@ static enum status put_restore_entries(struct checkpoint_load *load)
         st = put(load, INDEX_STORE, strlen(INDEX_STORE), load->head.store, IDENTITY_SIZE);
     if (!st && load->head.has_versions)
         st = put(load, INDEX_ID, strlen(INDEX_ID), INDEX_ID_VERSIONS, strlen(INDEX_ID_VERSIONS));
-    len = snprintf(text, sizeof text, "{\"made\":%" PRIu64 ",\"sequence\":%" PRIu64 "}",
-                   load->head.made_ms, load->head.sequence);
-    return st ? st : put(load, INDEX_RESTORED, strlen(INDEX_RESTORED), text, (size_t)len);
+    return st ? st : mark_restored(load);
 }
 
 /* --- Finishing --- */

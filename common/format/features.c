@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 
 static const struct {
     enum feature feature;
@@ -18,11 +18,11 @@ enum { NAMES = sizeof names / sizeof *names };
 
 void features_describe(struct buf *out, unsigned features)
 {
-    buf_adds(out, ",\"features\":[");
-    for (size_t i = 0, shown = 0; i < NAMES; i++)
+    json_open_array(out, "features");
+    for (size_t i = 0; i < NAMES; i++)
         if (features & names[i].feature)
-            buf_addf(out, "%s\"%s\"", shown++ ? "," : "", names[i].name);
-    buf_addc(out, ']');
+            json_put_text(out, NULL, names[i].name);
+    json_close_array(out);
 }
 
 unsigned features_read(const struct json *report)

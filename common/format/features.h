@@ -26,7 +26,7 @@ enum feature {
 #define HEADER_DIGEST       "Larder-Digest"
 #define HEADER_MD5          "Larder-MD5"
 
-/* Appends the JSON member "features" for a combination of enum feature, after a comma. */
+/* Adds the member "features", a combination of enum feature, to an open JSON object. */
 void features_describe(struct buf *out, unsigned features);
 /* Returns the features in a health report. Unknown names are ignored. */
 unsigned features_read(const struct json *report) MUST_CHECK;

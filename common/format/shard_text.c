@@ -1,11 +1,11 @@
 /* Converts the maps and reports of shard_map.h to and from JSON. Positions are percent-encoded. */
-#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/format/shard_map.h"
 
 enum { FORMAT = 1 };
@@ -13,66 +13,72 @@ enum { FORMAT = 1 };
 #define HEX     "0123456789abcdef"
 #define ADDRESS "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.:-_[]%"
 
-static void add_text(struct buf *out, const char *name, const char *text)
-{
-    buf_addf(out, ",\"%s\":", name);
-    json_add_string(out, text, strlen(text));
-}
-
 static void add_position(struct buf *out, const char *name, const char *position)
 {
-    buf_addf(out, ",\"%s\":\"", name);
-    key_encode(out, position, strlen(position));
-    buf_addc(out, '"');
+    struct buf encoded = BUF_INIT;
+    key_encode(&encoded, position, strlen(position));
+    json_put_text(out, name, buf_text(&encoded));
+    out->failed = out->failed || !buf_ok(&encoded);
+    buf_free(&encoded);
 }
 
-static void add_flag(struct buf *out, const char *name, bool flag)
+static void add_map_members(struct buf *out, const struct shard_map *map)
 {
-    buf_addf(out, ",\"%s\":%s", name, flag ? "true" : "false");
+    json_put_uint(out, "format", FORMAT);
+    json_put_uint(out, "number", map->number);
+    json_put_uint(out, "last", map->last);
+    json_put_uint(out, "joins", map->joins);
+    json_put_uint(out, "leaves", map->leaves);
+    json_put_uint(out, "since", map->since_ms);
+    json_put_uint(out, "self", map->self);
+    json_put_uint(out, "standing", map->state);
+    json_put_uint(out, "passed", map->passed);
+    json_put_uint(out, "moved", map->moved);
+    add_position(out, "given", map->given);
+    add_position(out, "sent", map->sent);
+    json_put_text(out, "settings", map->settings);
+    json_open_array(out, "shards");
+    for (size_t i = 0; i < map->count; i++) {
+        const struct shard *shard = &map->shards[i];
+        json_break(out);
+        json_open_object(out, NULL);
+        json_put_uint(out, "name", shard->name);
+        json_put_uint(out, "life", shard->incarnation);
+        json_put_text(out, "id", shard->id);
+        json_put_text(out, "masters", shard->masters);
+        add_position(out, "taken", shard->taken);
+        json_close_object(out);
+    }
+    json_close_array(out);
 }
 
 void shard_map_write(const struct shard_map *map, struct buf *out)
 {
-    buf_addf(out,
-             "{\"format\":%d,\"number\":%" PRIu64
-             ",\"last\":%u,\"joins\":%u,\"leaves\":%u,\"since\":%" PRIu64
-             ",\"self\":%u,\"standing\":%d,\"passed\":%" PRIu64 ",\"moved\":%" PRIu64,
-             FORMAT, map->number, map->last, map->joins, map->leaves, map->since_ms, map->self,
-             (int)map->state, map->passed, map->moved);
-    add_position(out, "given", map->given);
-    add_position(out, "sent", map->sent);
-    add_text(out, "settings", map->settings);
-    buf_adds(out, ",\"shards\":[");
-    for (size_t i = 0; i < map->count; i++) {
-        const struct shard *shard = &map->shards[i];
-        buf_addf(out, "%s\n{\"name\":%u,\"life\":%" PRIu64, i ? "," : "", shard->name,
-                 shard->incarnation);
-        add_text(out, "id", shard->id);
-        add_text(out, "masters", shard->masters);
-        add_position(out, "taken", shard->taken);
-        buf_addc(out, '}');
-    }
-    buf_adds(out, "]}");
+    json_begin(out);
+    add_map_members(out, map);
+    json_close_object(out);
 }
 
 void shard_report_write(const struct shard_report *report, struct buf *out)
 {
-    buf_addf(out, "\"roll\":%" PRIu64 ",\"owning\":%" PRIu64, report->volumes_digest,
-             report->owning_ms);
-    buf_addf(out, ",\"buckets\":%" PRIu64, report->buckets_digest);
-    add_text(out, "store", report->store);
-    add_text(out, "id", report->id);
-    add_text(out, "address", report->address);
-    add_text(out, "settings", report->settings);
-    add_flag(out, "group", report->clustered);
-    add_flag(out, "writes", report->is_leader);
-    add_flag(out, "astray", report->stale);
-    add_flag(out, "ready", report->ready);
-    add_flag(out, "versions", report->knows_versions);
+    json_put_uint(out, "roll", report->volumes_digest);
+    json_put_uint(out, "owning", report->owning_ms);
+    json_put_uint(out, "buckets", report->buckets_digest);
+    json_put_text(out, "store", report->store);
+    json_put_text(out, "id", report->id);
+    json_put_text(out, "address", report->address);
+    json_put_text(out, "settings", report->settings);
+    json_put_bool(out, "group", report->clustered);
+    json_put_bool(out, "writes", report->is_leader);
+    json_put_bool(out, "astray", report->stale);
+    json_put_bool(out, "ready", report->ready);
+    json_put_bool(out, "versions", report->knows_versions);
     if (report->old_master[0])
-        add_text(out, "old_master", report->old_master);
-    buf_adds(out, ",\n\"map\":");
-    shard_map_write(report->map, out);
+        json_put_text(out, "old_master", report->old_master);
+    json_break(out);
+    json_open_object(out, "map");
+    add_map_members(out, report->map);
+    json_close_object(out);
 }
 
 /* --- reading --- */

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/quantity.h"
 
 enum { TIB_BITS = 40, WEIGHT_INPUT_MAX = 64 };
@@ -99,13 +99,12 @@ bool zoning_equal(const struct zoning *a, const struct zoning *b)
     return strcmp(a->zone, b->zone) == 0 && zoning_weight(a) == zoning_weight(b);
 }
 
-/* A zone's name was validated on input, so it needs no escaping. */
 void zoning_describe(struct buf *out, const struct zoning *zoning)
 {
     if (zoning->zone[0])
-        buf_addf(out, ",\"zone\":\"%s\"", zoning->zone);
+        json_put_text(out, "zone", zoning->zone);
     if (zoning->weight)
-        buf_addf(out, ",\"weight_millionths\":%" PRIu64, zoning->weight);
+        json_put_uint(out, "weight_millionths", zoning->weight);
 }
 
 void zoning_read(struct zoning *zoning, const struct json *object)

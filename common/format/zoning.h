@@ -41,7 +41,7 @@ bool zoning_merge(struct zoning *to, const struct zoning *from);
 /* Returns true if both have the same effect on placement. */
 bool zoning_equal(const struct zoning *a, const struct zoning *b) MUST_CHECK;
 
-/* Appends the JSON members "zone" and "weight_millionths", each with a leading comma and only if it
+/* Adds the members "zone" and "weight_millionths" to an open JSON object, each only if it
  * is set. zoning_read() reads them from an object, and zeroes those that are missing or invalid. */
 void zoning_describe(struct buf *out, const struct zoning *zoning);
 void zoning_read(struct zoning *zoning, const struct json *object);
