@@ -19,7 +19,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/durable.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "common/base/text.h"
@@ -200,8 +200,10 @@ struct tombstone_walk {
         DIR *dir;
         size_t len; /* The length of this directory's path. */
     } open[DEPTH_MAX];
-    unsigned depth;     /* The number of open directories, which is 0 at the end. */
-    const char *prefix; /* The JSON text to write before the next entry. */
+    unsigned depth; /* The number of open directories, which is 0 at the end. */
+    /* The text before the next entry. The list is sent in pieces, so the JSON writer cannot tell
+     * from the buffer whether an entry needs a comma. */
+    const char *prefix;
 };
 
 /* Handles a failure to read a directory or an entry. ENOENT means that a tombstone was just
@@ -233,7 +235,7 @@ enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct stor
     if (!w)
         return ST_NO_MEMORY;
     w->op = op;
-    w->prefix = "{\"tombstones\": [\n";
+    w->prefix = "{\"tombstones\":[\n";
     w->root = store_enter(op, SUBVOLUME_READ, &w->sub, &st);
     if (w->root >= 0) {
         buf_adds(&w->path, TOMBSTONES);
@@ -268,9 +270,11 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const cha
     } else if (st) {
         return st == ST_NOT_FOUND ? ST_OK : st;
     }
-    buf_addf(out, "%s{\"path\": ", walk->prefix);
-    json_add_string(out, path, strlen(path));
-    buf_addf(out, ", \"generation\": %" PRIu64 "}", generation);
+    buf_adds(out, walk->prefix);
+    json_begin(out);
+    json_put_text(out, "path", path);
+    json_put_uint(out, "generation", generation);
+    json_close_object(out);
     walk->prefix = ",\n";
     return ST_OK;
 }
@@ -291,7 +295,7 @@ enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out, bo
     }
     *more = walk->depth > 0;
     if (!st && !*more)
-        buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"tombstones\": []}\n");
+        buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"tombstones\":[]}\n");
     return st ? st : buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
 

@@ -37,13 +37,14 @@
  */
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/access/secret.h"
 #include "common/base/buf.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
@@ -70,18 +71,21 @@ static void reply(struct http_request *req, const char *type, struct buf *text)
 
 /* --- /admin/scrub --- */
 
-/* Appends the scrub's state as JSON, for both /admin/scrub and /admin/health. */
+/* Adds the scrub's state to an open JSON object, for both /admin/scrub and /admin/health. */
 static void add_scrub(struct buf *text, struct scrub *scrub)
 {
     struct scrub_report report;
     scrub_report(scrub, &report);
-    buf_addf(text,
-             "{\"running\":%s,\"forced\":%s,\"values\":%" PRIu64 ",\"bytes\":%" PRIu64
-             ",\"damaged\":%" PRIu64 ",\"total_bytes_estimate\":%" PRIu64 ",\"started\":%" PRIu64
-             ",\"finished\":%" PRIu64 ",\"untold\":%" PRIu64 ",\"skipped\":%" PRIu64 "}",
-             report.running ? "true" : "false", report.forced ? "true" : "false", report.objects,
-             report.bytes, report.corrupt, report.total, report.started, report.finished,
-             report.unreported, report.skipped);
+    json_put_bool(text, "running", report.running);
+    json_put_bool(text, "forced", report.forced);
+    json_put_uint(text, "values", report.objects);
+    json_put_uint(text, "bytes", report.bytes);
+    json_put_uint(text, "damaged", report.corrupt);
+    json_put_uint(text, "total_bytes_estimate", report.total);
+    json_put_uint(text, "started", report.started);
+    json_put_uint(text, "finished", report.finished);
+    json_put_uint(text, "untold", report.unreported);
+    json_put_uint(text, "skipped", report.skipped);
 }
 
 /* Reads the `rate` parameter, in bytes per second. If it is absent, there is no limit. Returns
@@ -106,7 +110,9 @@ void admin_scrub_start(struct service *service, struct http_request *req)
         }
         scrub_force(service->scrub, rate);
     }
+    json_begin(&text);
     add_scrub(&text, service->scrub);
+    json_close_object(&text);
     reply(req, HTTP_TEXT_JSON, &text);
 }
 
@@ -158,8 +164,7 @@ static void add_host(struct buf *text)
     for (char *at = host; *at; at++) /* The master's parser rejects bytes that are not UTF-8. */
         if (*at < ' ' || *at > '~')
             *at = '?';
-    buf_adds(text, ",\"host\":");
-    json_add_string(text, host, strlen(host));
+    json_put_text(text, "host", host);
 }
 
 /* Appends two JSON members. The first is called `name`, and holds the owner in the format of the
@@ -170,9 +175,8 @@ static void add_owner(struct buf *text, const char *name, const struct owner *ow
     struct buf line = BUF_INIT;
     if (owner->store[0])
         owner_write(owner, &line);
-    buf_addf(text, "\"%s\":", name);
-    json_add_string(text, buf_text(&line), line.len);
-    buf_addf(text, ",\"heard\":%s", heard ? "true" : "false");
+    json_put_bytes(text, name, buf_text(&line), line.len);
+    json_put_bool(text, "heard", heard);
     text->failed = text->failed || !buf_ok(&line);
     buf_free(&line);
 }
@@ -215,6 +219,24 @@ static void collect_epoch(void *arg, const struct shard_owner *entry, bool heard
     epochs->list = grown;
 }
 
+/* Appends "others", the epochs of all shards except shard 1, if there are any. */
+static void add_other_epochs(struct buf *text, const struct epoch_set *epochs)
+{
+    size_t added = 0;
+    for (size_t i = 0; i < epochs->count; i++) {
+        const struct seen_epoch *epoch = &epochs->list[i];
+        if (epoch->shard == 1)
+            continue;
+        if (added++ == 0)
+            json_open_array(text, "others");
+        json_open_object(text, NULL);
+        add_owner(text, "owner", &epoch->owner, epoch->heard);
+        json_close_object(text);
+    }
+    if (added)
+        json_close_array(text);
+}
+
 /* Appends the information about shards; see larder-protocol(7), 'Owners with shards'. */
 static void add_shards(struct service *service, const struct http_request *req, struct buf *text)
 {
@@ -222,61 +244,72 @@ static void add_shards(struct service *service, const struct http_request *req, 
     struct buf list = BUF_INIT;
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++)
         owners_each(service->disks, i, collect_epoch, &epochs);
-    buf_addf(text, ",\"shard\":%u,\"shards\":[", flow_shard(req));
+    json_put_uint(text, "shard", flow_shard(req));
+    json_open_array(text, "shards");
     for (size_t i = 0; i < epochs.count; i++)
         if (i == 0 || epochs.list[i].shard != epochs.list[i - 1].shard)
-            buf_addf(text, "%s%u", i ? "," : "", epochs.list[i].shard);
-    buf_addc(text, ']');
-    size_t others = 0, count = http_request_header(req, "Larder-Shard") ? 0 : epochs.count;
-    for (size_t i = 0; i < count; i++)
-        if (epochs.list[i].shard != 1) {
-            buf_adds(text, others++ ? "},{" : ",\"others\":[{");
-            add_owner(text, "owner", &epochs.list[i].owner, epochs.list[i].heard);
-        }
-    buf_adds(text, others ? "}]" : "");
+            json_put_uint(text, NULL, epochs.list[i].shard);
+    json_close_array(text);
+    if (!http_request_header(req, "Larder-Shard"))
+        add_other_epochs(text, &epochs);
     if (shard_list_get(service->shards, &list) &&
         (secret_is_set() || access_list_contains(service->masters, http_request_peer(req))))
-        buf_adds(text, ",\"tell\":true");
-    if (list.len) {
-        buf_adds(text, ",\"list\":");
-        json_add_string(text, list.data, list.len);
-    }
+        json_put_bool(text, "tell", true);
+    if (list.len)
+        json_put_bytes(text, "list", list.data, list.len);
     text->failed = text->failed || epochs.failed || !buf_ok(&list);
     free(epochs.list);
     buf_free(&list);
+}
+
+/* Appends the members that a disk has only with `?owners`. */
+static void add_ownership(struct health_check *health, const struct subvolume_report *report)
+{
+    struct buf *text = &health->text;
+    struct owner owner;
+    bool heard;
+    char device[sizeof "ffffffffffffffff"];
+    if (report->stamp.first) {
+        json_open_array(text, "stamps");
+        json_put_uint(text, NULL, report->stamp.found);
+        json_put_uint(text, NULL, report->stamp.first);
+        json_put_uint(text, NULL, report->stamp.last);
+        json_close_array(text);
+    }
+    unsigned disk = path_subvolume(report->name, strlen(report->name));
+    bool other =
+        !owners_report(health->owners, disk, health->shard, &owner, &heard) && owner.store[0];
+    (void)snprintf(device, sizeof device, "%" PRIx64, device_id(report->device));
+    json_put_text(text, "id", report->id);
+    json_put_text(text, "device", device);
+    if (other)
+        json_put_text(text, "owner", "");
+    add_owner(text, other ? "other" : "owner", &owner, heard);
 }
 
 /* Appends one disk to the "subvolumes" object. Disks that have never been seen are omitted. */
 static void add_health(void *arg, struct subvolume *sub)
 {
     struct health_check *health = arg;
+    struct buf *text = &health->text;
     struct subvolume_report report;
     subvolume_report(sub, &report);
     if (!report.present)
         return;
-    buf_adds(&health->text, health->count++ ? "," : "");
-    json_add_string(&health->text, report.name, strlen(report.name));
-    buf_addf(&health->text,
-             ":{\"state\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"errors\":%" PRIu64
-             ",\"quarantined\":%" PRIu64 "%s",
-             subvolume_state_text(report.state), report.free, report.total, report.errors,
-             report.quarantined, report.no_attributes ? ",\"attributes\":false" : "");
+    health->count++;
+    json_open_object(text, report.name);
+    json_put_text(text, "state", subvolume_state_text(report.state));
+    json_put_uint(text, "free", report.free);
+    json_put_uint(text, "total", report.total);
+    json_put_uint(text, "errors", report.errors);
+    json_put_uint(text, "quarantined", report.quarantined);
+    if (report.no_attributes)
+        json_put_bool(text, "attributes", false);
     if (report.stalled_ms)
-        buf_addf(&health->text, ",\"stalled_ms\":%" PRIu64, report.stalled_ms);
-    if (health->owners && report.stamp.first)
-        buf_addf(&health->text, ",\"stamps\":[%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]",
-                 report.stamp.found, report.stamp.first, report.stamp.last);
-    if (health->owners) {
-        struct owner owner;
-        bool heard;
-        unsigned disk = path_subvolume(report.name, strlen(report.name));
-        bool other =
-            !owners_report(health->owners, disk, health->shard, &owner, &heard) && owner.store[0];
-        buf_addf(&health->text, ",\"id\":\"%s\",\"device\":\"%" PRIx64 "\",%s", report.id,
-                 device_id(report.device), other ? "\"owner\":\"\"," : "");
-        add_owner(&health->text, other ? "other" : "owner", &owner, heard);
-    }
-    buf_addc(&health->text, '}');
+        json_put_uint(text, "stalled_ms", report.stalled_ms);
+    if (health->owners)
+        add_ownership(health, &report);
+    json_close_object(text);
     /* The state of DIR is reported as the state of the whole volume server, because DIR holds the
      * server's identity and lock file. */
     if (report.name[0] == '\0') {
@@ -300,8 +333,7 @@ static void add_base_path(struct buf *text, const struct http_request *req)
 {
     size_t len;
     const char *path = http_request_path(req, &len);
-    buf_adds(text, ",\"batch_base\":");
-    json_add_string(text, path, len - strlen("/admin/health"));
+    json_put_bytes(text, "batch_base", path, len - strlen("/admin/health"));
 }
 
 /* This runs on the event loop. It takes the disks' locks, but those are never held during I/O. */
@@ -320,31 +352,36 @@ void admin_health_start(struct service *service, struct http_request *req)
     if (!access_list_live_master(service->masters, master))
         master[0] = '\0';
     store_name_get(service->name, name);
-    buf_addf(text, "{\"server\":\"larder-volume\",\"id\":\"%s\",\"name\":",
-             subvolumes_id(service->disks));
-    json_add_string(text, name, strlen(name));
-    buf_adds(text, ",\"master\":");
-    json_add_string(text, master, strlen(master));
+    json_begin(text);
+    json_put_text(text, "server", "larder-volume");
+    json_put_text(text, "id", subvolumes_id(service->disks));
+    json_put_text(text, "name", name);
+    json_put_text(text, "master", master);
     if (secret_is_set())
-        buf_adds(text, ",\"secret\":true");
+        json_put_bool(text, "secret", true);
     add_base_path(text, req);
     features_describe(text, FEATURES);
     zoning_describe(text, &service->config->zoning);
     if (health.owners)
         add_host(text);
-    buf_addf(text, ",\"version\":\"%s\",\"subvolumes\":{", LARDER_VERSION);
+    json_put_text(text, "version", LARDER_VERSION);
+    json_open_object(text, "subvolumes");
     subvolumes_each(service->disks, add_health, &health);
+    json_close_object(text);
     /* If DIR is the only disk, the objects are stored there, so report its space. */
     if (health.count == 1 && health.top.state != SUBVOLUME_MISSING) {
         health.free = health.top.free;
         health.total = health.top.total;
     }
-    buf_addf(text, "},\"state\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"scrub\":",
-             subvolume_state_text(health.top.state), health.free, health.total);
+    json_put_text(text, "state", subvolume_state_text(health.top.state));
+    json_put_uint(text, "free", health.free);
+    json_put_uint(text, "total", health.total);
+    json_open_object(text, "scrub");
     add_scrub(text, service->scrub);
+    json_close_object(text);
     if (health.owners)
         add_shards(service, req, text);
-    buf_addc(text, '}');
+    json_close_object(text);
     reply(req, HTTP_TEXT_JSON, text);
 }
 
@@ -360,9 +397,9 @@ static void reply_name(struct service *service, struct http_request *req)
     char name[VOLUME_NAME_MAX + 1];
     struct buf text = BUF_INIT;
     store_name_get(service->name, name);
-    buf_adds(&text, "{\"name\":");
-    json_add_string(&text, name, strlen(name));
-    buf_addc(&text, '}');
+    json_begin(&text);
+    json_put_text(&text, "name", name);
+    json_close_object(&text);
     reply(req, HTTP_TEXT_JSON, &text);
 }
 

@@ -22,6 +22,7 @@
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "volume/disk/disk.h"
@@ -82,11 +83,12 @@ static enum status write_note(const struct store_op *op, struct subvolume *sub, 
 {
     struct parents p;
     struct buf text = BUF_INIT;
-    buf_adds(&text, "{\"path\": ");
-    json_add_string(&text, op->file, strlen(op->file));
-    buf_adds(&text, ", \"reason\": ");
-    json_add_string(&text, reason, strlen(reason));
-    buf_addf(&text, ", \"found\": %" PRIu64 "}\n", loop_wall_ms());
+    json_begin(&text);
+    json_put_text(&text, "path", op->file);
+    json_put_text(&text, "reason", reason);
+    json_put_uint(&text, "found", loop_wall_ms());
+    json_close_object(&text);
+    json_break(&text);
     enum status st =
         buf_ok(&text) ? parents_open(&p, sub, root, note, true, op->request) : ST_NO_MEMORY;
     if (!st) {
@@ -284,8 +286,10 @@ void quarantine_recount(const struct store_op *op)
 struct quarantine_walk {
     const struct store_op *op; /* Owned by the caller. */
     struct subvolume *sub;
-    DIR *dir;           /* The quarantine directory, or NULL if there is none. */
-    const char *prefix; /* The JSON text to write before the next entry. */
+    DIR *dir; /* The quarantine directory, or NULL if there is none. */
+    /* The text before the next entry. The list is sent in pieces, so the JSON writer cannot tell
+     * from the buffer whether an entry needs a comma. */
+    const char *prefix;
 };
 
 enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_op *op)
@@ -295,7 +299,7 @@ enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct st
     if (!w)
         return st;
     w->op = op;
-    w->prefix = "{\"quarantine\": [\n";
+    w->prefix = "{\"quarantine\":[\n";
     w->dir = open_quarantine(op, &w->sub, &st);
     if (st)
         free(w);
@@ -314,16 +318,17 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
         if (!note_id(entry->d_name) ||
             !read_note(walk->sub, walk->dir, entry->d_name, &path, &present) || !present)
             continue;
-        buf_addf(out, "%s{\"path\": ", walk->prefix);
-        json_add_string(out, path.data, path.len);
-        buf_addc(out, '}');
+        buf_adds(out, walk->prefix);
+        json_begin(out);
+        json_put_bytes(out, "path", path.data, path.len);
+        json_close_object(out);
         walk->prefix = ",\n";
     }
     *more = entry != NULL;
     if (walk->dir && !entry && errno)
         st = subvolume_error(walk->sub, walk->op->request, "readdir", DIRECTORY, errno);
     if (!*more)
-        buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"quarantine\": []}\n");
+        buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"quarantine\":[]}\n");
     buf_free(&path);
     return st ? st : buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }

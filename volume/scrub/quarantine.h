@@ -10,7 +10,7 @@
  *
  * The note has this form, in which MS is the Unix time in milliseconds:
  *
- *   {"path": "aa/bb/NAME", "reason": "TEXT", "found": MS}
+ *   {"path":"aa/bb/NAME","reason":"TEXT","found":MS}
  *
  * The note is durable before the replica is moved, so a crash cannot prevent the report. If a crash
  * leaves a note without its replica, the replica is still at its original path and must be examined
