@@ -222,8 +222,8 @@ START_TEST(test_found_and_told)
     ck_assert(value_is(good, value, sizeof value));
     ck_assert_uint_eq(in_quarantine("aa%bb%bad"), 1);
     wait_for(was_told, "the report");
-    ck_assert_ptr_nonnull(strstr(master.last, "\"place\": \"/sv00\""));
-    ck_assert_ptr_nonnull(strstr(master.last, "\"path\": \"aa/bb/bad\""));
+    ck_assert_ptr_nonnull(strstr(master.last, "\"place\":\"/sv00\""));
+    ck_assert_ptr_nonnull(strstr(master.last, "\"path\":\"aa/bb/bad\""));
     wait_for(is_marked, "the mark");
     ck_assert_int_eq(ask_plain("GET", "/admin/health"), 200);
     ck_assert(body_has("\"quarantined\":1"));

@@ -14,16 +14,16 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/format/meta.h"
 #include "common/format/name.h"
-#include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/access_list.h"
+#include "volume/masters/master_request.h"
 
 enum {
     THREADS = 8,
@@ -34,8 +34,6 @@ enum {
     SKIP_MASTER_MS = 10000,
     SKIP_FILE_MS = 60000,
     SKIPS = 64 * 1024,
-    REDIRECTS = 5,
-    URL_SIZE = 1024,
     NOT_SUPPORTED = 404 /* returned by older masters; also used if no master is known */
 };
 
@@ -139,32 +137,24 @@ static void return_fetcher(struct lookups *lookups, struct http_fetcher *fetcher
 }
 
 /*
- * Sends the request to `url`. Returns the HTTP status, or 0 if there is no response.
+ * Sends the request to one URL. Returns the HTTP status, or 0 if there is no response.
  *
  * A master that hangs, or that returns 401, 403 or 404, is skipped for SKIP_MASTER_MS. A master
  * that refuses the connection or returns 503 is not skipped. Asking it again costs little, and it
  * may be back for the next reader.
  */
-static int send_to(struct lookups *lookups, struct http_fetcher *fetcher, const char *url,
-                   const struct buf *body)
+static int send_to(const struct master_request *request, const struct http_call_spec *spec)
 {
-    static const char *const headers[] = {"Content-Type: application/json", NULL};
-    const struct http_call_spec spec = {.method = "PUT",
-                                        .url = url,
-                                        .headers = headers,
-                                        .has_body = true,
-                                        .body_length = (int64_t)body->len,
-                                        .body = body->data,
-                                        .name_timeout_ms = TIMEOUT_MS,
-                                        .timeout_ms = TIMEOUT_MS};
+    struct lookups *lookups = request->arg;
+    const char *url = spec->url;
     /* ignore the query, which holds a redirect's short-lived signature */
     size_t len = strcspn(url, "?");
     uint64_t hash = hash_bytes(0, url, len), began = loop_now_ms();
     int status;
     if (is_skipped(lookups, hash, &status))
         return status;
-    status = http_fetch(fetcher, &spec) ? 0 : http_fetch_status(fetcher);
-    bool hangs = !status && loop_now_ms() - began >= TIMEOUT_MS / 4;
+    status = http_fetch(request->fetcher, spec) ? 0 : http_fetch_status(request->fetcher);
+    bool hangs = !status && master_request_hung(request, began);
     if (hangs || status == 401 || status == 403 || status == 404) {
         skip(lookups, hash, SKIP_MASTER_MS, status);
         log_event(LOG_WARN, "lookup",
@@ -181,17 +171,20 @@ static int send_to(struct lookups *lookups, struct http_fetcher *fetcher, const 
 static int send_request(struct lookups *lookups, struct http_fetcher *fetcher,
                         const struct buf *body)
 {
-    char master[ACCESS_LIST_ADDRESS], url[URL_SIZE];
+    const struct master_request request = {
+        .fetcher = fetcher,
+        .method = "PUT",
+        .path = "/admin/replica-info",
+        .body = body,
+        .timeout_ms = TIMEOUT_MS,
+        .name_timeout_ms = TIMEOUT_MS,
+        .send = send_to,
+        .arg = lookups,
+    };
+    char master[ACCESS_LIST_ADDRESS];
     if (!access_list_live_master(lookups->masters, master))
         return NOT_SUPPORTED;
-    (void)snprintf(url, sizeof url, "%s%s/admin/replica-info", url_scheme(), master);
-    for (unsigned i = 0;; i++) {
-        int status = send_to(lookups, fetcher, url, body);
-        const char *location = status == 307 ? http_fetch_header(fetcher, "Location") : NULL;
-        if (!location || i == REDIRECTS)
-            return status;
-        (void)snprintf(url, sizeof url, "%s", location);
-    }
+    return master_request_send(&request, master);
 }
 
 /* Sets the object's content type and stored headers from `text`, unless the file still has its own.
@@ -238,7 +231,6 @@ static void parse_response(struct lookup *lookup, const char *text, uint64_t gen
 void lookup_run(struct lookups *lookups, struct lookup *lookup)
 {
     const struct store_op *op = lookup->op;
-    char disk[PATH_SUBVOLUME_NAME];
     struct buf body = BUF_INIT;
     struct key key;
     uint64_t generation;
@@ -246,11 +238,11 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
     size_t len;
     if (name_parse(op->file, strlen(op->file), &key, &generation, &naming))
         return;
-    path_subvolume_name(op->subvolume, disk);
-    buf_addf(&body, "{\"id\":\"%s\",\"place\":\"%s%s\",\"path\":", subvolumes_id(op->disks),
-             disk[0] ? "/" : "", disk);
-    json_add_string(&body, op->file, strlen(op->file));
-    buf_adds(&body, "}\n");
+    json_begin(&body);
+    json_put_text(&body, "id", subvolumes_id(op->disks));
+    master_request_add_replica(&body, op->subvolume, op->file);
+    json_close_object(&body);
+    json_break(&body);
     struct http_fetcher *fetcher = take_fetcher(lookups);
     int status = fetcher && buf_ok(&body) ? send_request(lookups, fetcher, &body) : 0;
     if (status == 200)

@@ -15,23 +15,19 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
-#include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "common/http/http_tls.h"
 #include "volume/config.h"
 #include "volume/masters/access_list.h"
+#include "volume/masters/master_request.h"
 
 /* After a failure, the delay starts at RETRY_MIN_MS and doubles up to RETRY_MAX_MS. After a
  * success, the registration is renewed every RENEW_MS. */
-enum {
-    RETRY_MIN_MS = 1000,
-    RETRY_MAX_MS = 30000,
-    RENEW_MS = 60000,
-    TIMEOUT_MS = 10000,
-    REDIRECTS = 5
-};
+enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 30000, RENEW_MS = 60000, TIMEOUT_MS = 10000 };
 
 /* A master that has stopped may come back with an empty index. If no volume registers with it soon,
  * it assumes that the store is new and empty (master/volumes/trust.c). So a volume that has had no
@@ -104,7 +100,6 @@ static bool choose_shard(struct registration *reg)
 static void registration_due(void *arg)
 {
     struct registration *reg = arg;
-    char url[ACCESS_LIST_ADDRESS + 32];
     bool for_shards = reg == &reg->registrar->list[reg->registrar->count - 1];
     if (reg->registered && !reg->redirect && loop_now_ms() < reg->registered_ms + RENEW_MS &&
         !checks_stopped(reg)) {
@@ -115,11 +110,15 @@ static void registration_due(void *arg)
         loop_timer_set(reg->timer, RETRY_MIN_MS);
         return;
     }
-    (void)snprintf(url, sizeof url, "%s%s/admin/add-volume", url_scheme(), reg->master);
+    struct buf url = BUF_INIT;
+    if (reg->redirect)
+        buf_adds(&url, reg->redirect);
+    else
+        url_begin(&url, reg->master, "/admin/add-volume");
     const char *const headers[] = {"Content-Type: text/plain", reg->registrar->header, NULL};
     struct http_call_spec spec = {
         .method = "POST",
-        .url = reg->redirect ? reg->redirect : url,
+        .url = buf_text(&url),
         .headers = headers,
         .has_body = true,
         .body_length = (int64_t)strlen(reg->registrar->base),
@@ -128,7 +127,8 @@ static void registration_due(void *arg)
         .arg = reg,
         .timeout_ms = TIMEOUT_MS,
     };
-    reg->call = http_call_start(reg->registrar->client, &spec);
+    reg->call = buf_ok(&url) ? http_call_start(reg->registrar->client, &spec) : NULL;
+    buf_free(&url);
     free(reg->redirect);
     reg->redirect = NULL;
     if (!reg->call) {
@@ -160,9 +160,10 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
 {
     struct registration *reg = arg;
     int status = st ? 0 : http_call_status(call);
-    const char *location = status == 307 ? http_call_header(call, "Location") : NULL;
+    bool may_follow = master_request_may_follow(status, reg->redirects);
+    const char *location = may_follow ? http_call_header(call, "Location") : NULL;
     reg->call = NULL;
-    if (location && reg->redirects < REDIRECTS && (reg->redirect = strdup(location))) {
+    if (location && (reg->redirect = strdup(location))) {
         reg->redirects++;
         loop_timer_set(reg->timer, 0);
         return;
