@@ -231,6 +231,8 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
     return put(load, key, key_len, value, value_len);
 }
 
+const struct checkpoint_sink checkpoint_load_sink = {load_head, load_entry, NULL};
+
 /* Records which backup the index was restored from. */
 static enum status mark_restored(struct checkpoint_load *load)
 {
@@ -245,8 +247,6 @@ static enum status mark_restored(struct checkpoint_load *load)
     buf_free(&text);
     return st;
 }
-
-const struct checkpoint_sink checkpoint_load_sink = {load_head, load_entry, NULL};
 
 /*
  * Writes the entries that mark the index as restored.
