@@ -251,7 +251,8 @@ void disk_owner_save(struct disk_owner *owners, struct disk_queue *queue, int ro
         enum status st = write_file(root, entry->shard, &owner);
         disk_queue_wait_end(queue, began);
         (void)pthread_mutex_lock(&owners->lock);
-        entry->saved = st ? entry->saved : owner.epoch.number;
+        if (!st)
+            entry->saved = owner.epoch.number;
         (void)pthread_mutex_unlock(&owners->lock);
     }
     (void)pthread_rwlock_unlock(&owners->changes);
@@ -427,6 +428,16 @@ static bool has_objects(int root, const char *path, unsigned depth, bool inside)
 
 /* --- Changes --- */
 
+/* Returns true if `heir` may own a disk without a claim. If other shards own the disk, they must
+ * know it by the same store and place. Otherwise it must be empty. */
+static bool may_inherit(const struct disk_owner *owners, int root, const struct owner *heir)
+{
+    if (!owners->first)
+        return !has_objects(root, ".", 0, false);
+    const struct owner *other = &owners->first->owner;
+    return !strcmp(other->store, heir->store) && !strcmp(other->place, heir->place);
+}
+
 /*
  * If the change's epoch owns the volume's own directory (subvolume 0), makes that epoch an owner of
  * this disk too. This happens at each shard's first change to a subvolume that was just created, or
@@ -450,12 +461,11 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
     (void)pthread_rwlock_wrlock(&owners->changes);
     enum status st = ST_OK;
     if (!find_shard(owners, shard)) {
-        const struct owner *other = owners->first ? &owners->first->owner : NULL;
-        bool allowed =
-            other ? !strcmp(other->store, owner.store) && !strcmp(other->place, owner.place)
-                  : !has_objects(change->root, ".", 0, false);
-        st = allowed ? change_owner(owners, change->root, shard, &owner, other != NULL)
-                     : ST_NOT_LEADER;
+        bool has_owner = owners->first != NULL;
+        if (may_inherit(owners, change->root, &owner))
+            st = change_owner(owners, change->root, shard, &owner, has_owner);
+        else
+            st = ST_NOT_LEADER;
     }
     (void)pthread_rwlock_unlock(&owners->changes);
     return st;
@@ -499,7 +509,9 @@ static enum status check_change(const struct owners_change *change, struct disk_
         return unread;
     if (change->epoch->id[0])
         return ours ? ST_OK : ST_NOT_FOUND;
-    return released || !is_owned_object(change->root, change->file) ? ST_OK : ST_FORBIDDEN;
+    if (!released && is_owned_object(change->root, change->file))
+        return ST_FORBIDDEN;
+    return ST_OK;
 }
 
 enum status owners_begin_change(const struct owners_change *change)
@@ -513,8 +525,11 @@ enum status owners_begin_change(const struct owners_change *change)
         if (!st)
             return ST_OK;
         (void)pthread_rwlock_unlock(&owners->changes);
-        if (st == ST_NOT_FOUND)
-            st = tries ? ST_NOT_LEADER : inherit_owner(change, owners);
+        bool is_not_owner = st == ST_NOT_FOUND;
+        if (is_not_owner && tries == 0)
+            st = inherit_owner(change, owners);
+        else if (is_not_owner)
+            st = ST_NOT_LEADER;
     }
     if (st == ST_FORBIDDEN) {
         struct owner owner;
@@ -555,9 +570,11 @@ static enum status check_claim(const struct disk_owner *owners, unsigned shard,
 {
     bool takeover = is_taken_over(owners, claim);
     const struct shard_owner *current = find_shard(owners, shard);
-    const struct owner *now = current    ? &current->owner
-                              : takeover ? &owners->first->owner
-                                         : &nobody;
+    const struct owner *now = &nobody;
+    if (current)
+        now = &current->owner;
+    else if (takeover)
+        now = &owners->first->owner;
     if (strcmp(now->epoch.id, claim->expected.id) != 0 ||
         now->epoch.number != claim->expected.number) {
         (void)snprintf(why, OWNERS_WHY, "its owner has changed meanwhile; it belongs to store %s",
@@ -707,7 +724,8 @@ enum status owners_release(struct subvolumes *disks, const struct owner_claim *c
         else
             release.owner = nobody;
         enum status st = owners_claim(disks, i, &release, why);
-        result = st ? st : result;
+        if (st)
+            result = st;
     }
     return result;
 }

@@ -344,8 +344,9 @@ static enum status remove_in(struct subvolume *sub, const struct parents *p,
         return ST_OK;
     if (errno == ENOENT || errno == ENAMETOOLONG)
         return ST_NOT_FOUND;
-    return errno == EISDIR ? ST_CONFLICT
-                           : subvolume_error(sub, op->request, "unlink", op->file, errno);
+    if (errno == EISDIR)
+        return ST_CONFLICT;
+    return subvolume_error(sub, op->request, "unlink", op->file, errno);
 }
 
 /* The state of one deletion between its unlink and the sync of its directory. */

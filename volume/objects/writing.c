@@ -343,7 +343,9 @@ static enum status check_digest(struct writing *w, struct writing_end *end)
     } else if (!end->given_md5 || md5_parse(end->given_md5, end->md5)) {
         return ST_BAD_REQUEST;
     }
-    return end->expected && strcmp(end->expected, end->md5) != 0 ? ST_DIGEST : ST_OK;
+    if (end->expected && strcmp(end->expected, end->md5) != 0)
+        return ST_DIGEST;
+    return ST_OK;
 }
 
 /* Closes the synced file, after recording its inode for identify(). */

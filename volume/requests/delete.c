@@ -92,13 +92,17 @@ void delete_start(struct service *service, struct http_request *req, struct path
     if (!del)
         return;
     atomic_fetch_add(&service->counters.deletes, 1);
-    if (tombstone)
-        run = strcmp(tombstone, "drop") == 0 ? delete_tombstone : delete_with_tombstone;
+    bool drops_tombstone = tombstone && strcmp(tombstone, "drop") == 0;
+    bool writes_tombstone = tombstone && !drops_tombstone;
+    if (drops_tombstone)
+        run = delete_tombstone;
+    else if (writes_tombstone)
+        run = delete_with_tombstone;
     if (path->directory || path->file[0] == '\0')
         st = ST_CONFLICT; /* Directories are never removed. */
-    else if (tombstone &&
-             (path_key(path, &del->key, &prefix) || /* The file name must encode a key. */
-              (run == delete_with_tombstone && !decimal_parse(tombstone, &del->generation))))
+    else if (tombstone && path_key(path, &del->key, &prefix))
+        st = ST_BAD_REQUEST; /* The file name must encode a key. */
+    else if (writes_tombstone && !decimal_parse(tombstone, &del->generation))
         st = ST_BAD_REQUEST;
     else
         st = flow_admit(&del->flow, SUBVOLUME_DELETE, 0);

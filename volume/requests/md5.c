@@ -109,9 +109,10 @@ static void md5_open(void *arg)
     struct md5_request *request = arg;
     struct flow *flow = &request->flow;
     /* A wrong MD5 would make an intact object look corrupt, so only a master may supply one. */
-    flow->result = request->md5[0] && !is_from_master(flow)
-                       ? ST_FORBIDDEN
-                       : store_open(&flow->op, &request->object);
+    if (request->md5[0] && !is_from_master(flow))
+        flow->result = ST_FORBIDDEN;
+    else
+        flow->result = store_open(&flow->op, &request->object);
     if (request->object.corrupt)
         report(flow);
     if (flow->result)
@@ -185,9 +186,9 @@ static enum status parse_request(struct md5_request *request)
     const char *digest = http_request_header(req, HEADER_DIGEST);
     if (http_request_has_body(req) || (digest && !parse_hash(digest, request->digest)))
         return ST_BAD_REQUEST;
-    return !strcasecmp(md5, "compute") || (digest && parse_hash(md5, request->md5))
-               ? ST_OK
-               : ST_BAD_REQUEST;
+    if (!strcasecmp(md5, "compute"))
+        return ST_OK;
+    return digest && parse_hash(md5, request->md5) ? ST_OK : ST_BAD_REQUEST;
 }
 
 void md5_request_start(struct service *service, struct http_request *req, struct path *path)

@@ -113,16 +113,17 @@ static enum status move_object(const struct store_op *op, struct subvolume *sub,
     /* No PUT can replace the file until owners_end_change(). */
     owners_stop_changes(sub);
     int failed = disk->stat_at(from, file, &info);
-    bool other = !failed && examine->inode &&
-                 (info.st_dev != examine->device || info.st_ino != examine->inode);
-    if (!failed && !other)
+    bool replaced = !failed && examine->inode &&
+                    (info.st_dev != examine->device || info.st_ino != examine->inode);
+    if (!failed && !replaced)
         failed = disk->rename(from, file, to, name);
     int err = errno;
     owners_end_change(sub);
-    if (other || (failed && err == ENOENT))
+    if (replaced || (failed && err == ENOENT))
         return ST_NOT_FOUND;
-    return failed ? subvolume_error(sub, op->request, "move to the quarantine", op->file, err)
-                  : ST_OK;
+    if (failed)
+        return subvolume_error(sub, op->request, "move to the quarantine", op->file, err);
+    return ST_OK;
 }
 
 /* Writes the note and moves the file. If the file is not moved, the note is removed again. A

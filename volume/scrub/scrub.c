@@ -356,7 +356,10 @@ static void *run_reporter(void *arg)
         bool done = report_damage(&scrub->report, finding->disk->subvolume, finding->path);
         (void)pthread_mutex_lock(&scrub->lock);
         finding->reported_ms = loop_now_ms();
-        finding->state = !done ? UNREPORTED : finding->id[0] ? REPORTED : REMEMBERED;
+        if (done)
+            finding->state = finding->id[0] ? REPORTED : REMEMBERED;
+        else
+            finding->state = UNREPORTED;
         struct finding **link = &scrub->findings;
         while (*link != finding)
             link = &(*link)->next;
@@ -387,9 +390,11 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
                               .arg = lane};
     char id[QUARANTINE_ID] = "";
     enum examine_result result = examine_object(&examine);
-    enum status st = result == EXAMINE_CORRUPT ? quarantine_add(&op, &examine, id) : ST_NOT_FOUND;
+    enum status st = ST_OK;
+    if (result == EXAMINE_CORRUPT)
+        st = quarantine_add(&op, &examine, id);
     *bytes = examine.bytes;
-    if (result == EXAMINE_CORRUPT && st == ST_NOT_FOUND)
+    if (st == ST_NOT_FOUND)
         result = EXAMINE_GONE;
     if (result == EXAMINE_CORRUPT) {
         log_event(LOG_ERROR, "scrub",
