@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/format/xml.h"
 #include "tools/larder/api/bucket_route.h"
 #include "tools/larder/api/client.h"
@@ -112,29 +112,25 @@ void object_properties_text(const struct object_properties *properties, struct b
         buf_addf(out, "tags, lock: not known%s\n", buf_text(&properties->why));
 }
 
-static void add_string(struct buf *out, const char *before, const char *text)
-{
-    buf_adds(out, before);
-    json_add_string(out, text, strlen(text));
-}
-
 void object_properties_json(const struct object_properties *properties, struct buf *out)
 {
     const struct xml *first = first_tag(properties);
     if (properties->retention) {
-        add_string(out, ",\"retention\":{\"mode\":", text_of(properties->retention, "Mode"));
-        add_string(out, ",\"until\":", text_of(properties->retention, "RetainUntilDate"));
-        buf_addc(out, '}');
+        json_open_object(out, "retention");
+        json_put_text(out, "mode", text_of(properties->retention, "Mode"));
+        json_put_text(out, "until", text_of(properties->retention, "RetainUntilDate"));
+        json_close_object(out);
     }
     if (properties->legal_hold)
-        add_string(out, ",\"legal_hold\":", text_of(properties->legal_hold, "Status"));
-    for (const struct xml *tag = first; tag; tag = tag->next) {
-        add_string(out, tag == first ? ",\"tags\":{" : ",", text_of(tag, "Key"));
-        add_string(out, ":", text_of(tag, "Value"));
+        json_put_text(out, "legal_hold", text_of(properties->legal_hold, "Status"));
+    if (first) {
+        json_open_object(out, "tags");
+        for (const struct xml *tag = first; tag; tag = tag->next)
+            json_put_text(out, text_of(tag, "Key"), text_of(tag, "Value"));
+        json_close_object(out);
     }
-    buf_adds(out, first ? "}" : "");
     if (properties->why.len) {
         const char *why = buf_text(&properties->why);
-        add_string(out, ",\"not_known\":", why + strspn(why, ": "));
+        json_put_text(out, "not_known", why + strspn(why, ": "));
     }
 }

@@ -23,7 +23,7 @@ void object_properties_free(struct object_properties *properties);
 
 /* Appends a 'NAME: VALUE' line for each property, in the layout of `larder stat`. */
 void object_properties_text(const struct object_properties *properties, struct buf *out);
-/* Appends members of a JSON object, each with a comma before it. */
+/* Adds members to the open JSON object. */
 void object_properties_json(const struct object_properties *properties, struct buf *out);
 
 #endif

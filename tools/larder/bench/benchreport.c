@@ -13,8 +13,9 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "tools/larder/bench/benchplan.h"
 #include "tools/larder/terminal/output.h"
 
@@ -197,47 +198,41 @@ static void report_text(const struct benchplan *plan, const struct benchstats *s
              cores > 0.9 * plan->threads ? ": it is the bottleneck; increase --threads" : "");
 }
 
-/* Closes a JSON object. Every member is written with a trailing comma, so this first removes the
- * comma after the last member. The object then gets a trailing comma of its own. */
-static void json_end(struct buf *out)
-{
-    if (buf_ok(out) && out->data[out->len - 1] == ',')
-        buf_truncate(out, out->len - 1);
-    buf_adds(out, "},");
-}
-
 static void json_latency(struct buf *out, const char *name, const struct benchhist *hist)
 {
-    buf_addf(out,
-             "\"%s\":{\"count\":%" PRIu64 ",\"mean\":%.3f,\"p50\":%.3f,\"p90\":%.3f,\"p99\":%.3f,"
-             "\"p999\":%.3f,\"max\":%.3f},",
-             name, hist->count, (double)benchhist_mean(hist) / 1e3, quantile_in(hist, 0.5, 1e3),
-             quantile_in(hist, 0.9, 1e3), quantile_in(hist, 0.99, 1e3),
-             quantile_in(hist, 0.999, 1e3), (double)hist->max_ns / 1e3);
+    json_open_object(out, name);
+    json_put_uint(out, "count", hist->count);
+    json_put_decimal(out, "mean", (double)benchhist_mean(hist) / 1e3, 3);
+    json_put_decimal(out, "p50", quantile_in(hist, 0.5, 1e3), 3);
+    json_put_decimal(out, "p90", quantile_in(hist, 0.9, 1e3), 3);
+    json_put_decimal(out, "p99", quantile_in(hist, 0.99, 1e3), 3);
+    json_put_decimal(out, "p999", quantile_in(hist, 0.999, 1e3), 3);
+    json_put_decimal(out, "max", (double)hist->max_ns / 1e3, 3);
+    json_close_object(out);
 }
 
 /* Appends the error counts and examples. Kinds of error that did not occur are omitted. */
 static void json_faults(struct buf *out, const struct benchstats *stats)
 {
-    buf_adds(out, "\"faults\":{");
+    json_open_object(out, "faults");
     for (int i = 0; i < BENCH_FAULT_COUNT; i++)
         if (stats->faults[i])
-            buf_addf(out, "\"%s\":%" PRIu64 ",", faults[i], stats->faults[i]);
-    json_end(out);
-    buf_adds(out, "\"statuses\":{");
-    for (int i = 0; i < BENCHSTATS_STATUSES; i++)
-        if (stats->statuses[i])
-            buf_addf(out, "\"%d\":%" PRIu64 ",", i, stats->statuses[i]);
-    json_end(out);
-    buf_adds(out, "\"examples\":{");
-    for (int i = 0; i < BENCH_FAULT_COUNT; i++) {
-        if (!stats->faults[i])
+            json_put_uint(out, faults[i], stats->faults[i]);
+    json_close_object(out);
+    json_open_object(out, "statuses");
+    for (int i = 0; i < BENCHSTATS_STATUSES; i++) {
+        char status[16];
+        if (!stats->statuses[i])
             continue;
-        buf_addf(out, "\"%s\":", faults[i]);
-        json_add_string(out, stats->examples[i], strlen(stats->examples[i]));
-        buf_addc(out, ',');
+        (void)snprintf(status, sizeof status, "%d", i);
+        json_put_uint(out, status, stats->statuses[i]);
     }
-    json_end(out);
+    json_close_object(out);
+    json_open_object(out, "examples");
+    for (int i = 0; i < BENCH_FAULT_COUNT; i++)
+        if (stats->faults[i])
+            json_put_text(out, faults[i], stats->examples[i]);
+    json_close_object(out);
 }
 
 /*
@@ -254,35 +249,39 @@ static void report_json(const struct benchplan *plan, const struct benchstats *s
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {
     struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s%.*s", url_scheme(), plan->host, plan->base_len, plan->base);
-    buf_addf(out, "{\"op\":\"%s\",\"url\":", ops[plan->op]);
-    json_add_string(out, buf_text(&url), url.len);
+    url_begin(&url, plan->host, "");
+    buf_add(&url, plan->base, (size_t)plan->base_len);
+    json_begin(out);
+    json_put_text(out, "op", ops[plan->op]);
+    json_put_text(out, "url", buf_text(&url));
     buf_free(&url);
-    buf_addf(out, ",\"clients\":%u,\"threads\":%u,\"rate_wanted\":", plan->clients, plan->threads);
+    json_put_uint(out, "clients", plan->clients);
+    json_put_uint(out, "threads", plan->threads);
     if (plan->rate)
-        buf_addf(out, "%" PRIu64, plan->rate);
+        json_put_uint(out, "rate_wanted", plan->rate);
     else
-        buf_adds(out, "null");
-    buf_addf(out, ",\"interrupted\":%s,\"seconds\":%.6f,\"operations\":%" PRIu64,
-             interrupted ? "true" : "false", (double)elapsed_ns / 1e9, stats->operations);
-    buf_addf(out, ",\"errors\":%" PRIu64 ",\"missed\":%" PRIu64 ",\"reconnects\":%" PRIu64,
-             stats->errors, stats->missed, stats->reconnects);
-    buf_addf(out, ",\"per_second\":%.3f,\"bytes\":%" PRIu64 ",\"mb_per_second\":%.3f",
-             per_second((double)stats->operations, elapsed_ns), stats->bytes,
-             per_second((double)stats->bytes / 1e6, elapsed_ns));
-    buf_addf(out, ",\"generator_cores\":%.3f,",
-             per_second((double)stats->cpu_ns / 1e9, elapsed_ns));
+        json_put_raw(out, "rate_wanted", "null");
+    json_put_bool(out, "interrupted", interrupted);
+    json_put_decimal(out, "seconds", (double)elapsed_ns / 1e9, 6);
+    json_put_uint(out, "operations", stats->operations);
+    json_put_uint(out, "errors", stats->errors);
+    json_put_uint(out, "missed", stats->missed);
+    json_put_uint(out, "reconnects", stats->reconnects);
+    json_put_decimal(out, "per_second", per_second((double)stats->operations, elapsed_ns), 3);
+    json_put_uint(out, "bytes", stats->bytes);
+    json_put_decimal(out, "mb_per_second", per_second((double)stats->bytes / 1e6, elapsed_ns), 3);
+    json_put_decimal(out, "generator_cores", per_second((double)stats->cpu_ns / 1e9, elapsed_ns),
+                     3);
     json_latency(out, "latency_us", &stats->latency);
     if (plan->op == BENCH_CYCLE) {
-        buf_adds(out, "\"steps_us\":{");
+        json_open_object(out, "steps_us");
         for (int i = 0; i < BENCHSTATS_STEPS; i++)
             json_latency(out, steps[i], &stats->steps[i]);
-        json_end(out);
+        json_close_object(out);
     }
     json_faults(out, stats);
-    json_end(out);
-    buf_truncate(out, out->len - 1);
-    buf_addc(out, '\n');
+    json_close_object(out);
+    json_break(out);
 }
 
 void benchreport(const struct benchplan *plan, const struct benchstats *stats, uint64_t elapsed_ns,

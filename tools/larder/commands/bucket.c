@@ -1,7 +1,7 @@
 /* Implements `larder bucket`, which prints a bucket's settings. */
 #include <string.h>
 
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/settings.h"
@@ -28,22 +28,23 @@ static void add_text(struct buf *out, const struct shown_settings *settings)
 
 static void add_json(struct buf *out, const char *bucket, const struct shown_settings *settings)
 {
-    const char *comma = "";
-    buf_adds(out, "{\"bucket\":");
-    json_add_string(out, bucket, strlen(bucket));
-    buf_adds(out, ",\"settings\":{");
+    json_begin(out);
+    json_put_text(out, "bucket", bucket);
+    json_open_object(out, "settings");
     for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
         const struct shown_setting *setting = &settings->list[i];
         if (setting->denied)
             continue;
-        buf_addf(out, "%s\n\"%s\":", comma, setting->name);
+        json_break(out);
         if (setting->document.len)
-            json_add_string(out, setting->document.data, setting->document.len);
+            json_put_bytes(out, setting->name, setting->document.data, setting->document.len);
         else
-            buf_adds(out, "null");
-        comma = ",";
+            json_put_raw(out, setting->name, "null");
     }
-    buf_adds(out, "\n}}\n");
+    json_break(out);
+    json_close_object(out);
+    json_close_object(out);
+    json_break(out);
 }
 
 /* Accepts NAME, /NAME/ and s3://NAME. */

@@ -9,7 +9,7 @@
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
 #include "common/base/durable.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/options.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/terminal/account_options.h"
@@ -162,34 +162,24 @@ static bool save(struct key_command *key, const char *line)
 
 /* --- Output --- */
 
-static void add_json_member(struct buf *out, const char *name, const char *value)
-{
-    buf_addf(out, "\"%s\":", name);
-    json_add_string(out, value, strlen(value));
-    buf_addc(out, ',');
-}
-
 /* Appends a JSON array of the words in `text`, which are separated by commas or spaces. */
-static void add_json_words(struct buf *out, const char *text)
+static void add_json_words(struct buf *out, const char *name, const char *text)
 {
-    buf_addc(out, '[');
+    json_open_array(out, name);
     for (text += strspn(text, ", "); *text;) {
         size_t len = strcspn(text, ", ");
-        json_add_string(out, text, len);
+        json_put_bytes(out, NULL, text, len);
         text += len + strspn(text + len, ", ");
-        buf_adds(out, *text ? "," : "");
     }
-    buf_addc(out, ']');
+    json_close_array(out);
 }
 
 /* Appends the last members of an account's JSON object, and closes it. */
 static void add_json_access(struct buf *out, const char *permissions, const char *prefixes)
 {
-    buf_adds(out, "\"permissions\":");
-    add_json_words(out, permissions);
-    buf_adds(out, ",\"prefixes\":");
-    add_json_words(out, prefixes);
-    buf_addc(out, '}');
+    add_json_words(out, "permissions", permissions);
+    add_json_words(out, "prefixes", prefixes);
+    json_close_object(out);
 }
 
 static const char *shown_prefixes(const struct buf *prefixes)
@@ -207,8 +197,10 @@ static void list_account(void *arg, const struct account_line *line)
     credentials_add_permissions(&permissions, account_permissions(line->account));
     credentials_add_prefixes(&prefixes, line->account);
     if (key->json) {
-        buf_adds(&json, key->listed++ ? ",{" : "{");
-        add_json_member(&json, "access_key", name);
+        if (key->listed++)
+            buf_addc(&json, ','); /* The earlier accounts have been printed already. */
+        json_begin(&json);
+        json_put_text(&json, "access_key", name);
         add_json_access(&json, buf_text(&permissions), buf_text(&prefixes));
         say("%s", buf_text(&json));
     } else {
@@ -258,13 +250,13 @@ static bool print_account(struct key_command *key, const char *secret)
     struct buf permissions = BUF_INIT, out = BUF_INIT;
     credentials_add_permissions(&permissions, account->permissions);
     if (key->json) {
-        buf_addc(&out, '{');
-        add_json_member(&out, "access_key", key->name);
+        json_begin(&out);
+        json_put_text(&out, "access_key", key->name);
         if (secret)
-            add_json_member(&out, "secret_key", secret);
-        add_json_member(&out, "region", REGION);
+            json_put_text(&out, "secret_key", secret);
+        json_put_text(&out, "region", REGION);
         add_json_access(&out, buf_text(&permissions), buf_text(&account->prefixes));
-        buf_addc(&out, '\n');
+        json_break(&out);
     } else {
         buf_addf(&out, "%s '%s' %s %s.\n  Permissions:  %s\n  Prefixes:     %s\n",
                  key->before.line ? "Changed" : "Added", key->name, key->before.line ? "in" : "to",

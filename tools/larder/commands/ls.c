@@ -14,7 +14,7 @@
 #include <time.h>
 
 #include "common/base/buf.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
@@ -23,6 +23,7 @@
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/json_key.h"
 #include "tools/larder/terminal/output.h"
 
 struct ls {
@@ -41,24 +42,25 @@ struct ls {
     bool sized; /* Whether `object` describes the key that is being printed. */
 };
 
-/* Appends a key as a JSON object. A percent-encoded key needs no JSON escaping. */
+/* Appends a key as a JSON object. */
 static void add_json(const struct ls *ls, const struct info *info, struct buf *out)
 {
     const struct record *record = &info->record;
-    buf_adds(out, "{\"key\":\"");
-    key_encode(out, info->key.bytes, info->key.len);
-    buf_addf(out, "\",\"state\":\"%s\",\"generation\":%" PRIu64 ",\"md5\":\"%s\",\"volumes\":[",
-             key_state_text(record->state), record->generation, record->md5);
-    for (size_t i = 0; i < record->place_count; i++) {
-        buf_adds(out, i ? "," : "");
-        json_add_string(out, record->places[i], strlen(record->places[i]));
+    json_begin(out);
+    json_key_put(out, info->key.bytes, info->key.len);
+    json_put_text(out, "state", key_state_text(record->state));
+    json_put_uint(out, "generation", record->generation);
+    json_put_text(out, "md5", record->md5);
+    json_open_array(out, "volumes");
+    for (size_t i = 0; i < record->place_count; i++)
+        json_put_text(out, NULL, record->places[i]);
+    json_close_array(out);
+    json_put_bool(out, "few", record->under_replicated || info->under_replicated);
+    if (ls->sized) {
+        json_put_uint(out, "size", ls->object.size);
+        json_put_uint(out, "time", ls->object.time_ms);
     }
-    buf_addf(out, "],\"few\":%s",
-             record->under_replicated || info->under_replicated ? "true" : "false");
-    if (ls->sized)
-        buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64, ls->object.size,
-                 ls->object.time_ms);
-    buf_addc(out, '}');
+    json_close_object(out);
 }
 
 static void add_size(const struct ls *ls, struct buf *out)
@@ -75,13 +77,15 @@ static void add_size(const struct ls *ls, struct buf *out)
 static void add_version_json(const struct listed_object *object, struct buf *out)
 {
     char id[VERSION_ID_TEXT];
-    buf_adds(out, "{\"key\":\"");
-    key_encode(out, object->key.bytes, object->key.len);
-    buf_addf(out,
-             "\",\"version\":\"%s\",\"latest\":%s,\"marker\":%s,\"md5\":\"%s\",\"size\":%" PRIu64
-             ",\"time\":%" PRIu64 "}",
-             version_id_text(object->version, id), object->latest ? "true" : "false",
-             object->marker ? "true" : "false", object->md5, object->size, object->time_ms);
+    json_begin(out);
+    json_key_put(out, object->key.bytes, object->key.len);
+    json_put_text(out, "version", version_id_text(object->version, id));
+    json_put_bool(out, "latest", object->latest);
+    json_put_bool(out, "marker", object->marker);
+    json_put_text(out, "md5", object->md5);
+    json_put_uint(out, "size", object->size);
+    json_put_uint(out, "time", object->time_ms);
+    json_close_object(out);
 }
 
 static void add_version_columns(const struct ls *ls, struct buf *out)

@@ -12,7 +12,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
 #include "common/http/http_fetch.h"
@@ -26,6 +26,7 @@
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/json_key.h"
 #include "tools/larder/terminal/output.h"
 
 /* The result of probing one replica. */
@@ -112,16 +113,14 @@ static void print_replica(const struct replica *replica, int64_t size)
 
 static void add_replica_json(const struct replica *replica, struct buf *out)
 {
-    buf_adds(out, "{\"location\":");
-    json_add_string(out, replica->location, strlen(replica->location));
-    buf_addf(out, ",\"state\":\"%s\"", replica->state);
+    json_open_object(out, NULL);
+    json_put_text(out, "location", replica->location);
+    json_put_text(out, "state", replica->state);
     if (replica->copy.exists)
-        buf_addf(out, ",\"size\":%" PRIu64, replica->copy.size);
-    if (!replica->responded) {
-        buf_adds(out, ",\"reason\":");
-        json_add_string(out, replica->why, strlen(replica->why));
-    }
-    buf_addc(out, '}');
+        json_put_uint(out, "size", replica->copy.size);
+    if (!replica->responded)
+        json_put_text(out, "reason", replica->why);
+    json_close_object(out);
 }
 
 static bool sizes_differ(const struct replica *replicas, size_t count)
@@ -174,12 +173,10 @@ static void print_replicas(const struct probes *probes)
 
 static void add_replicas_json(const struct probes *probes, struct buf *out)
 {
-    buf_adds(out, ",\"replicas\":[");
-    for (size_t i = 0; i < probes->count; i++) {
-        buf_adds(out, i ? "," : "");
+    json_open_array(out, "replicas");
+    for (size_t i = 0; i < probes->count; i++)
         add_replica_json(&probes->replicas[i], out);
-    }
-    buf_addc(out, ']');
+    json_close_array(out);
 }
 
 /* Prints a title and a list, or nothing if the list is empty. */
@@ -224,16 +221,18 @@ static void add_record_json(const struct info *info, struct buf *out)
     struct version_parts parts;
     char id[VERSION_ID_TEXT];
     bool in_history = version_key_split(info->key.bytes, info->key.len, &parts);
-    buf_adds(out, "{\"key\":\"");
-    key_encode(out, parts.key, parts.len);
-    buf_addf(out, "\",\"state\":\"%s\"", key_state_text(record->state));
+    json_begin(out);
+    json_key_put(out, parts.key, parts.len);
+    json_put_text(out, "state", key_state_text(record->state));
     if (!info_is_visible(record))
         return;
-    buf_addf(out, ",\"generation\":%" PRIu64 ",\"md5\":\"%s\"", record->generation, record->md5);
-    if (in_history || record->naming == NAMING_VERSION)
-        buf_addf(out, ",\"version\":\"%s\",\"marker\":%s",
-                 version_id_text(version_id_of(record->generation, record->naming), id),
-                 naming_is_marker(record->naming) ? "true" : "false");
+    json_put_uint(out, "generation", record->generation);
+    json_put_text(out, "md5", record->md5);
+    if (in_history || record->naming == NAMING_VERSION) {
+        json_put_text(out, "version",
+                      version_id_text(version_id_of(record->generation, record->naming), id));
+        json_put_bool(out, "marker", naming_is_marker(record->naming));
+    }
 }
 
 /* Fetches the object's tags and lock, and appends them. Delete markers and hidden objects have
@@ -279,7 +278,8 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
         add_properties(client, info, true, &out);
         ok = probe_replicas(fetcher, volumes, info, find_size(client, info), &probes);
         add_replicas_json(&probes, &out);
-        say("%s}\n", buf_text(&out));
+        json_close_object(&out);
+        say("%s\n", buf_text(&out));
     } else {
         print_record(info);
         add_properties(client, info, false, &out);

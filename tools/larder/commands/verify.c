@@ -24,7 +24,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
 #include "common/format/version.h"
@@ -95,15 +95,19 @@ struct checker {
 static void add_json(struct buf *out, const struct key *key, const struct finding *finding)
 {
     char version[VERSION_ID_TEXT];
-    buf_adds(out, "{\"key\":\"");
-    history_name(out, key, version);
+    struct buf name = BUF_INIT;
+    history_name(&name, key, version);
+    json_begin(out);
+    json_put_text(out, "key", buf_text(&name));
     if (version[0])
-        buf_addf(out, "\",\"version\":\"%s", version);
-    buf_addf(out, "\",\"problem\":\"%s\",\"volume\":", problem_name(finding->problem));
-    json_add_string(out, finding->place, strlen(finding->place));
-    buf_addf(out, ",\"generation\":%" PRIu64 ",\"detail\":", finding->generation);
-    json_add_string(out, finding->detail, strlen(finding->detail));
-    buf_addc(out, '}');
+        json_put_text(out, "version", version);
+    json_put_text(out, "problem", problem_name(finding->problem));
+    json_put_text(out, "volume", finding->place);
+    json_put_uint(out, "generation", finding->generation);
+    json_put_text(out, "detail", finding->detail);
+    json_close_object(out);
+    out->failed |= !buf_ok(&name);
+    buf_free(&name);
 }
 
 /* Appends a finding as a line of text. The problem comes first, so that the lines are easy to sort
@@ -150,16 +154,30 @@ static void report_key(struct verify *verify, const struct key *key,
 /* Ends the JSON document with the totals. `ok` gives scripts a single member to test. */
 static void finish_json(const struct verify *verify, bool complete)
 {
-    say("],\n\"problems\":{");
+    struct buf out = BUF_INIT;
+    json_close_array(&out);
+    json_break(&out);
+    json_open_object(&out, "problems");
     for (int i = 0; i < PROBLEM_COUNT; i++)
-        say("%s\"%s\":%" PRIu64, i ? "," : "", problem_name((enum problem)i),
-            verify->by_problem[i]);
-    say("},\n\"keys\":%" PRIu64 ",\"files\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"strays\":%" PRIu64
-        ",\"unchecked\":%" PRIu64 ",\"repaired\":%" PRIu64
-        ",\"deep\":%s,\"complete\":%s,\"ok\":%s}\n",
-        verify->keys, verify->found.files, verify->found.bytes, verify->found.strays,
-        verify->unchecked, verify->repaired, verify->deep ? "true" : "false",
-        complete ? "true" : "false", complete && verify->problems == 0 ? "true" : "false");
+        json_put_uint(&out, problem_name((enum problem)i), verify->by_problem[i]);
+    json_close_object(&out);
+    json_break(&out);
+    json_put_uint(&out, "keys", verify->keys);
+    json_put_uint(&out, "files", verify->found.files);
+    json_put_uint(&out, "bytes", verify->found.bytes);
+    json_put_uint(&out, "strays", verify->found.strays);
+    json_put_uint(&out, "unchecked", verify->unchecked);
+    json_put_uint(&out, "repaired", verify->repaired);
+    json_put_bool(&out, "deep", verify->deep);
+    json_put_bool(&out, "complete", complete);
+    json_put_bool(&out, "ok", complete && verify->problems == 0);
+    json_close_object(&out);
+    json_break(&out);
+    if (buf_ok(&out))
+        say("%s", buf_text(&out));
+    else
+        output_error("out of memory; the totals could not be printed");
+    buf_free(&out);
 }
 
 /* Prints the line with the totals. Apart from keys, files and bytes, counts of 0 are omitted. */

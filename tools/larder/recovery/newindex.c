@@ -35,6 +35,7 @@
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/checkpoint/checkpoint_load.h"
 #include "common/format/entry.h"
@@ -470,11 +471,13 @@ enum status newindex_add_volume(struct newindex *index, const char *name, const 
                                 const char *identity, const struct zoning *zoning)
 {
     struct buf value = BUF_INIT;
-    buf_addf(&value, "{\"id\":\"%s\",\"added\":%llu", identity, (unsigned long long)index->now_ms);
+    json_begin(&value);
+    json_put_text(&value, "id", identity);
+    json_put_uint(&value, "added", index->now_ms);
     if (strcmp(address, name) != 0)
-        buf_addf(&value, ",\"address\":\"%s\"", address);
+        json_put_text(&value, "address", address);
     zoning_describe(&value, zoning);
-    buf_addc(&value, '}');
+    json_close_object(&value);
     enum status st = put(index, INDEX_VOLUME, name, strlen(name), &value);
     buf_free(&value);
     return st;

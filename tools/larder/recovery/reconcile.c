@@ -19,6 +19,7 @@
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
 #include "common/format/key.h"
@@ -33,6 +34,7 @@
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/recovery/topology.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/json_key.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
@@ -296,7 +298,11 @@ static enum status send_batch(struct reconciler *reconciler)
     struct buf text = BUF_INIT;
     if (!reconciler->batch.len && buf_ok(&reconciler->batch))
         return ST_OK;
-    buf_addf(&text, "{\"records\":[%s]}", buf_text(&reconciler->batch));
+    json_begin(&text);
+    json_open_array(&text, "records");
+    json_put_raw(&text, NULL, buf_text(&reconciler->batch));
+    json_close_array(&text);
+    json_close_object(&text);
     enum status st = buf_ok(&text) && buf_ok(&reconciler->batch)
                          ? post(reconciler->client, "/admin/reconcile", buf_text(&text),
                                 "send the recovered records")
@@ -310,11 +316,10 @@ static enum status send_batch(struct reconciler *reconciler)
  * null, which makes the master delete that entry from the index. */
 static void add_text(struct buf *out, const char *name, bool present, struct buf *text)
 {
-    buf_addf(out, ",\"%s\":", name);
     if (present)
-        json_add_string(out, buf_text(text), text->len);
+        json_put_bytes(out, name, buf_text(text), text->len);
     else
-        buf_adds(out, "null");
+        json_put_raw(out, name, "null");
     out->failed |= !buf_ok(text);
     buf_free(text);
 }
@@ -327,14 +332,15 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     const struct record *record = entry->record;
     struct buf *out = &reconciler->batch;
     struct buf value = BUF_INIT, work = BUF_INIT;
-    buf_adds(out, out->len ? ",{\"key\":\"" : "{\"key\":\"");
-    key_encode(out, key->bytes, key->len);
-    buf_addc(out, '"');
+    json_open_object(out, NULL);
+    json_key_put(out, key->bytes, key->len);
     bool present = record_encode(record, key, &value);
     add_text(out, "value", present, &value);
     present = record_encode_work(record, &work);
     add_text(out, "work", present, &work);
-    buf_adds(out, entry->reread ? ",\"reread\":true}" : "}");
+    if (entry->reread)
+        json_put_bool(out, "reread", true);
+    json_close_object(out);
     return (out->len < BATCH_BYTES || entry->more) && buf_ok(out) ? ST_OK : send_batch(reconciler);
 }
 

@@ -11,6 +11,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/format/owner.h"
 #include "common/format/scheme.h"
@@ -231,9 +232,9 @@ static enum status send_heartbeats(struct topology *topology, const struct shard
     struct shard_report report = {.map = topology->map, .is_leader = true, .stale = true};
     memcpy(report.store, topology->store, sizeof report.store);
     memcpy(report.id, self->id, sizeof report.id);
-    buf_addc(&text, '{');
+    json_begin(&text);
     shard_report_write(&report, &text);
-    buf_addc(&text, '}');
+    json_close_object(&text);
     enum status st = buf_ok(&text) ? fetch_reports(topology, &text) : ST_NO_MEMORY;
     buf_free(&text);
     return st;

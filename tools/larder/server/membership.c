@@ -1,12 +1,13 @@
 /* Converts the membership record to and from JSON. */
 #include "tools/larder/server/membership.h"
 
-#include <inttypes.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/format/address.h"
 
 enum { FORMAT = 1, SLOT_MAX = 65535 };
@@ -67,16 +68,32 @@ bool member_volumes_parse(struct member_volumes *list, const struct json *array)
     return ok;
 }
 
-/* Names and addresses were validated on input, so they need no escaping. */
+/* Opens an object in an array, on an indented line of its own. */
+static void open_item(struct buf *out)
+{
+    json_break(out);
+    json_put_raw(out, NULL, "  {");
+}
+
+static void add_flag(struct buf *out, const char *name, bool set)
+{
+    if (set)
+        json_put_bool(out, name, true);
+}
+
 void member_volumes_format(const struct member_volumes *list, struct buf *out)
 {
-    buf_addc(out, '[');
-    for (size_t i = 0; i < list->count; i++)
-        buf_addf(out, "%s\n  {\"name\":\"%s\",\"address\":\"%s\"%s%s}", i ? "," : "",
-                 list->items[i].name, list->items[i].address,
-                 list->items[i].lost ? ",\"lost\":true" : "",
-                 list->items[i].removed ? ",\"removed\":true" : "");
-    buf_addc(out, ']');
+    json_open_array(out, "volumes");
+    for (size_t i = 0; i < list->count; i++) {
+        const struct member_volume *volume = &list->items[i];
+        open_item(out);
+        json_put_text(out, "name", volume->name);
+        json_put_text(out, "address", volume->address);
+        add_flag(out, "lost", volume->lost);
+        add_flag(out, "removed", volume->removed);
+        json_close_object(out);
+    }
+    json_close_array(out);
 }
 
 void member_volumes_free(struct member_volumes *list)
@@ -180,26 +197,20 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
 
 /* --- Writing a record --- */
 
-static void add_text(struct buf *out, const char *before, const char *name, const char *text)
-{
-    buf_addf(out, "%s\"%s\":", before, name);
-    json_add_string(out, text, strlen(text));
-}
-
-static void add_flag(struct buf *out, const char *name, bool set)
-{
-    if (set)
-        buf_addf(out, ",\"%s\":true", name);
-}
-
 void membership_format(const struct membership *membership, const char *self, struct buf *out)
 {
     const struct membership *m = membership;
-    buf_addf(out,
-             "{\"format\":%d,\"store\":\"%s\",\"machine\":\"%s\",\n\"self\":\"%s\","
-             "\"revision\":%" PRIu64 ",\n\"replicas\":%u,\"next_slot\":%u",
-             FORMAT, m->store, m->machine, self, m->revision, m->replicas, m->next_slot);
-    add_text(out, ",", "host", m->host);
+    json_begin(out);
+    json_put_int(out, "format", FORMAT);
+    json_put_text(out, "store", m->store);
+    json_put_text(out, "machine", m->machine);
+    json_break(out);
+    json_put_text(out, "self", self);
+    json_put_uint(out, "revision", m->revision);
+    json_break(out);
+    json_put_uint(out, "replicas", m->replicas);
+    json_put_uint(out, "next_slot", m->next_slot);
+    json_put_text(out, "host", m->host);
     add_flag(out, "joined", m->joined);
     add_flag(out, "fixed_replicas", m->fixed_replicas);
     add_flag(out, "secured", m->secured);
@@ -207,24 +218,31 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "tls_declined", m->tls_declined);
     add_flag(out, "needs_rebuild", m->needs_rebuild);
     add_flag(out, "needs_rebalance", m->needs_rebalance);
-    buf_adds(out, ",\n\"settings\":{");
-    for (size_t i = 0, shown = 0; i < SETTINGS; i++)
+    json_break(out);
+    json_open_object(out, "settings");
+    for (size_t i = 0; i < SETTINGS; i++)
         if (m->settings[i][0])
-            add_text(out, shown++ ? "," : "", setting_names[i], m->settings[i]);
-    buf_adds(out, "},\n\"disks\":[");
+            json_put_text(out, setting_names[i], m->settings[i]);
+    json_close_object(out);
+    json_break(out);
+    json_open_array(out, "disks");
     for (size_t i = 0; i < m->disk_count; i++) {
         const struct disk *disk = &m->disks[i];
-        buf_addf(out, "%s\n  {\"id\":\"%s\",\"slot\":%u", i ? "," : "", disk->id, disk->slot);
-        add_text(out, ",", "path", disk->path);
-        add_text(out, ",", "name", disk->name);
+        open_item(out);
+        json_put_text(out, "id", disk->id);
+        json_put_uint(out, "slot", disk->slot);
+        json_put_text(out, "path", disk->path);
+        json_put_text(out, "name", disk->name);
         add_flag(out, "index", disk->has_index);
         add_flag(out, "initialized", disk->initialized);
         add_flag(out, "replaces", disk->replaces);
-        buf_addc(out, '}');
+        json_close_object(out);
     }
-    buf_adds(out, "],\n\"volumes\":");
+    json_close_array(out);
+    json_break(out);
     member_volumes_format(&m->volumes, out);
-    buf_adds(out, "}\n");
+    json_close_object(out);
+    json_break(out);
 }
 
 void membership_free(struct membership *membership)

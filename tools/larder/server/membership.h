@@ -99,6 +99,7 @@ struct member_volume *member_volumes_add(struct member_volumes *list, const char
                                          const char *address, bool lost) MUST_CHECK;
 /* Adds the volumes of a JSON array, in the form that records, tokens and the master use. */
 bool member_volumes_parse(struct member_volumes *list, const struct json *array) MUST_CHECK;
+/* Adds the member "volumes" to the open JSON object. */
 void member_volumes_format(const struct member_volumes *list, struct buf *out);
 /* Finds a volume by its name or, failing that, by its address. Returns NULL if there is none. */
 struct member_volume *member_volumes_find(const struct member_volumes *list, const char *text);

@@ -7,6 +7,7 @@
 
 #include "common/base/file_advice.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/text.h"
 #include "common/format/address.h"
 #include "tools/larder/terminal/output.h"
@@ -76,19 +77,28 @@ bool token_read(struct token *token, const char *path)
 
 void token_format(const struct token *token, struct buf *out)
 {
-    buf_addf(out,
-             "{\"larder_token\":%d,\"store\":\"%s\",\"master\":\"%s\",\"tls\":%s,\n"
-             "\"replicas\":%u,\"fixed_replicas\":%s,\n\"volumes\":",
-             FORMAT, token->store, token->master, token->tls ? "true" : "false", token->replicas,
-             token->fixed_replicas ? "true" : "false");
+    struct buf secret = BUF_INIT;
+    base64_add(&secret, buf_text(&token->secret), token->secret.len);
+    json_begin(out);
+    json_put_int(out, "larder_token", FORMAT);
+    json_put_text(out, "store", token->store);
+    json_put_text(out, "master", token->master);
+    json_put_bool(out, "tls", token->tls);
+    json_break(out);
+    json_put_uint(out, "replicas", token->replicas);
+    json_put_bool(out, "fixed_replicas", token->fixed_replicas);
+    json_break(out);
     member_volumes_format(&token->volumes, out);
-    buf_adds(out, ",\n\"secret\":\"");
-    base64_add(out, buf_text(&token->secret), token->secret.len);
-    buf_adds(out, "\",\n\"ca\":");
-    json_add_string(out, buf_text(&token->ca), token->ca.len);
-    buf_adds(out, ",\n\"ca_key\":");
-    json_add_string(out, buf_text(&token->ca_key), token->ca_key.len);
-    buf_adds(out, "}\n");
+    json_break(out);
+    json_put_text(out, "secret", buf_text(&secret));
+    json_break(out);
+    json_put_bytes(out, "ca", buf_text(&token->ca), token->ca.len);
+    json_break(out);
+    json_put_bytes(out, "ca_key", buf_text(&token->ca_key), token->ca_key.len);
+    json_close_object(out);
+    json_break(out);
+    out->failed |= !buf_ok(&secret);
+    buf_free(&secret);
 }
 
 void token_free(struct token *token)
