@@ -5,6 +5,7 @@
 
 #include "common/base/buf.h"
 #include "common/format/key.h"
+#include "common/format/url.h"
 #include "common/format/xml.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
@@ -19,7 +20,7 @@ enum status bucket_route_get(struct client *client, const char *name, const char
     size_t len = 0;
     buf_adds(&path, "/admin/buckets/");
     key_encode(&path, name, strlen(name));
-    buf_addf(&path, "?%s", query);
+    url_put_flag(&path, query);
     enum status st = buf_ok(&path) ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
     buf_free(&path);
     const char *body = st ? "" : client_body(client, &len);

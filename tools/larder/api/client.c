@@ -34,6 +34,7 @@
 #include "common/format/address.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/terminal/arguments.h"
@@ -534,7 +535,7 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
     const char *leader = json_text(json_member(json_member(json, "cluster"), "writer"));
     buf_clear(url);
     if (leader && *leader)
-        buf_addf(url, "%s%s", url_scheme(), leader);
+        url_begin(url, leader, "");
     json_free(json);
     return st;
 }

@@ -33,6 +33,7 @@
 #include "common/base/md5.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
@@ -422,7 +423,7 @@ static enum get_outcome get_relayed(struct get *get, struct http_call_spec spec)
     struct buf url = BUF_INIT;
     buf_adds(&url, client_responder(get->client));
     key_encode(&url, get->key.bytes, get->key.len);
-    buf_adds(&url, "?relay");
+    url_put_flag(&url, "relay");
     spec.url = buf_text(&url);
     spec.no_signing = false;
     enum status st = buf_ok(&url) ? http_fetch(get->fetcher, &spec) : ST_NO_MEMORY;

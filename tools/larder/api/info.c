@@ -12,6 +12,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/md5.h"
+#include "common/format/url.h"
 #include "common/format/version.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/output.h"
@@ -223,7 +224,7 @@ struct keylist *keylist_new_restored(struct client *client, bool work)
 {
     struct keylist *list = keylist_new(client, "/", 1);
     if (list)
-        list->query = work ? "&own&restored&work" : "&own&restored";
+        list->query = work ? "own&restored&work" : "own&restored";
     return list;
 }
 
@@ -248,7 +249,12 @@ void keylist_free(struct keylist *list)
 static enum status fetch_page(struct keylist *list)
 {
     struct buf path = BUF_INIT;
-    buf_addf(&path, "/admin/keys?limit=%d&start=%s%s", PAGE, buf_text(&list->next), list->query);
+    buf_adds(&path, "/admin/keys");
+    url_put_uint(&path, "limit", PAGE);
+    url_put_flag(&path, "start=");
+    buf_adds(&path, buf_text(&list->next));
+    if (*list->query)
+        url_put_flag(&path, list->query);
     enum status st = buf_ok(&path) && buf_ok(&list->next)
                          ? client_request(list->client, "GET", buf_text(&path))
                          : ST_NO_MEMORY;

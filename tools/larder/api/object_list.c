@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/format/url.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/output.h"
 
@@ -17,7 +18,11 @@ static enum status fetch_page(struct object_list *list, const char *start)
 {
     struct buf path = BUF_INIT;
     key_encode(&path, list->prefix->data, list->prefix->len);
-    buf_addf(&path, "?list&%s&limit=1000&start=%s", list->versions ? "versions" : "sizes", start);
+    url_put_flag(&path, "list");
+    url_put_flag(&path, list->versions ? "versions" : "sizes");
+    url_put_uint(&path, "limit", 1000);
+    url_put_flag(&path, "start=");
+    buf_adds(&path, start);
     enum status st;
     unsigned tries = 0;
     do

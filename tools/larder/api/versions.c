@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/settings.h"
@@ -189,8 +190,8 @@ static enum undo_result copy_version(struct undo *undo, const struct plan *plan)
                                         .timeout_ms = ms < INT_MAX ? (unsigned)ms : INT_MAX};
     struct buf path = BUF_INIT;
     key_encode(&path, undo->key->bytes, undo->key->len);
-    buf_addf(&path, "?versionId=%s&from=", version_id_text(undo->version, id));
-    key_encode(&path, undo->key->bytes, undo->key->len);
+    url_put_text(&path, "versionId", version_id_text(undo->version, id));
+    url_put_bytes(&path, "from", undo->key->bytes, undo->key->len);
     enum status st = buf_ok(&path) ? client_send(undo->client, &spec, path.data) : ST_NO_MEMORY;
     buf_free(&path);
     if (st || client_status(undo->client) != 201)

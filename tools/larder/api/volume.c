@@ -20,6 +20,7 @@
 #include "common/base/text.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
@@ -163,9 +164,11 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
 {
     *listing = NULL;
     struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s/", url_scheme(), base);
+    url_begin(&url, base, "/");
     key_encode(&url, directory, strlen(directory));
-    buf_adds(&url, below ? "?meta&below" : "?meta");
+    url_put_flag(&url, "meta");
+    if (below)
+        url_put_flag(&url, "below");
     const struct http_call_spec spec = request("GET", &url);
     int http;
     enum status st = buf_ok(&url) ? fetch_definite(fetcher, &spec, NULL, TRIES_LONG, &http, why)
@@ -273,7 +276,8 @@ static enum status admin_request(struct http_fetcher *fetcher, const char *metho
                                  int tries, int *http, struct json **json, char *why)
 {
     struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s/admin/%s", url_scheme(), volume, path);
+    url_begin(&url, volume, "/admin/");
+    buf_adds(&url, path);
     const char *const headers[] = {internal[0], header, NULL};
     struct http_call_spec spec = request(method, &url);
     spec.headers = headers;
@@ -328,7 +332,7 @@ struct json *volume_scrub_within(struct http_fetcher *fetcher, const char *volum
 {
     struct buf url = BUF_INIT;
     struct json *scrub = NULL;
-    buf_addf(&url, "%s%s/admin/scrub", url_scheme(), volume);
+    url_begin(&url, volume, "/admin/scrub");
     struct http_call_spec spec = request("GET", &url);
     spec.timeout_ms = spec.name_timeout_ms = ms;
     if (buf_ok(&url) && !http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
@@ -361,7 +365,8 @@ enum status volume_stream(struct http_fetcher *fetcher, const char *volume, cons
 {
     struct buf url = BUF_INIT;
     int http = 0;
-    buf_addf(&url, "%s%s/admin/%s", url_scheme(), volume, path);
+    url_begin(&url, volume, "/admin/");
+    buf_adds(&url, path);
     enum status st =
         buf_ok(&url) ? stream(fetcher, buf_text(&url), internal, sink, &http, why) : ST_NO_MEMORY;
     buf_free(&url);
@@ -378,7 +383,7 @@ static enum status replica_url(struct buf *url, const char *location, const stru
     struct buf path = BUF_INIT;
     enum status st = name_path(&path, key, generation, naming);
     if (!st) {
-        buf_addf(url, "%s%s", url_scheme(), location);
+        url_begin(url, location, "");
         key_encode(url, path.data, path.len);
         st = buf_ok(url) ? ST_OK : ST_NO_MEMORY;
     }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/format/stored_headers.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
@@ -131,10 +132,9 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
                                         .body = "",
                                         .timeout_ms = ms < INT_MAX ? (unsigned)ms : INT_MAX};
     struct buf query = BUF_INIT;
-    buf_adds(&query, "?from=");
-    key_encode(&query, from->bytes, from->len);
+    url_put_bytes(&query, "from", from->bytes, from->len);
     if (version.kind)
-        buf_addf(&query, "&versionId=%s", version_id_text(version, id));
+        url_put_text(&query, "versionId", version_id_text(version, id));
     enum status st =
         buf_ok(&query) ? client_send_retrying(job->client, &spec, to, query.data) : ST_NO_MEMORY;
     buf_free(&query);

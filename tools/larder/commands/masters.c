@@ -22,6 +22,7 @@
 #include "common/base/loop.h"
 #include "common/base/md5.h"
 #include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "tools/larder/recovery/response.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -141,7 +142,9 @@ static void compare_record(struct members *members, const struct json *record,
     char *body = NULL;
     size_t len;
     struct buf path = BUF_INIT;
-    buf_addf(&path, "%s?record&stale", key ? key : "");
+    buf_adds(&path, key ? key : "");
+    url_put_flag(&path, "record");
+    url_put_flag(&path, "stale");
     if (key && buf_ok(&path) && !client_request(from->client, "GET", buf_text(&path)))
         body = strdup(client_body(from->client, &len));
     int status = body ? client_status(from->client) : 0;
@@ -160,7 +163,11 @@ static void compare_keys(struct members *members, struct member *from, struct me
     struct buf next = BUF_INIT;
     do {
         struct buf path = BUF_INIT;
-        buf_addf(&path, "/admin/keys?stale&limit=%d&start=%s", PAGE_KEYS, buf_text(&next));
+        buf_adds(&path, "/admin/keys");
+        url_put_flag(&path, "stale");
+        url_put_uint(&path, "limit", PAGE_KEYS);
+        url_put_flag(&path, "start=");
+        buf_adds(&path, buf_text(&next));
         enum status st = client_request(from->client, "GET", buf_text(&path));
         buf_free(&path);
         buf_clear(&next);

@@ -17,6 +17,7 @@
 #include "common/base/options.h"
 #include "common/format/key.h"
 #include "common/format/placement.h"
+#include "common/format/url.h"
 #include "common/format/zoning.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/wait.h"
@@ -89,18 +90,20 @@ static bool post(struct change *change, const char *path, const char *doing)
  * identity. */
 static bool add_volume(struct change *change)
 {
-    char path[ZONE_MAX + 128];
+    struct buf path = BUF_INIT;
     char weight[WEIGHT_TEXT];
-    char *end = stpcpy(path, "/admin/add-volume?");
+    buf_adds(&path, "/admin/add-volume");
     if (change->replace)
-        end = stpcpy(end, "replace&");
-    if (change->zone) /* The characters of a zone's name need no escaping. */
-        end = stpcpy(stpcpy(stpcpy(end, "zone="), change->zoning.zone), "&");
+        url_put_flag(&path, "replace");
+    if (change->zone)
+        url_put_text(&path, "zone", change->zoning.zone);
     if (change->weight)
-        end = stpcpy(stpcpy(stpcpy(end, "weight="), zoning_weight_text(&change->zoning, weight)),
-                     "&");
-    end[-1] = 0;
-    return post(change, path, "add the volume");
+        url_put_text(&path, "weight", zoning_weight_text(&change->zoning, weight));
+    if (!buf_ok(&path))
+        output_error("%s", status_text(ST_NO_MEMORY));
+    bool ok = buf_ok(&path) && post(change, buf_text(&path), "add the volume");
+    buf_free(&path);
+    return ok;
 }
 
 /* Removes the volume. The master returns 409 if records still refer to it. With ?lost, the master
@@ -119,8 +122,8 @@ static bool remove_volume(struct change *change)
 
 static void add_count_path(struct buf *path, const char *volume)
 {
-    buf_adds(path, "/admin/volume-keys?volume=");
-    key_encode(path, volume, strlen(volume));
+    buf_adds(path, "/admin/volume-keys");
+    url_put_text(path, "volume", volume);
 }
 
 /* Returns the number of keys that have a replica on the volume, or prints an error and returns -1.
@@ -156,7 +159,7 @@ static int64_t count_old_replicas(struct change *change)
 {
     struct buf path = BUF_INIT;
     add_count_path(&path, change->name);
-    buf_adds(&path, "&work");
+    url_put_flag(&path, "work");
     bool ok = buf_ok(&path) && !client_request(change->client, "GET", buf_text(&path)) &&
               client_status(change->client) == 200;
     struct json *json = ok ? client_json(change->client) : NULL;

@@ -13,6 +13,7 @@
 #include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
+#include "common/format/url.h"
 #include "common/format/watch_id.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
@@ -150,11 +151,10 @@ static bool on_body(void *arg, const char *data, size_t len)
 static enum status watch_once(struct watcher *watcher)
 {
     struct buf path = BUF_INIT;
-    buf_addf(&path, "%s?watch", buf_text(&watcher->prefix));
-    if (*watcher->last_id) {
-        buf_adds(&path, "&since=");
-        key_encode(&path, watcher->last_id, strlen(watcher->last_id));
-    }
+    buf_adds(&path, buf_text(&watcher->prefix));
+    url_put_flag(&path, "watch");
+    if (*watcher->last_id)
+        url_put_text(&path, "since", watcher->last_id);
     buf_clear(&watcher->line);
     buf_clear(&watcher->event);
     buf_clear(&watcher->data);

@@ -8,6 +8,7 @@
 
 #include "common/base/json.h"
 #include "common/base/text.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/console/buckets.h"
@@ -23,9 +24,9 @@ enum {
 /* Redirects to the first `len` bytes of `prefix` on the Keys page, with a notice. */
 static void return_to_keys(struct visit *visit, const char *prefix, size_t len, const char *done)
 {
-    visit_redirect(visit, "/keys?prefix=");
-    key_encode(&visit->request->location, prefix, len);
-    buf_addf(&visit->request->location, "&done=%s", done);
+    visit_redirect(visit, "/keys");
+    url_put_bytes(&visit->request->location, "prefix", prefix, len);
+    url_put_text(&visit->request->location, "done", done);
 }
 
 /* --- Uploads --- */
@@ -207,7 +208,11 @@ static bool parse_deletion(struct visit *visit, struct deletion *deletion)
 static struct json *list_folder(struct visit *visit, const char *start)
 {
     struct buf path = BUF_INIT;
-    buf_addf(&path, "%s?list&sizes&start=%s", visit->path.data, start);
+    buf_adds(&path, visit->path.data);
+    url_put_flag(&path, "list");
+    url_put_flag(&path, "sizes");
+    url_put_flag(&path, "start=");
+    buf_adds(&path, start);
     struct json *list = buf_ok(&path) ? store_json(&visit->session, path.data) : NULL;
     buf_free(&path);
     if (!list || json_member(list, "values"))

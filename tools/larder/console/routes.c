@@ -23,6 +23,7 @@
 #include "common/base/json.h"
 #include "common/format/key.h"
 #include "common/format/placement.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/versions.h"
@@ -59,8 +60,8 @@ enum { CHANGES = sizeof changes / sizeof *changes };
 static bool read_folder(struct visit *visit, struct folder *folder)
 {
     struct session *session = &visit->session;
-    buf_addf(&visit->path, "&limit=%d&start=", PAGE_ENTRIES);
-    key_encode(&visit->path, folder->start, strlen(folder->start));
+    url_put_uint(&visit->path, "limit", PAGE_ENTRIES);
+    url_put_text(&visit->path, "start", folder->start);
     if (!(folder->list = store_json(session, visit->path.data)))
         visit_fail(visit, "list the keys");
     else if (!json_member(folder->list, "values"))

@@ -18,7 +18,7 @@
 #include "common/base/pool.h"
 #include "common/format/key.h"
 #include "common/format/placement.h"
-#include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_fetch.h"
 #include "common/http/http_signing.h"
 #include "tools/larder/api/client.h"
@@ -172,8 +172,8 @@ struct json *store_json(struct session *session, const char *path)
 bool store_permissions(struct session *session, const char *prefix, struct permissions *may)
 {
     struct buf path = BUF_INIT;
-    buf_adds(&path, "/admin/account?prefix=");
-    key_encode(&path, prefix, strlen(prefix));
+    buf_adds(&path, "/admin/account");
+    url_put_text(&path, "prefix", prefix);
     struct json *account = buf_ok(&path) ? store_json(session, path.data) : NULL;
     buf_free(&path);
     *may = (struct permissions){.known = account != NULL,
@@ -213,16 +213,16 @@ static bool can_scrub(const struct json *volume)
 static struct json *request_scrub(const struct session *session, struct http_fetcher *fetcher,
                                   const struct json *volume, const char *method, unsigned ms)
 {
-    char url[VOLUME_NAME_MAX + 32];
+    struct buf url = BUF_INIT;
     size_t len;
-    (void)snprintf(url, sizeof url, "%s%s/admin/scrub", url_scheme(),
-                   string_member(volume, "address"));
+    url_begin(&url, string_member(volume, "address"), "/admin/scrub");
     const struct http_call_spec spec = {
-        .method = method, .url = url, .name_timeout_ms = ms, .timeout_ms = ms};
+        .method = method, .url = buf_text(&url), .name_timeout_ms = ms, .timeout_ms = ms};
     http_signing_override(NULL, NULL);
-    enum status st = interrupt_seen() ? ST_CLOSED : http_fetch(fetcher, &spec);
+    bool responded = buf_ok(&url) && !interrupt_seen() && !http_fetch(fetcher, &spec);
     sign_for(session);
-    if (st || http_fetch_status(fetcher) != 200)
+    buf_free(&url);
+    if (!responded || http_fetch_status(fetcher) != 200)
         return NULL;
     const char *body = http_fetch_body(fetcher, &len);
     return json_parse(body, len, NULL);
@@ -260,8 +260,8 @@ static void count_keys(void *arg)
     struct buf path = BUF_INIT;
     struct json *json = NULL;
     uint64_t began = loop_now_ms();
-    buf_adds(&path, "/admin/volume-keys?volume=");
-    key_encode(&path, drain->volume, strlen(drain->volume));
+    buf_adds(&path, "/admin/volume-keys");
+    url_put_text(&path, "volume", drain->volume);
     if (session_begin(drain->store, *drain->key.name ? &drain->key : NULL, &session) &&
         buf_ok(&path) && !interrupt_seen() && !client_request(session.client, "GET", path.data))
         json = client_json(session.client);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/format/url.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/settings.h"
 #include "tools/larder/api/versions.h"
@@ -28,7 +29,9 @@ static void show_listing(struct visit *visit, const char *name, const char *quer
         visit_refuse(visit, 400, "Invalid page", "Go back to the first page of the list.");
         return;
     }
-    buf_addf(&visit->path, "&limit=%d&start=%s", limit, start);
+    url_put_uint(&visit->path, "limit", (uint64_t)limit);
+    url_put_flag(&visit->path, "start=");
+    buf_adds(&visit->path, start);
     if (!buf_ok(&visit->path) || !store_permissions(&visit->session, visit->key, &versions.may) ||
         !(versions.list = store_json(&visit->session, visit->path.data)))
         visit_fail(visit, "list the versions");
@@ -68,7 +71,8 @@ void route_restore(struct visit *visit)
     enum undo_result result = versions_undo(&undo);
     if (result == UNDO_DONE) {
         visit_redirect(visit, "/versions?key=");
-        buf_addf(&visit->request->location, "%s&done=restore", visit->path.data);
+        buf_adds(&visit->request->location, visit->path.data);
+        url_put_text(&visit->request->location, "done", "restore");
     } else if (result == UNDO_REFUSED) {
         buf_addc(&undo.why, '.');
         visit_refuse(visit, 409, "The object was not restored",

@@ -24,6 +24,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/table.h"
+#include "common/format/url.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
@@ -532,12 +533,12 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
     struct key alternate;
     struct buf path = BUF_INIT;
     key = record_key(key, findings, &alternate);
-    buf_addf(&path,
-             "/admin/findings?generation=%" PRIu64 "&missing=%" PRIu64 "&corrupt=%" PRIu64
-             "&fingerprint=%s&key=",
-             findings->generation, findings->bad.missing, findings->bad.corrupt,
-             findings->fingerprint);
-    key_encode(&path, key->bytes, key->len);
+    buf_adds(&path, "/admin/findings");
+    url_put_uint(&path, "generation", findings->generation);
+    url_put_uint(&path, "missing", findings->bad.missing);
+    url_put_uint(&path, "corrupt", findings->bad.corrupt);
+    url_put_text(&path, "fingerprint", findings->fingerprint);
+    url_put_bytes(&path, "key", key->bytes, key->len);
     enum status st =
         buf_ok(&path) ? client_post(examiner->client, buf_text(&path), NULL) : ST_NO_MEMORY;
     buf_free(&path);

@@ -28,7 +28,7 @@
 #include "common/base/table.h"
 #include "common/format/address.h"
 #include "common/format/owner.h"
-#include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/response.h"
@@ -471,7 +471,8 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
     const struct inventory_volume *volume = probe->volume;
     struct http_fetcher *fetcher = probe->fetcher;
     struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s/.larder/%s", url_scheme(), volume->address, file);
+    url_begin(&url, volume->address, "/.larder/");
+    buf_adds(&url, file);
     const struct http_call_spec spec = {
         .method = "GET", .url = buf_text(&url), .timeout_ms = WEBDAV_TIMEOUT_MS};
     enum status st = buf_ok(&url) ? http_fetch(fetcher, &spec) : ST_NO_MEMORY;

@@ -11,6 +11,7 @@
 
 #include "common/base/buf.h"
 #include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/volume.h"
@@ -214,15 +215,18 @@ static enum status restore_zoning(struct client *client, const struct lists *lis
                                   const struct json *member)
 {
     const struct inventory_volume *volume = find_member(lists, member);
-    char path[ZONE_MAX + 128];
+    struct buf path = BUF_INIT;
     char weight[WEIGHT_TEXT];
     struct zoning listed;
     zoning_read(&listed, member);
     if (!volume || zoning_equal(&listed, &volume->zoning))
         return ST_OK;
-    (void)snprintf(path, sizeof path, "/admin/add-volume?zone=%s&weight=%s", listed.zone,
-                   zoning_weight_text(&listed, weight));
-    enum status st = client_post(client, path, volume->address);
+    buf_adds(&path, "/admin/add-volume");
+    url_put_text(&path, "zone", listed.zone);
+    url_put_text(&path, "weight", zoning_weight_text(&listed, weight));
+    enum status st =
+        buf_ok(&path) ? client_post(client, buf_text(&path), volume->address) : ST_NO_MEMORY;
+    buf_free(&path);
     if (!st && client_status(client) == 409)
         return ST_OK;
     return response_expect(client, st, 200, "restore the zone and weight of a volume");

@@ -14,7 +14,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/format/owner.h"
-#include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/failure.h"
@@ -51,17 +51,23 @@ void topology_free(struct topology *topology)
 static const char *fetch_report(struct topology *topology, struct http_fetcher *fetcher, size_t i,
                                 const char *address, const struct buf *heartbeat)
 {
-    char url[SHARD_ADDRESS + 32];
+    struct buf url = BUF_INIT;
     size_t len;
     struct shard_report *report = &topology->reports[i];
-    (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(), address);
+    url_begin(&url, address, "/admin/shards");
+    if (!buf_ok(&url)) {
+        buf_free(&url);
+        return status_text(ST_NO_MEMORY);
+    }
     const struct http_call_spec spec = {.method = heartbeat ? "PUT" : "GET",
-                                        .url = url,
+                                        .url = buf_text(&url),
                                         .has_body = heartbeat != NULL,
                                         .body = heartbeat ? heartbeat->data : NULL,
                                         .body_length = heartbeat ? (int64_t)heartbeat->len : 0,
                                         .timeout_ms = TIMEOUT_MS};
-    if (http_fetch(fetcher, &spec))
+    enum status st = http_fetch(fetcher, &spec);
+    buf_free(&url);
+    if (st)
         return http_fetch_why(fetcher);
     const char *body = http_fetch_body(fetcher, &len);
     if (proxy_sent_error(fetcher))

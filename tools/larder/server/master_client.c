@@ -9,8 +9,10 @@
 #include <unistd.h>
 
 #include "common/access/secret.h"
+#include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_fetch.h"
 #include "common/http/http_tls.h"
 #include "tools/larder/terminal/output.h"
@@ -62,11 +64,12 @@ void master_client_close(struct machine *machine)
 
 static bool request(struct machine *machine, const char *path, struct http_call_spec spec)
 {
-    char url[VOLUME_NAME_MAX + 64];
-    (void)snprintf(url, sizeof url, "%s%s%s", url_scheme(), machine->master, path);
-    spec.url = url;
-    return http_fetch(machine->fetcher, &spec) == ST_OK &&
-           http_fetch_status(machine->fetcher) / 100 == 2;
+    struct buf url = BUF_INIT;
+    url_begin(&url, machine->master, path);
+    spec.url = buf_text(&url);
+    bool responded = buf_ok(&url) && http_fetch(machine->fetcher, &spec) == ST_OK;
+    buf_free(&url);
+    return responded && http_fetch_status(machine->fetcher) / 100 == 2;
 }
 
 struct json *master_client_get(struct machine *machine, const char *path)
