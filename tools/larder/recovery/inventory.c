@@ -485,7 +485,9 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
         buf_add(text, body, len);
     }
     buf_free(&url);
-    return st ? st : buf_ok(text) ? ST_OK : ST_NO_MEMORY;
+    if (st)
+        return st;
+    return buf_ok(text) ? ST_OK : ST_NO_MEMORY;
 }
 
 /* Reads the volume's shard list into `list`, and keeps it in the inventory if it is the newest so
@@ -521,7 +523,10 @@ static bool read_owners(struct probe *probe, const struct owner_list *list, cons
         char file[OWNER_FILE_SIZE];
         struct owner owner;
         size_t start = lines->len;
-        owner_file(only ? only : i ? list->shards[i - 1].name : 1, file);
+        unsigned shard = only;
+        if (!only)
+            shard = i == 0 ? 1 : list->shards[i - 1].name;
+        owner_file(shard, file);
         probe->st = read_webdav_file(probe, file, lines);
         buf_addc(lines, '\n');
         const char *line = buf_text(lines) + start;

@@ -46,10 +46,13 @@ static enum status copy_records(struct keylist *list, struct scan *scan, bool wo
     enum status st = list ? ST_OK : ST_NO_MEMORY;
     if (list && !work)
         keylist_seek(list, KEY_HISTORY);
-    while (!st && !(st = interrupt_seen() ? ST_CLOSED : keylist_next(list, &info)) &&
-           (work || is_history(&info.key)))
+    while (!st) {
+        st = interrupt_seen() ? ST_CLOSED : keylist_next(list, &info);
+        if (st || (!work && !is_history(&info.key)))
+            break;
         if (!work || !info_is_visible(&info.record))
             st = scan_add_record(scan, &info.key, &info.record);
+    }
     info_free(&info);
     keylist_free(list);
     return st == ST_NOT_FOUND ? ST_OK : st;
@@ -110,9 +113,13 @@ static enum status visit_object(struct merger *merger, const struct key *object,
         st = version_key(&home, object, version_id_of(current->generation, current->naming));
     while (!st) {
         bool more = !merger->scan_ended && compare_keys(&merger->object, object) == 0;
-        int order = !unvisited ? 1 : more ? compare_keys(&home, &group->key) : -1;
-        unvisited = unvisited && order > 0;
-        if (order < 0)
+        bool lacks_files = false;
+        if (unvisited) {
+            int order = more ? compare_keys(&home, &group->key) : -1;
+            lacks_files = order < 0;
+            unvisited = order > 0;
+        }
+        if (lacks_files)
             st = visit_unscanned(merger, &home, (struct version_records){NULL, current});
         if (st || !more)
             break;

@@ -109,7 +109,11 @@ static enum status classify_files(const char *dir, bool *fresh)
                 strncmp(name, "MANIFEST-", 9) == 0;
         *fresh = *fresh && (lock || is_info_log(name));
     }
-    enum status st = errno ? status_of_errno(errno) : any && !index ? ST_EXISTS : ST_OK;
+    enum status st = ST_OK;
+    if (errno)
+        st = status_of_errno(errno);
+    else if (any && !index)
+        st = ST_EXISTS;
     (void)closedir(list);
     return st;
 }
@@ -119,9 +123,13 @@ static enum status classify_files(const char *dir, bool *fresh)
 static enum status inspect_directory(struct newindex *index)
 {
     struct stat info;
-    enum status st = lstat(index->dir, &info) != 0 ? status_of_errno(errno)
-                     : S_ISDIR(info.st_mode)       ? classify_files(index->dir, &index->fresh)
-                                                   : ST_EXISTS;
+    enum status st;
+    if (lstat(index->dir, &info) != 0)
+        st = status_of_errno(errno);
+    else if (S_ISDIR(info.st_mode))
+        st = classify_files(index->dir, &index->fresh);
+    else
+        st = ST_EXISTS;
     if (st == ST_EXISTS)
         output_error("%s exists and cannot be read as an index, so it will not be replaced; move "
                      "it away, or choose a different --db",
@@ -144,10 +152,13 @@ static enum status lock(struct newindex *index)
 {
     struct flock range = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     int fd = open(index->lock_path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
-    enum status st = fd >= 0 ? ldb_lock(fd)
-                     /* Another command created DIR and removed it again. */
-                     : errno == ENOENT ? ST_LOCKED
-                                       : status_of_errno(errno);
+    enum status st;
+    if (fd >= 0)
+        st = ldb_lock(fd);
+    else if (errno == ENOENT) /* Another command created DIR and removed it again. */
+        st = ST_LOCKED;
+    else
+        st = status_of_errno(errno);
     if (!st && fcntl(fd, F_SETLK, &range) != 0)
         st = errno == EAGAIN || errno == EACCES ? ST_LOCKED : status_of_errno(errno);
     if (!st)

@@ -107,13 +107,19 @@ static enum status post(struct client *client, const char *path, const char *tex
                         const char *doing)
 {
     enum status st;
-    do
+    bool in_progress;
+    do {
         st = client_post(client, path, text);
-    while (!st && client_status(client) == 202 && !(st = interrupt_seen() ? ST_CLOSED : ST_OK));
+        in_progress = !st && client_status(client) == 202;
+        if (in_progress && interrupt_seen())
+            st = ST_CLOSED;
+    } while (in_progress && !st);
     if (!st && client_status(client) == 204)
         return ST_OK;
     client_explain(client, st, doing, NULL);
-    return st ? st : client_status(client) == 409 ? ST_CONFLICT : ST_PEER;
+    if (st)
+        return st;
+    return client_status(client) == 409 ? ST_CONFLICT : ST_PEER;
 }
 
 /* Renews or releases the lease on all targets. Errors are ignored. If the lease has expired and
@@ -192,7 +198,9 @@ static enum status prepare(struct reconciler *reconciler)
         if (reconciler->options.all || !topology_is_current(&topology->reports[i]))
             st = add_target(reconciler, topology->map->shards[i].name,
                             topology->map->shards[i].masters);
-    return st || thread_spawn(&reconciler->thread, renew, reconciler) ? st : ST_NO_MEMORY;
+    if (st)
+        return st;
+    return thread_spawn(&reconciler->thread, renew, reconciler) ? ST_OK : ST_NO_MEMORY;
 }
 
 static enum status stop_writes(struct client *client)
@@ -341,7 +349,10 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     if (entry->reread)
         json_put_bool(out, "reread", true);
     json_close_object(out);
-    return (out->len < BATCH_BYTES || entry->more) && buf_ok(out) ? ST_OK : send_batch(reconciler);
+    bool may_wait = out->len < BATCH_BYTES || entry->more;
+    if (may_wait && buf_ok(out))
+        return ST_OK;
+    return send_batch(reconciler);
 }
 
 /* --- One key --- */
@@ -380,7 +391,9 @@ static enum status visit(void *arg, struct version_records records, struct scan_
         reconciler->counts[resolution.change]++;
     reconciler->corrupt += resolution.corrupt;
     reconciler->conflicts += resolution.conflict;
-    return interrupt_seen() && !st ? ST_CLOSED : st;
+    if (st)
+        return st;
+    return interrupt_seen() ? ST_CLOSED : ST_OK;
 }
 
 /* --- Running the reconciliation --- */
@@ -432,7 +445,9 @@ static enum status make_resolver(struct reconciler *reconciler)
         .index_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0)};
     json_free(status);
     reconciler->history.resolver = st ? NULL : resolver_new(&options);
-    return st || reconciler->history.resolver ? st : ST_NO_MEMORY;
+    if (st)
+        return st;
+    return reconciler->history.resolver ? ST_OK : ST_NO_MEMORY;
 }
 
 /* Reconciles one index, and lets its master accept writes again. */

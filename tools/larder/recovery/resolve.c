@@ -450,9 +450,11 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
 {
     struct version_parts parts;
     bool is_history = version_key_split(key->bytes, key->len, &parts);
-    enum naming naming = parts.id.kind == VERSION_OBJECT   ? NAMING_VERSION
-                         : parts.id.kind == VERSION_MARKER ? NAMING_MARKER
-                                                           : NAMING_LARDER;
+    enum naming naming = NAMING_LARDER;
+    if (parts.id.kind == VERSION_OBJECT)
+        naming = NAMING_VERSION;
+    else if (parts.id.kind == VERSION_MARKER)
+        naming = NAMING_MARKER;
     enum status st = ST_OK;
     for (size_t i = 0; i < resolver->volume_count && record->has_tombstone && !st; i++) {
         const char *place = resolver->ranked[i].name;

@@ -360,10 +360,11 @@ static enum status read_entry(const struct scan_reader *reader, const char *tail
         return ST_CORRUPT;
     file.place = reader->scan->places[place].name;
     file.volume = reader->scan->places[place].volume;
-    return scan_list_add(tail[0] == SCAN_FILE        ? &group->files
-                         : tail[0] == SCAN_TOMBSTONE ? &group->tombstones
-                                                     : &group->quarantined,
-                         &file);
+    if (tail[0] == SCAN_FILE)
+        return scan_list_add(&group->files, &file);
+    if (tail[0] == SCAN_TOMBSTONE)
+        return scan_list_add(&group->tombstones, &file);
+    return scan_list_add(&group->quarantined, &file);
 }
 
 /* Fills `group` with the entries of `group->key`, starting at the iterator. Leaves the iterator at

@@ -86,9 +86,10 @@ static const char *fetch_report(struct topology *topology, struct http_fetcher *
     } else {
         json_free(json);
     }
-    return report->map ? NULL
-           : matches   ? "none of its masters is the leader"
-                       : "the master there does not have this shard's index";
+    if (report->map)
+        return NULL;
+    return matches ? "none of its masters is the leader"
+                   : "the master there does not have this shard's index";
 }
 
 /* Fetches the reports of all shards, trying each shard's masters in turn. If a report has a newer
