@@ -92,7 +92,7 @@ static void say_security(const struct machine *machine)
     const char *home = directories_home(machine)->path;
     if (!machine->members->secured) {
         say("\nThe store is open to every user of this machine%s.\n",
-            machine->options->s3_port ? ", and S3 clients can use any keys" : "");
+            machine->options->s3_port ? ", and S3 clients can use any access key" : "");
         return;
     }
     say("\n  Credentials %s%s\n", paths->credentials,
