@@ -127,12 +127,6 @@ static bool normalize(const char *option, char **text)
     return true;
 }
 
-/* Returns true for a wildcard address, which other machines cannot connect to. */
-static bool is_any_address(const char *listen)
-{
-    return !strcmp(listen, "0.0.0.0") || !strcmp(listen, "::") || !strcmp(listen, "*");
-}
-
 /* Parses --zone or --weight, if it was given. Prints an error and returns false on failure. */
 static bool parse_zoning(struct config *c, const char *option, const char *text,
                          const char *(*parse)(struct zoning *zoning, const char *text))
@@ -169,7 +163,8 @@ static bool validate(struct config *c)
             return false;
         const char *slash = strchr(c->base, '/');
         c->base_path = slash ? slash : "";
-    } else if (c->masters.count > 0 && is_any_address(c->listen)) {
+    } else if (c->masters.count > 0 &&
+               (address_is_wildcard(c->listen) || !strcmp(c->listen, "*"))) {
         (void)fprintf(stderr,
                       "%s: --base HOST:PORT is required with --master and --listen %s, so that "
                       "masters and clients can reach this volume\n",

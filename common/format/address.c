@@ -5,6 +5,7 @@
  */
 #include "common/format/address.h"
 
+#include <arpa/inet.h>
 #include <curl/urlapi.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -226,6 +227,19 @@ bool address_same(const char *a, const char *b)
     size_t len = host_length(a, &rest_a);
     return len == host_length(b, &rest_b) && strncasecmp(a, b, len) == 0 &&
            strcmp(rest_a, rest_b) == 0;
+}
+
+bool address_is_loopback(const char *host)
+{
+    struct in_addr ipv4;
+    if (inet_pton(AF_INET, host, &ipv4) == 1)
+        return ntohl(ipv4.s_addr) >> 24 == IN_LOOPBACKNET;
+    return strcmp(host, "::1") == 0 || strcasecmp(host, "localhost") == 0;
+}
+
+bool address_is_wildcard(const char *host)
+{
+    return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
 }
 
 int address_format(char *out, size_t size, const char *host, unsigned port)

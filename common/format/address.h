@@ -67,6 +67,15 @@ void address_trim_host(char *host);
  * the same server, but placement treats them as different volumes. */
 bool address_same(const char *a, const char *b) MUST_CHECK;
 
+/* Returns whether `host` is "localhost", "::1", or an address in 127.0.0.0/8 written as four
+ * decimal numbers. `host` has no brackets and no port. No name is resolved, so the result is false
+ * for any other name or spelling of the loopback interface. */
+bool address_is_loopback(const char *host) MUST_CHECK;
+
+/* Returns whether `host` is "0.0.0.0" or "::". A server that listens there accepts connections on
+ * all addresses, but other machines cannot use it as the server's address. */
+bool address_is_wildcard(const char *host) MUST_CHECK;
+
 /* Writes "HOST:PORT", with brackets around an IPv6 address. Returns what snprintf() returns. */
 int address_format(char *out, size_t size, const char *host, unsigned port);
 

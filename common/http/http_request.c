@@ -11,6 +11,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/format/address.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/http/http_conn.h"
@@ -65,13 +66,21 @@ const char *http_request_peer(const struct http_request *req)
     return req->conn->peer;
 }
 
+/* `peer` is "IPV4:PORT" or "[IPV6]:PORT". An IPv6 socket shows an IPv4 client as "::ffff:IPV4". */
+static bool peer_is_loopback(const char *peer)
+{
+    static const char mapped[] = "::ffff:";
+    struct address address;
+    if (address_parse_listener(&address, peer))
+        return false;
+    bool is_mapped = strncmp(address.host, mapped, strlen(mapped)) == 0;
+    return address_is_loopback(is_mapped ? address.host + strlen(mapped) : address.host);
+}
+
 bool http_request_is_private(const struct http_request *req)
 {
-    static const char *const loopback[] = {"127.", "[::1]", "[::ffff:127."};
-    for (size_t i = 0; i < sizeof loopback / sizeof *loopback; i++)
-        if (strncmp(req->conn->peer, loopback[i], strlen(loopback[i])) == 0)
-            return true;
-    return url_scheme_is_tls(); /* A TLS server passes no unencrypted request to a handler. */
+    /* A TLS server passes no unencrypted request to a handler. */
+    return url_scheme_is_tls() || peer_is_loopback(req->conn->peer);
 }
 
 struct loop *http_request_loop(const struct http_request *req)

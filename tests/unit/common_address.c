@@ -167,6 +167,30 @@ START_TEST(listeners)
 }
 END_TEST
 
+START_TEST(loopback_hosts)
+{
+    static const char *const yes[] = {"127.0.0.1", "127.255.0.9", "::1", "localhost", "LocalHost"};
+    static const char *const no[] = {
+        "",     "0.0.0.0", "::",          "126.0.0.1",         "128.0.0.1",
+        "127.", "127.1",   "127.example", "127.0.0.1.example", "localhost.example",
+        "::10", "[::1]",   "127.0.0.1:80"};
+    for (size_t i = 0; i < COUNT(yes); i++)
+        ck_assert_msg(address_is_loopback(yes[i]), "refused '%s'", yes[i]);
+    for (size_t i = 0; i < COUNT(no); i++)
+        ck_assert_msg(!address_is_loopback(no[i]), "accepted '%s'", no[i]);
+}
+END_TEST
+
+START_TEST(wildcard_hosts)
+{
+    static const char *const no[] = {"", "*", "::1", "127.0.0.1", "10.0.0.0", "0.0.0.0.example"};
+    ck_assert(address_is_wildcard("0.0.0.0"));
+    ck_assert(address_is_wildcard("::"));
+    for (size_t i = 0; i < COUNT(no); i++)
+        ck_assert_msg(!address_is_wildcard(no[i]), "accepted '%s'", no[i]);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {volume_names_keep_their_spelling,
@@ -176,6 +200,8 @@ int main(void)
                                   an_address_is_split_into_parts,
                                   long_addresses_are_refused,
                                   listeners,
+                                  loopback_hosts,
+                                  wildcard_hosts,
                                   NULL};
     Suite *suite = suite_create("common_address");
     (void)suite_case(suite, "address", tests);

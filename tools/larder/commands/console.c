@@ -83,7 +83,7 @@ static void *renew_certificate(void *arg)
 static void format_url(char url[ADDRESS_URL_SIZE], const struct web_options *web, unsigned port)
 {
     char name[ADDRESS_HOST_SIZE] = "";
-    bool everywhere = strcmp(web->listen, "0.0.0.0") == 0 || strcmp(web->listen, "::") == 0;
+    bool everywhere = address_is_wildcard(web->listen);
     const char *host = everywhere && !gethostname(name, sizeof name - 1) ? name : web->listen;
     char address[ADDRESS_HOST_SIZE + 16];
     (void)address_format(address, sizeof address, host, port);

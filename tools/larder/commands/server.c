@@ -30,7 +30,7 @@ static bool parse_host(const char *option, const char *typed, char host[DISK_PAT
     (void)snprintf(host, DISK_PATH_SIZE, "%s", strcmp(typed, "*") == 0 ? "0.0.0.0" : typed);
     address_trim_host(host);
     bool is_advertise = strcmp(option, "advertise") == 0;
-    if (network_is_valid_host(host) && !(is_advertise && network_is_wildcard(host)))
+    if (network_is_valid_host(host) && !(is_advertise && address_is_wildcard(host)))
         return true;
     output_error("--%s: '%s' is not valid. Give %s, without a scheme or a port; --port sets the "
                  "port",

@@ -9,7 +9,6 @@
  */
 #include "tools/larder/console/web.h"
 
-#include <arpa/inet.h>
 #include <inttypes.h>
 #include <semaphore.h>
 #include <stdio.h>
@@ -170,15 +169,11 @@ static void handled(void *arg)
 bool web_is_loopback(const char *host)
 {
     struct address address;
-    struct in_addr ipv4;
-    if (strcmp(host, "::1") == 0)
+    if (address_is_loopback(host))
         return true;
     if (address_parse(&address, host, strlen(host), 0))
         return false;
-    const char *name = address.host;
-    return strcasecmp(name, "localhost") == 0 || strcasecmp(name, "localhost.") == 0 ||
-           strcmp(name, "::1") == 0 ||
-           (inet_pton(AF_INET, name, &ipv4) == 1 && ntohl(ipv4.s_addr) >> 24 == IN_LOOPBACKNET);
+    return address_is_loopback(address.host) || strcasecmp(address.host, "localhost.") == 0;
 }
 
 /* Returns whether the Origin header, if there is one, names this server. If the server does not use

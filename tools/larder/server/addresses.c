@@ -106,7 +106,7 @@ static bool choose_host(const struct machine *machine, const char *master_host,
     const struct membership *members = machine->members;
     if (is_advertise_in_force(machine))
         set_host(host, members->settings[SETTING_ADVERTISE]);
-    else if (!network_is_wildcard(machine->listen))
+    else if (!address_is_wildcard(machine->listen))
         set_host(host, machine->listen);
     else if (members->host[0] && !network_check_port(members->host, 0) && !was_on_loopback(members))
         set_host(host, members->host);

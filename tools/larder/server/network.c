@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/format/address.h"
 
 /* Returns the addresses of `host`, or NULL. The caller calls release(). */
 static struct addrinfo *resolve(const char *host, unsigned port)
@@ -30,18 +31,17 @@ static void release(struct addrinfo *list)
         freeaddrinfo(list);
 }
 
-static bool is_loopback(const struct sockaddr *address)
-{
-    if (address->sa_family == AF_INET6)
-        return IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)address)->sin6_addr);
-    return ntohl(((const struct sockaddr_in *)address)->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
-}
-
 static bool format(const struct sockaddr *address, char host[NETWORK_HOST_SIZE])
 {
     socklen_t len =
         address->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
     return getnameinfo(address, len, host, NETWORK_HOST_SIZE, NULL, 0, NI_NUMERICHOST) == 0;
+}
+
+static bool is_loopback(const struct sockaddr *address)
+{
+    char host[NETWORK_HOST_SIZE];
+    return format(address, host) && address_is_loopback(host);
 }
 
 /* --- Kinds of hosts --- */
@@ -59,11 +59,6 @@ bool network_is_valid_host(const char *host)
     size_t len = strlen(host);
     return len < NETWORK_HOST_SIZE &&
            (network_is_numeric(host) || (len && !host[strspn(host, allowed)]));
-}
-
-bool network_is_wildcard(const char *host)
-{
-    return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
 }
 
 bool network_is_loopback(const char *host)

@@ -16,8 +16,6 @@ enum { NETWORK_HOST_SIZE = 200 }; /* A host and a port must fit into a volume's 
 bool network_is_numeric(const char *host) MUST_CHECK;
 /* Returns whether `host` has the syntax of a host name or an IP address. */
 bool network_is_valid_host(const char *host) MUST_CHECK;
-/* Returns whether `host` stands for all addresses, as 0.0.0.0 does. */
-bool network_is_wildcard(const char *host) MUST_CHECK;
 /* Returns whether all addresses of `host` are loopback addresses. */
 bool network_is_loopback(const char *host) MUST_CHECK;
 

@@ -154,7 +154,7 @@ static bool try_master(const char *config_dir)
     if (strcmp(host, LOOPBACK) == 0 && parsed.port == DEFAULT_PORT && !is_set(parsed.cert) &&
         !is_set(parsed.secret) && !is_set(parsed.credentials))
         return false;
-    if (!*host || !strcmp(host, "*") || !strcmp(host, "0.0.0.0") || !strcmp(host, "::"))
+    if (!*host || !strcmp(host, "*") || address_is_wildcard(host))
         host = LOOPBACK;
     /* A certificate is normally for the advertised name. That name may belong to a proxy that is
      * not reachable from here, so the listening address is tried too. */
