@@ -10,6 +10,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
+#include "common/format/json_key.h"
 #include "common/format/key.h"
 #include "common/format/record.h"
 #include "common/http/http_server.h"
@@ -46,14 +47,6 @@ struct keys {
 static void keys_send(void *arg, enum status st, const char *why);
 
 /* --- Formatting a record as JSON --- */
-
-/* Adds a percent-encoded key, which contains nothing that JSON would have to escape. */
-static void add_encoded(struct buf *out, const char *name, const char *key, size_t len)
-{
-    json_put_raw(out, name, "\"");
-    key_encode(out, key, len);
-    buf_addc(out, '"');
-}
 
 static void add_strings(struct buf *out, const char *name, char *const *list, size_t count)
 {
@@ -125,7 +118,7 @@ static void add_record(const struct master *master, struct buf *out, const struc
                        const struct record *rec)
 {
     json_begin(out);
-    add_encoded(out, "key", key->bytes, key->len);
+    json_put_key(out, "key", key->bytes, key->len);
     json_put_text(out, "state", key_state_text(rec->state));
     json_put_uint(out, "generation", rec->generation);
     json_put_text(out, "naming", naming_text(rec->naming));
@@ -306,7 +299,7 @@ static void keys_send(void *arg, enum status st, const char *why)
     } else {
         struct buf page = BUF_INIT;
         json_begin(&page);
-        add_encoded(&page, "next", buf_text(&keys->next), keys->next.len);
+        json_put_key(&page, "next", buf_text(&keys->next), keys->next.len);
         json_open_array(&page, "records");
         buf_add(&page, buf_text(&keys->text), keys->text.len);
         json_close_array(&page);

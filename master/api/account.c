@@ -10,10 +10,10 @@
 #include "common/access/signature.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
+#include "common/format/json_key.h"
 #include "common/format/key.h"
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
-#include "master/api/json_key.h"
 #include "master/config.h"
 #include "master/context.h"
 

@@ -10,11 +10,11 @@
 #include <stdlib.h>
 
 #include "common/base/json_writer.h"
+#include "common/format/json_key.h"
 #include "common/format/key.h"
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
 #include "master/api/api.h"
-#include "master/api/json_key.h"
 #include "master/http/input.h"
 #include "master/objects/catalog.h"
 

@@ -221,7 +221,7 @@ START_TEST(the_worst_comes_first)
                      "\"ready\":false,\"verdict\":\"writes are refused: \\\"b\\\"\",\"problems\":["
                      "\n{\"problem\":\"\\\"b\\\"\",\"advice\":\"Do it\",\"refuses\":\"writes\"},"
                      "\n{\"problem\":\"a\",\"advice\":\"\",\"refuses\":\"nothing\"},"
-                     "\n{\"problem\":\"c\",\"advice\":\"\",\"refuses\":\"nothing\"}],\n");
+                     "\n{\"problem\":\"c\",\"advice\":\"\",\"refuses\":\"nothing\"}]\n");
     buf_free(&text);
     for (size_t i = 0; i <= HEALTH_FINDINGS; i++)
         health_add(&verdict, HEALTH_WARNING, NULL, "many");

@@ -1,7 +1,7 @@
 /* Writes keys into JSON responses. They are percent-encoded, so that any byte can be represented.
  */
-#ifndef LARDER_MASTER_JSON_KEY_H
-#define LARDER_MASTER_JSON_KEY_H
+#ifndef LARDER_COMMON_JSON_KEY_H
+#define LARDER_COMMON_JSON_KEY_H
 
 #include <stddef.h>
 
