@@ -138,6 +138,7 @@ static const struct route routes[] = {
     {POST, PERMIT_ADMIN, "/admin/remove-volume", membership_remove, ON_ADMIN("lost? ")},
     {POST, PERMIT_ADMIN, "/admin/repair", admin_repair, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, "/admin/scrub", admin_scrub, ON_ADMIN("")},
+    {POST, PERMIT_ADMIN, "/admin/confirm-clock", admin_confirm_clock, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, "/admin/findings", findings_start,
      ON_ADMIN("key generation fingerprint missing corrupt ")},
     {POST, PERMIT_ADMIN, "/admin/reconcile", reconcile_start,
@@ -258,7 +259,7 @@ static bool is_local(const struct http_request *req, const struct route *route)
 
 static void pass_gate(struct worker *worker, struct http_request *req, const struct route *route)
 {
-    if (worker->master->cluster)
+    if (worker->master->cluster && route->start != admin_confirm_clock)
         gate_start_eager(worker, req, is_local(req, route), dispatch, route);
     else
         dispatch(worker, req, route);

@@ -85,6 +85,9 @@
 #define INDEX_CLOSED   "!mclosed"   /* The last sequence number, after a clean shutdown. */
 #define INDEX_EPOCH    "!mturn"     /* The ID of the current or most recent epoch. */
 #define INDEX_OWNING   "!mowning"   /* When the first epoch began, in Unix milliseconds. */
+/* This master's trusted time and its system clock at one moment, in Unix milliseconds, with a space
+ * between them (master/index/clock.h). It is written without advancing the sequence number. */
+#define INDEX_CLOCK "!mclock"
 /* The --volumes list, saved when larder first opened an index from minikeyvalue or from an early
  * release. Those indexes do not record their volumes; see index_listed(). Each name is followed
  * by a comma. The master treats those volumes as belonging to this store. The value is empty for a

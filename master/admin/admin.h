@@ -15,6 +15,7 @@ admin_handler admin_health;        /* GET /admin/health */
 admin_handler admin_ready;         /* GET /admin/ready */
 admin_handler admin_volumes;       /* GET /admin/volumes */
 admin_handler admin_digest;        /* GET /admin/digest */
+admin_handler admin_confirm_clock; /* POST /admin/confirm-clock */
 admin_handler admin_repair;        /* POST /admin/repair */
 admin_handler admin_scrub;         /* POST /admin/scrub */
 admin_handler admin_damaged;       /* POST /admin/damaged */

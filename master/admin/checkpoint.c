@@ -145,14 +145,19 @@ static enum status open_snapshot(struct checkpoint *checkpoint)
     return st;
 }
 
+static bool has_prefix(const char *key, size_t len, const char *prefix)
+{
+    return len >= strlen(prefix) && memcmp(key, prefix, strlen(prefix)) == 0;
+}
+
 static bool add_entry(void *arg, const char *key, size_t key_len, const char *value,
                       size_t value_len)
 {
     struct checkpoint *checkpoint = arg;
-    /* Skip the INDEX_DISKS entries unless the request has ?disks. They change without a commit, so
-     * they could make two checkpoints with the same sequence number differ. */
-    if (!checkpoint->with_disks && key_len >= strlen(INDEX_DISKS) &&
-        memcmp(key, INDEX_DISKS, strlen(INDEX_DISKS)) == 0)
+    /* Skip INDEX_DISKS and INDEX_CLOCK unless the request has ?disks. They change without a commit,
+     * so they could make two checkpoints with the same sequence number differ. */
+    if (!checkpoint->with_disks &&
+        (has_prefix(key, key_len, INDEX_DISKS) || has_prefix(key, key_len, INDEX_CLOCK)))
         return true;
     if (checkpoint->entries.len >= CHECKPOINT_BLOCK) {
         checkpoint->last = false;

@@ -255,10 +255,11 @@ void index_store(struct index *index, char id[IDENTITY_SIZE + 1]);
  * --volumes. Otherwise the list is empty.
  */
 enum status index_listed(struct index *index, const char *volumes, struct buf *out) MUST_CHECK;
-/* Saves what this master last saw of a volume's disks (INDEX_DISKS), unless the index already has
- * this value. The write does not go through a cluster's log, and does not change the sequence
- * number. Blocks. */
-enum status index_save_disks(struct index *index, const char *volume, const char *value) MUST_CHECK;
+/* Saves an entry that only concerns this master, unless the index already has this value. `prefix`
+ * is INDEX_DISKS or INDEX_CLOCK. The write does not go through a cluster's log, and does not change
+ * the sequence number. Blocks. */
+enum status index_save_local(struct index *index, const char *prefix, const char *name,
+                             const char *value, bool sync) MUST_CHECK;
 /* These two functions are for a new leader. The first adds the operations that start the epoch
  * `id`. After that change is committed, the second records that this master holds the epoch during
  * `term`. */

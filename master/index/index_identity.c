@@ -275,11 +275,12 @@ enum status index_listed(struct index *index, const char *volumes, struct buf *o
 /* After a failed write, this function leaves it to the next commit to reopen the database. It
  * writes nothing after index_stop(), which has emptied LevelDB's log in case minikeyvalue opens the
  * index next. */
-enum status index_save_disks(struct index *index, const char *volume, const char *value)
+enum status index_save_local(struct index *index, const char *prefix, const char *name,
+                             const char *value, bool sync)
 {
     char key[sizeof INDEX_DISKS + VOLUME_NAME_MAX];
     struct buf stored = BUF_INIT;
-    (void)snprintf(key, sizeof key, INDEX_DISKS "%s", volume);
+    (void)snprintf(key, sizeof key, "%s%s", prefix, name);
     (void)pthread_mutex_lock(&index->lock);
     bool ending = index->ending;
     (void)pthread_mutex_unlock(&index->lock);
@@ -288,7 +289,7 @@ enum status index_save_disks(struct index *index, const char *volume, const char
     (void)load_text(index, key, &stored, &st);
     if (!st && strcmp(buf_text(&stored), value) != 0) {
         index_put_text(index, key, value);
-        st = index_write(index, index->options.sync);
+        st = index_write(index, sync && index->options.sync);
     }
     (void)pthread_mutex_unlock(&index->write_lock);
     buf_free(&stored);

@@ -15,11 +15,13 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/format/iso_time.h"
 #include "common/http/http_tls.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/index/clock.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/repair/census.h"
@@ -676,6 +678,40 @@ static void check_reloads(const struct master *master, struct health *health)
                    "the TLS files could not be reloaded, so the old certificates are still in use");
 }
 
+#define CLOCK_ADVICE                                                                               \
+    "If that clock is wrong, correct it. If it is right, run 'larder confirm-clock' with this "    \
+    "master's address in --master"
+
+static void check_clock(const struct master *master, struct health *health)
+{
+    char system[ISO_TIME_TEXT], other[ISO_TIME_TEXT];
+    struct clock_reading now = clock_read(master);
+    enum clock_state state = clock_state(master);
+    if (state == CLOCK_AGREES)
+        return;
+    (void)iso_time_text(now.system_ms, system);
+    if (state == CLOCK_UNSET)
+        health_add(health, HEALTH_WARNING, "Set the clock",
+                   "the master's clock shows %s, so objects that are written now will not expire, "
+                   "and buckets with a default retention refuse writes",
+                   system);
+    else if (state == CLOCK_BEHIND)
+        health_add(health, HEALTH_WARNING, CLOCK_ADVICE,
+                   "the master's clock shows %s, but the store has already reached %s. New objects "
+                   "get that later time, and the expiry of objects and locks is paused",
+                   system, iso_time_text(now.trusted_ms, other));
+    else if (state == CLOCK_AHEAD)
+        health_add(health, HEALTH_WARNING, CLOCK_ADVICE,
+                   "the master's clock shows %s, so it has jumped ahead or the store was stopped "
+                   "for long. Objects and locks expire as if it were %s",
+                   system, iso_time_text(now.trusted_ms, other));
+    else
+        health_add(health, HEALTH_WARNING, "Correct the clocks",
+                   "the master's clock shows %s, but the volume servers' clocks are over an hour "
+                   "behind. Objects and locks expire as if it were %s",
+                   system, iso_time_text(clock_earliest_ms(master), other));
+}
+
 void health_of_master(struct master *master, struct health *health)
 {
     struct shard_view view;
@@ -691,6 +727,7 @@ void health_of_master(struct master *master, struct health *health)
     else
         check_trust(master, HEALTH_SOME_READS, health);
     check_reloads(master, health);
+    check_clock(master, health);
 }
 
 void health_assess(struct master *master, struct health *health)

@@ -90,6 +90,24 @@ enum status history_is_newest(const struct edit *edit, bool *newest)
     return st;
 }
 
+/*
+ * Returns the generation of a new version, which must be at least `lowest`.
+ *
+ * That is normally the present time. If the key was last written under a clock that was ahead, the
+ * result still counts milliseconds, but from a multiple of STRIDE_MS ahead. Using `lowest` would
+ * repeat the ID of the newest version after that version has been deleted.
+ */
+static uint64_t generation_from(uint64_t lowest, uint64_t now_ms)
+{
+    enum { STRIDE_MS = 65536, BURST_MS = 1000 /* Many writes in a row can be this far ahead. */ };
+    if (lowest <= now_ms)
+        return now_ms;
+    uint64_t lead = lowest - now_ms;
+    if (!now_ms || lead < BURST_MS)
+        return lowest;
+    return now_ms + (lead + STRIDE_MS - 1) / STRIDE_MS * STRIDE_MS;
+}
+
 enum status history_next_generation(const struct edit *edit, enum naming naming, uint64_t now_ms,
                                     uint64_t *generation)
 {
@@ -97,9 +115,8 @@ enum status history_next_generation(const struct edit *edit, enum naming naming,
     enum status st = edit->rec.place_count ? ST_OK : generation_before(edit, UINT64_MAX, &newest);
     if (st && st != ST_NOT_FOUND)
         return st;
-    *generation = record_next_generation(&edit->rec, 0);
-    *generation = *generation > newest ? *generation : newest + 1;
-    *generation = *generation > now_ms ? *generation : now_ms;
+    uint64_t lowest = record_next_generation(&edit->rec, 0);
+    *generation = generation_from(lowest > newest ? lowest : newest + 1, now_ms);
     /* Skip the ID of a deleted version whose tombstone is still there. This looks up one key at a
      * time, because a scan of the work would have to pass the entries of all recent writes. */
     for (st = ST_OK; !st && !naming_is_null(naming); ++*generation) {

@@ -34,6 +34,7 @@
 #include "master/buckets/object_lock.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/index/clock.h"
 #include "master/objects/put_state.h"
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
@@ -63,7 +64,7 @@ enum status put_set_headers(struct put *put, const char *headers)
     buf_adds(&lines, headers ? headers : "");
     enum status st = object_lock_add_default(
         bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len), &lines,
-        loop_wall_ms());
+        clock_latest_ms(edit->worker->master));
     bool large_tags = stored_headers_add(&lines, PROPERTY_TAGS, put->op.tags) != ST_OK;
     if (st || !buf_ok(&lines)) {
         buf_free(&lines);

@@ -3,6 +3,7 @@
 
 #include "master/config.h"
 #include "master/context.h"
+#include "master/index/clock.h"
 #include "master/objects/history_change.h"
 #include "master/objects/put_state.h"
 #include "master/objects/sidecar.h"
@@ -83,7 +84,8 @@ void put_save_intent(struct put *put, enum status st)
 {
     struct record *rec = &put->edit.rec;
     uint64_t generation;
-    if (!st && !(st = put_next_generation(put, loop_wall_ms(), &generation)))
+    if (!st &&
+        !(st = put_next_generation(put, clock_latest_ms(put->edit.worker->master), &generation)))
         st = put_add_intent(put, generation);
     if (rec->state == KEY_ABSENT)
         record_move(rec, KEY_PENDING);

@@ -11,6 +11,7 @@
 #include "common/format/properties.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/index/clock.h"
 #include "master/objects/history_change.h"
 #include "master/objects/put_state.h"
 #include "master/objects/sidecar.h"
@@ -108,7 +109,7 @@ void put_publish(struct put *put)
     if (!st && put->op.add_index_headers)
         put->op.add_index_headers(put->edit.op.arg, &lines);
     const struct meta meta = {.size = put->op.parts ? (uint64_t)put->length : put->received,
-                              .time_ms = loop_wall_ms(),
+                              .time_ms = clock_latest_ms(put->edit.worker->master),
                               .headers = buf_text(&lines)};
     if (st || !buf_ok(&lines))
         put_end(put, st ? st : ST_NO_MEMORY);

@@ -20,6 +20,7 @@
 #include "common/http/http_client.h"
 #include "master/buckets/table.h"
 #include "master/context.h"
+#include "master/index/clock.h"
 #include "master/objects/edit.h"
 #include "master/objects/put.h"
 #include "master/objects/shard_client.h"
@@ -148,7 +149,7 @@ static enum status merge(struct changing *changing)
         return ST_EXISTS;
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         text[i] = text_after(&changing->change, before, i);
-    uint64_t now = loop_wall_ms();
+    uint64_t now = clock_latest_ms(changing->worker->master);
     changing->base = before->number;
     settings_encode(&changing->value, now > before->number ? now : before->number + 1, text);
     changing->put.source =

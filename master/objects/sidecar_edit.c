@@ -15,6 +15,7 @@
 #include "common/format/stored_headers.h"
 #include "master/buckets/object_lock.h"
 #include "master/context.h"
+#include "master/index/clock.h"
 #include "master/objects/put.h"
 #include "master/objects/sidecar.h"
 #include "master/objects/stored.h"
@@ -116,7 +117,8 @@ static enum status check_retention(const struct sidecar_edit *sidecar, const cha
         *why = LOCK_UNREADABLE;
         return ST_UNAVAILABLE;
     }
-    if (retention_may_change(&old.retention, &next.retention, loop_wall_ms(),
+    if (retention_may_change(&old.retention, &next.retention,
+                             clock_earliest_ms(sidecar->edit.worker->master),
                              sidecar->edit.op.bypass_governance))
         return ST_OK;
     *why = old.retention.mode == RETENTION_COMPLIANCE
@@ -195,7 +197,8 @@ static void lock_found(void *arg, enum status st)
     struct object_lock lock;
     const char *why = NULL;
     if (!st && object_lock_read(&lock, check->object.meta.headers)) {
-        why = object_lock_refusal(&lock, loop_wall_ms(), check->edit->op.bypass_governance);
+        why = object_lock_refusal(&lock, clock_earliest_ms(check->edit->worker->master),
+                                  check->edit->op.bypass_governance);
         st = why ? ST_OBJECT_LOCKED : ST_OK;
     } else if (may_have_locks(check->edit)) {
         why = LOCK_UNREADABLE;

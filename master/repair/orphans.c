@@ -25,6 +25,7 @@
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/copies/fanout.h"
+#include "master/index/clock.h"
 #include "master/index/index.h"
 #include "master/repair/locked_record.h"
 #include "master/shards/map/shards.h"
@@ -112,7 +113,7 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
            volumes_kind(master->volumes, orphans->place) == VOLUME_LARDER &&
            created >= index_owning_ms(master->index) &&
            created >= shards_since_ms(master->shards) &&
-           created + master->config->orphan_after_ms <= loop_wall_ms();
+           created + master->config->orphan_after_ms <= clock_earliest_ms(master);
 }
 
 /* Returns true if the key is under-replicated or suspect, or has no readable replica. A file that

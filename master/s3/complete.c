@@ -37,6 +37,7 @@
 #include "master/buckets/object_lock.h"
 #include "master/context.h"
 #include "master/http/input.h"
+#include "master/index/clock.h"
 #include "master/objects/put.h"
 #include "master/objects/reader.h"
 #include "master/objects/window.h"
@@ -398,7 +399,8 @@ static void located(void *arg)
     put->tags = complete->tags.data;
     /* The default retention is added here, because the next two lines use all remaining space. If
      * it does not fit, the PUT reports that. */
-    (void)!object_lock_add_default(s3_settings(s3), &complete->headers, loop_wall_ms());
+    (void)!object_lock_add_default(s3_settings(s3), &complete->headers,
+                                   clock_latest_ms(s3->worker->master));
     add_multipart_header(complete);
     add_checksum(complete);
     put->add_index_headers = add_index_checksum;

@@ -21,6 +21,7 @@
 
 #include "master/config.h"
 #include "master/context.h"
+#include "master/index/clock.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/objects/catalog.h"
@@ -59,7 +60,7 @@ static bool is_abandoned(const struct expiry *expiry, const struct key *upload)
 {
     const struct master *master = expiry->worker->master;
     uint64_t began = names_time(upload->bytes + upload->len - UPLOAD_ID);
-    return loop_wall_ms() > began + master->config->abandon_after_ms &&
+    return clock_earliest_ms(master) > began + master->config->abandon_after_ms &&
            shards_is_here(master->shards, upload);
 }
 

@@ -21,6 +21,7 @@
 #include "common/base/log.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/index/clock.h"
 #include "master/index/trust.h"
 #include "master/objects/history.h"
 #include "master/s3/expiry.h"
@@ -179,8 +180,12 @@ static const struct lifecycle_rule *expired_by(struct walk *walk, const struct l
         subject.role = LIFECYCLE_LONE_MARKER;
     }
     walk->role = subject.role;
-    uint64_t day_ms = page->worker->master->config->lifecycle_day_ms;
-    return lifecycle_due(rules, &subject, day_ms, &rule) <= loop_wall_ms() ? rule : NULL;
+    const struct master *master = page->worker->master;
+    uint64_t now_ms = clock_earliest_ms(master);
+    if (subject.since_ms < CLOCK_UNSET_MS) /* Its age is unknown. */
+        subject.since_ms = now_ms;
+    return lifecycle_due(rules, &subject, master->config->lifecycle_day_ms, &rule) <= now_ms ? rule
+                                                                                             : NULL;
 }
 
 static void looked_up(void *arg, enum status st)
@@ -274,7 +279,8 @@ static bool begin_walk(void *arg, size_t i)
     if (!entry->latest && has_key(entry, page->before.key.bytes, page->before.key.len))
         walk->history = page->before;
     else
-        walk->history = (struct lifecycle_history){.key = key, .successor_ms = loop_wall_ms()};
+        walk->history = (struct lifecycle_history){
+            .key = key, .successor_ms = clock_latest_ms(page->worker->master)};
     walk_on(walk);
     return true;
 }

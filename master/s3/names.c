@@ -26,10 +26,10 @@ void names_bucket_marker(struct key *to, const struct key *key)
                                (int)strcspn(key->bytes + 1, "/") + 1, key->bytes);
 }
 
-bool names_new_id(char id[UPLOAD_ID + 1])
+bool names_new_id(uint64_t now_ms, char id[UPLOAD_ID + 1])
 {
     char now[24];
-    (void)snprintf(now, sizeof now, "%0*" PRIx64, TIME_DIGITS, loop_wall_ms());
+    (void)snprintf(now, sizeof now, "%0*" PRIx64, TIME_DIGITS, now_ms);
     if (durable_new_identity(id))
         return false;
     memcpy(id, now, TIME_DIGITS);

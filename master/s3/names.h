@@ -34,7 +34,7 @@ bool names_upload(struct key *to, const struct key *key, const char *id) MUST_CH
 void names_part(struct key *to, const struct key *upload, unsigned number);
 
 /* Generates an upload ID. Returns false if no random bytes are available. */
-bool names_new_id(char id[UPLOAD_ID + 1]) MUST_CHECK;
+bool names_new_id(uint64_t now_ms, char id[UPLOAD_ID + 1]) MUST_CHECK;
 /* Returns the upload's start time, in milliseconds since 1970. */
 uint64_t names_time(const char *id);
 /* Sets `to` to the upload marker's key, given the internal key of a part or of the marker itself.

@@ -21,6 +21,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
+#include "master/index/clock.h"
 #include "master/objects/edit.h"
 #include "master/objects/put.h"
 #include "master/objects/reader.h"
@@ -100,7 +101,7 @@ static void respond(const struct writing *writing, const char *md5)
         }
     } else if (writing->is_copy) {
         s3_xml_begin(s3, writing->kind == PART ? "CopyPartResult" : "CopyObjectResult");
-        s3_xml_time(s3, "LastModified", loop_wall_ms());
+        s3_xml_time(s3, "LastModified", clock_latest_ms(s3->worker->master));
         buf_addf(&s3->xml, "<ETag>\"%s\"</ETag>", md5);
         s3_xml_checksum(s3, checksum);
         if (writing->kind == OBJECT)
@@ -255,7 +256,8 @@ static enum status collect_headers(struct writing *writing)
     if (!st && writing->kind == UPLOAD)
         st = stored_headers_add(lines, STORED_MULTIPART, MD5_OF_EMPTY "-10000 " MD5_OF_EMPTY);
     if (!st && writing->kind == UPLOAD)
-        st = object_lock_add_default(s3_settings(writing->s3), lines, loop_wall_ms());
+        st = object_lock_add_default(s3_settings(writing->s3), lines,
+                                     clock_latest_ms(writing->s3->worker->master));
     buf_truncate(lines, len);
     if (!st && writing->kind == UPLOAD)
         st = stored_checksum_add_choice(lines, writing->requested.value.algorithm,
@@ -547,7 +549,8 @@ static void create_upload(void *arg, enum status st)
     char id[UPLOAD_ID + 1];
     if (st != ST_NOT_FOUND)
         s3_fail(s3, st ? st : ST_EXISTS, NULL);
-    else if (!names_new_id(id) || !names_upload(&writing->key, &s3->key, id))
+    else if (!names_new_id(clock_latest_ms(s3->worker->master), id) ||
+             !names_upload(&writing->key, &s3->key, id))
         s3_fail(s3, ST_IO, "cannot create an upload ID: no random bytes are available");
     else if (s3_read_checksum(s3, &writing->requested))
         write_marker(writing);

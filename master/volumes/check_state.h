@@ -24,6 +24,7 @@ struct check {
     uint64_t name_sent_ms;       /* When the name was last sent, from loop_now_ms(), or 0. */
     bool open;                 /* A warning that the volume accepts unsigned requests was logged. */
     bool unsaved;              /* The volume's ID is not in the index yet. */
+    uint64_t date_ms;          /* The Date of the last response, or 0 if the check failed. */
     struct plain_owner *plain; /* Sends the checks, and tracks the owner of a WebDAV volume. */
     struct claims *claims;     /* The claims on the volume's disks. */
 };
@@ -62,6 +63,10 @@ void check_save_facts(struct check *check, const struct volume_report *report, b
 
 /* --- check_name.c --- */
 void check_send_name(struct check *check, const struct volume_report *report);
+
+/* --- check_clock.c --- */
+void check_note_date(struct check *check, const struct http_call *call, enum status st);
+void check_report_dates(const struct health_check *health);
 
 /* --- check_epoch.c --- */
 void check_begin_epoch(struct health_check *health);

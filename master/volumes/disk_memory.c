@@ -44,7 +44,7 @@ static void save_all(void *arg)
         if (!buf_ok(&text))
             st = ST_NO_MEMORY;
         else if (text.len)
-            st = index_save_disks(master->index, name, buf_text(&text));
+            st = index_save_local(master->index, INDEX_DISKS, name, buf_text(&text), true);
     }
     buf_free(&text);
     saver->busy = false;

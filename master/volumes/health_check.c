@@ -38,6 +38,10 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     struct sharing sharing = {.shard = 0};
     struct volume_report report = {.address = check->address, .sharing = &sharing};
     check->call = NULL;
+    bool had_date = check->date_ms;
+    check_note_date(check, call, st);
+    if (!had_date) /* This must be known before the volume is used. */
+        check_report_dates(check->health);
     if (!plain_owner_read(check->plain, check_volume_name(check), &report, call, st)) {
         send_check(check);
         return;
@@ -108,6 +112,7 @@ static void health_tick(void *arg)
     check_begin_epoch(health);
     add_checks(health, volumes_count(health->worker->master->volumes));
     votes_update(health->votes);
+    check_report_dates(health);
     member_list_update(health->members);
     bool all = health->periods++ % UP_PERIODS == 0;
     struct volumes *volumes = health->worker->master->volumes;

@@ -115,6 +115,7 @@ class Server:
 
     def __init__(self, name, argv, port, ready, log):
         self.name, self.argv, self.port, self.ready, self.log = name, argv, port, ready, log
+        self.environment = None  # or the process does not inherit ours
         self.process = None
         self.asked = False  # to end
         self.paused = False  # by the test
@@ -129,7 +130,7 @@ class Server:
         stalls.watch(self)
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(self.argv, stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=log, preexec_fn=prepare)
+                                            stderr=log, preexec_fn=prepare, env=self.environment)
         if wait:
             self.wait_ready()
         return self

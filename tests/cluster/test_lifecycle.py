@@ -1,60 +1,13 @@
 """The job that carries out lifecycle rules. Dates in the past and short days make things expire at once."""
-import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, free_port, poll
+from lifecycles import MARKERS, PAST, SHORT_DAY, TAG, TAGGED, LifecycleTest, abort, days, noncurrent, rule
 from masters import MastersTest
-from s3 import S3Test, door_of, files_of, texts, with_door
+from s3 import door_of, files_of, texts, with_door
 from shards import ShardsTest
 from tool_cases import BackupTest
-
-SHORT_DAY = ("--lifecycle-day", "100ms")
-PAST = "<Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration>"
-MARKERS = "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>"
-TAG = "<Tag><Key>temp</Key><Value>a b</Value></Tag>"
-TAGGED = {"x-amz-tagging": "temp=a%20b&other=1"}
-
-
-def days(count):
-    return "<Expiration><Days>%d</Days></Expiration>" % count
-
-
-def noncurrent(**numbers):
-    return "<NoncurrentVersionExpiration>%s</NoncurrentVersionExpiration>" % "".join(
-        "<{0}>{1}</{0}>".format(*pair) for pair in numbers.items())
-
-
-def abort(count):
-    return ("<AbortIncompleteMultipartUpload><DaysAfterInitiation>%d</DaysAfterInitiation>"
-            "</AbortIncompleteMultipartUpload>" % count)
-
-
-def rule(action, prefix="", terms="", status="Enabled"):
-    return "<Rule><Status>%s</Status><Filter><And><Prefix>%s</Prefix>%s</And></Filter>%s</Rule>" % (
-        status, prefix, terms, action)
-
-
-class LifecycleTest(S3Test):
-    def set_rules(self, *rules):
-        body = "<LifecycleConfiguration>%s</LifecycleConfiguration>" % "".join(rules)
-        self.ok(self.s3.put(self.b, body.encode(), lifecycle=""))
-
-    def versioning(self, status="Enabled"):
-        body = "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>" % status
-        self.ok(self.s3.put(self.b, body.encode(), versioning=""))
-
-    def put(self, name, body=b"v", headers=None):
-        return self.ok(self.s3.put(self.b + "/" + name, body, headers)).headers.get("x-amz-version-id")
-
-    def listed(self, path="Version/Key"):
-        return texts(self.ok(self.s3.get(self.b, versions="")), path)
-
-    def wait_listed(self, expected, path="Version/Key"):
-        poll("%s to be %s" % (path, expected), 20 * SLOW, lambda: self.listed(path) == expected)
-
-    def wait_log(self, master, pattern):
-        poll("a log line with " + pattern, 20 * SLOW, lambda: re.search(pattern, master.log_text()))
 
 
 class OneMaster(LifecycleTest):

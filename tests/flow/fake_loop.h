@@ -17,7 +17,11 @@ struct loop_timer {
     struct loop_timer *next;
 };
 
-enum { WALL_MS = 1700000000 }; /* the wall clock at the start of each test */
+/* The wall clock at the start of each test. The default is in 1970, so a test of anything that
+ * needs a clock that has been set defines its own. */
+#ifndef WALL_MS
+#define WALL_MS 1700000000
+#endif
 
 static uint64_t fake_now = 1000;
 static uint64_t fake_tick_ms; /* How far the clock advances each time it is read. */

@@ -2,6 +2,8 @@
  * These tests check the health summary for various states of volumes and disks. The store keeps
  * three replicas, a write needs two of them, and each volume has three disks.
  */
+#define WALL_MS 1700000000000
+
 #include "master/objects/health.h"
 
 #include "master/cluster/cluster.h"

@@ -1,4 +1,6 @@
 /* Clients change a key between the lifecycle job's decision to delete a version and its edit. */
+#define WALL_MS 1700000000000
+
 #include "common/format/properties.h"
 #include "common/format/xml.h"
 #include "master/objects/stored.h"

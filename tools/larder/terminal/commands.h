@@ -42,6 +42,7 @@ int rebuild_run(int argc, char **argv);
 int rebalance_run(int argc, char **argv);
 int verify_run(int argc, char **argv);
 int key_run(int argc, char **argv);
+int confirm_clock_run(int argc, char **argv);
 int reload_run(int argc, char **argv);
 int bench_run(int argc, char **argv);
 

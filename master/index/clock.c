@@ -1,0 +1,101 @@
+/* See clock.h. Times are kept as offsets from loop_now_ms(), in arithmetic modulo 2^64. */
+#include "master/index/clock.h"
+
+#include "master/context.h"
+
+enum {
+    TOLERANCE_MS = 3600 * 1000,
+    DRIFT_MS = CLOCK_TICK_MS / 100,
+    /* After a crash, objects may be dated this much later than the saved reading. */
+    UNSAVED_MS = 4 * CLOCK_TICK_MS
+};
+static const uint64_t DOWNTIME_MAX_MS = UINT64_C(31) * 24 * 3600 * 1000;
+
+/* Returns 0 for the offset 0, which stands for an unknown time. */
+static uint64_t time_of(uint64_t offset)
+{
+    return offset ? loop_now_ms() + offset : 0;
+}
+
+static uint64_t offset_of(uint64_t time_ms)
+{
+    return time_ms ? time_ms - loop_now_ms() : 0;
+}
+
+struct clock_reading clock_read(const struct master *master)
+{
+    return (struct clock_reading){time_of(master->clock.trusted), loop_wall_ms()};
+}
+
+/* Returns the time on the volume servers if it contradicts `time_ms`, and otherwise `time_ms`. */
+static uint64_t limit_by_volumes(const struct master *master, uint64_t time_ms)
+{
+    uint64_t volumes_ms = time_of(master->clock.volumes);
+    return volumes_ms && volumes_ms + TOLERANCE_MS < time_ms ? volumes_ms : time_ms;
+}
+
+uint64_t clock_earliest_ms(const struct master *master)
+{
+    struct clock_reading now = clock_read(master);
+    bool is_ahead = now.trusted_ms && now.trusted_ms < now.system_ms;
+    return limit_by_volumes(master, is_ahead ? now.trusted_ms : now.system_ms);
+}
+
+uint64_t clock_latest_ms(const struct master *master)
+{
+    struct clock_reading now = clock_read(master);
+    return now.trusted_ms > now.system_ms ? now.trusted_ms : now.system_ms;
+}
+
+enum clock_state clock_state(const struct master *master)
+{
+    struct clock_reading now = clock_read(master);
+    if (!now.trusted_ms && now.system_ms < CLOCK_UNSET_MS)
+        return CLOCK_UNSET;
+    if (now.system_ms + TOLERANCE_MS < now.trusted_ms)
+        return CLOCK_BEHIND;
+    if (now.trusted_ms && now.trusted_ms + TOLERANCE_MS < now.system_ms)
+        return CLOCK_AHEAD;
+    return limit_by_volumes(master, now.system_ms) < now.system_ms ? CLOCK_AHEAD_OF_VOLUMES
+                                                                   : CLOCK_AGREES;
+}
+
+bool clock_confirm(struct master *master)
+{
+    uint64_t system_ms = loop_wall_ms();
+    if (system_ms < CLOCK_UNSET_MS)
+        return false;
+    master->clock.downtime_ms = 0;
+    master->clock.trusted = offset_of(system_ms);
+    return true;
+}
+
+void clock_tick(struct master *master)
+{
+    struct clock_reading now = clock_read(master);
+    bool is_ahead = now.system_ms > now.trusted_ms;
+    uint64_t gap = is_ahead ? now.system_ms - now.trusted_ms : now.trusted_ms - now.system_ms;
+    uint64_t downtime_ms = master->clock.downtime_ms;
+    bool is_downtime = is_ahead ? gap < downtime_ms : downtime_ms && gap <= DRIFT_MS;
+    uint64_t step = gap < DRIFT_MS ? gap : DRIFT_MS;
+    if (!now.trusted_ms || is_downtime)
+        (void)!clock_confirm(master);
+    else if (gap <= TOLERANCE_MS)
+        master->clock.trusted += is_ahead ? step : 0 - step;
+}
+
+void clock_start(struct master *master, struct clock_reading saved)
+{
+    /* If the system clock was ahead before the restart, its lead must not pass for downtime. */
+    uint64_t lead = saved.system_ms > saved.trusted_ms ? saved.system_ms - saved.trusted_ms : 0;
+    bool was_ahead = lead > TOLERANCE_MS && lead / 2 < DOWNTIME_MAX_MS;
+    bool is_behind = loop_wall_ms() < saved.trusted_ms;
+    master->clock.downtime_ms = was_ahead ? lead / 2 : DOWNTIME_MAX_MS;
+    master->clock.trusted = offset_of(saved.trusted_ms + (is_behind ? UNSAVED_MS : 0));
+    clock_tick(master);
+}
+
+void clock_set_volumes(struct master *master, uint64_t time_ms)
+{
+    master->clock.volumes = offset_of(time_ms);
+}

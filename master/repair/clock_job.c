@@ -1,0 +1,149 @@
+/*
+ * The trusted time is saved after every tick in which the index or the clock's state has changed,
+ * and otherwise once an hour. The write is not synced, because the next synced change takes it
+ * along.
+ */
+#include "master/repair/clock_job.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/log.h"
+#include "common/base/pool.h"
+#include "common/format/index_keys.h"
+#include "master/context.h"
+#include "master/index/clock.h"
+#include "master/index/index.h"
+#include "master/index/index_cursor.h"
+#include "master/shards/map/shards.h"
+
+enum { IDLE_SAVE_MS = 3600 * 1000 };
+
+struct clock_job {
+    struct worker *worker;
+    struct loop_timer *timer;
+    struct pool_job save;
+    bool saving;
+    enum status result; /* of the last save */
+    /* These describe the last save. */
+    enum clock_state state;
+    uint64_t sequence, due_ms;
+};
+
+enum status clock_load(struct master *master)
+{
+    struct clock_reading saved = {0};
+    struct index_cursor cursor;
+    index_cursor_begin(&cursor, master->index, INDEX_CLOCK, strlen(INDEX_CLOCK), NULL);
+    if (index_cursor_next(&cursor)) {
+        char *rest;
+        saved.trusted_ms = strtoull(cursor.value, &rest, 10);
+        saved.system_ms = strtoull(rest, NULL, 10);
+    }
+    clock_start(master, saved);
+    return index_cursor_end(&cursor);
+}
+
+enum status clock_save(struct master *master, bool sync)
+{
+    char text[48];
+    struct clock_reading now = clock_read(master);
+    (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, now.trusted_ms, now.system_ms);
+    if (!index_has_spare(master->index, 0))
+        return ST_NO_SPACE;
+    return index_save_local(master->index, INDEX_CLOCK, "", text, sync);
+}
+
+/* The index of a follower or of a shard may be empty although the store is not. */
+static bool is_empty(const struct master *master)
+{
+    struct index_cursor cursor;
+    if (master->cluster || shards_active(master->shards))
+        return false;
+    index_cursor_begin(&cursor, master->index, "/", 1, NULL);
+    bool has_key = index_cursor_next(&cursor);
+    return !index_cursor_end(&cursor) && !has_key;
+}
+
+/* An empty store has nothing to protect, so its first start may well have had a wrong clock. */
+static void save(void *arg)
+{
+    struct clock_job *job = arg;
+    struct master *master = job->worker->master;
+    if ((job->state == CLOCK_AHEAD || job->state == CLOCK_BEHIND) && is_empty(master))
+        (void)!clock_confirm(master);
+    job->result = clock_save(master, false);
+}
+
+/* The index logs a failed write itself. */
+static void saved(void *arg)
+{
+    struct clock_job *job = arg;
+    job->saving = false;
+    if (job->result)
+        job->due_ms = 0;
+}
+
+static void log_state(const struct master *master, enum clock_state state)
+{
+    struct clock_reading now = clock_read(master);
+    if (state == CLOCK_AGREES)
+        log_event(LOG_INFO, "clock", "event=clock-trusted");
+    else
+        log_event(LOG_WARN, "clock",
+                  "event=clock-distrusted system=%" PRIu64 " trusted=%" PRIu64
+                  " advice=\"expiry may be delayed; see 'larder status'\"",
+                  now.system_ms, now.trusted_ms);
+}
+
+static void tick(void *arg)
+{
+    struct clock_job *job = arg;
+    struct master *master = job->worker->master;
+    loop_timer_set(job->timer, CLOCK_TICK_MS);
+    clock_tick(master);
+    enum clock_state state = clock_state(master);
+    uint64_t sequence = index_sequence(master->index);
+    bool has_changed = state != job->state || sequence != job->sequence;
+    if (job->saving || (!has_changed && loop_now_ms() < job->due_ms))
+        return;
+    if (state != job->state)
+        log_state(master, state);
+    job->state = state;
+    job->sequence = sequence;
+    job->save =
+        (struct pool_job){.run = save, .done = saved, .arg = job, .loop = job->worker->loop};
+    job->saving = pool_submit(master->pool, &job->save);
+    job->due_ms = job->saving ? loop_now_ms() + IDLE_SAVE_MS : 0;
+}
+
+struct clock_job *clock_job_new(struct worker *worker)
+{
+    struct clock_job *job = calloc(1, sizeof *job);
+    if (!job || !(job->timer = loop_timer_new(worker->loop, tick, job))) {
+        free(job);
+        return NULL;
+    }
+    job->worker = worker;
+    loop_timer_set(job->timer, 0);
+    return job;
+}
+
+void clock_job_stop(void *arg)
+{
+    loop_timer_clear(((struct clock_job *)arg)->timer);
+}
+
+bool clock_job_idle(const void *arg)
+{
+    return !((const struct clock_job *)arg)->saving;
+}
+
+void clock_job_free(void *arg)
+{
+    struct clock_job *job = arg;
+    loop_timer_free(job->timer);
+    free(job);
+}

@@ -1,0 +1,25 @@
+/* The background job that keeps the trusted time (index/clock.h) going, and saves it in the index.
+ */
+#ifndef LARDER_MASTER_CLOCK_JOB_H
+#define LARDER_MASTER_CLOCK_JOB_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct clock_job;
+struct master;
+struct worker;
+
+/* These two block. */
+enum status clock_load(struct master *master) MUST_CHECK;
+enum status clock_save(struct master *master, bool sync) MUST_CHECK;
+
+/* Returns NULL if memory runs out. */
+struct clock_job *clock_job_new(struct worker *worker) MUST_CHECK;
+void clock_job_stop(void *arg);
+bool clock_job_idle(const void *arg);
+void clock_job_free(void *arg);
+
+#endif

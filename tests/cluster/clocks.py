@@ -1,0 +1,38 @@
+"""Wrong system clocks, for the processes of a test only."""
+import os
+import struct
+import subprocess
+import time
+
+from harness import HERE
+
+DAY = 24 * 3600
+YEAR = 365 * DAY
+
+
+class Clock:
+    """The clock of one machine. Its files are `path` and `path`.so."""
+
+    def __init__(self, path):
+        self.path = path
+        subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so",
+                        HERE + "/shifted_clock.c"], check=True)
+        open(path, "wb").close()
+        self.shift(0)
+
+    def shift(self, seconds):
+        """From now on, the clock is this far ahead of the real one."""
+        with open(self.path, "r+b") as file:
+            file.write(struct.pack("q", int(seconds)))
+
+    def unset(self):
+        self.shift(DAY - time.time())
+
+    def environment(self):
+        return {"LD_PRELOAD": self.path + ".so", "SHIFTED_CLOCK": self.path,
+                "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+
+    def govern(self, *servers):
+        """The servers use this clock from their next start on."""
+        for server in servers:
+            server.environment = {**os.environ, **self.environment()}

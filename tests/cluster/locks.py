@@ -1,0 +1,47 @@
+"""Requests and checks for buckets with object lock."""
+from s3 import S3Test, door_of
+
+BYPASS = {"x-amz-bypass-governance-retention": "true"}
+MODE, UNTIL, HOLD = ("x-amz-object-lock-" + name for name in ("mode", "retain-until-date", "legal-hold"))
+EARLY, LATE = "2140-01-01T00:00:00.000Z", "2141-01-01T00:00:00.000Z"
+
+
+def configuration(retention=""):
+    rule = "<Rule><DefaultRetention>%s</DefaultRetention></Rule>" % retention if retention else ""
+    return ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>%s"
+            "</ObjectLockConfiguration>" % rule).encode()
+
+
+def versioning(status):
+    return ("<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>" % status).encode()
+
+
+class LockTest(S3Test):
+    def enter(self, master, **options):
+        self.s3, self.b = door_of(master, **options), "/bucket-%03d" % next(self._buckets)
+        self.k = self.b + "/k"
+        # A master that has just started refuses this until it knows the releases of the other servers.
+        self.patiently(lambda: self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}), 200)
+
+    def put(self, fields=None):
+        return self.ok(self.s3.put(self.k, b"value", fields)).headers["x-amz-version-id"]
+
+    def retain(self, mode, until, fields=None, **query):
+        body = "<Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate>" % (mode, until) if mode else ""
+        return self.s3.put(self.k, ("<Retention>%s</Retention>" % body).encode(), fields,
+                           retention="", **query)
+
+    def hold(self, status, **query):
+        return self.s3.put(self.k, ("<LegalHold><Status>%s</Status></LegalHold>" % status).encode(),
+                           legal_hold="", **query)
+
+    def lock_of(self, key, **query):
+        headers = self.ok(self.s3.head(key, **query)).headers
+        return tuple(headers.get(name) for name in (MODE, UNTIL, HOLD))
+
+    def denied(self, answer):
+        self.refused(answer, 403, "AccessDenied")
+
+    def is_locked(self, version, fields=None):
+        self.denied(self.s3.delete(self.k, fields, versionId=version))
+        self.assertEqual(self.ok(self.s3.get(self.k, versionId=version)).body, b"value")
