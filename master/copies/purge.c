@@ -190,6 +190,7 @@ static enum status mark(struct purge *purge)
     if (rec->maybe_count == before)
         return send_tombstones(purge);
     index_change_begin(&purge->change, purge->worker->loop, purge_intent_saved, purge);
+    purge->change.uses_reserve = true;
     index_change_record(&purge->change, purge->key, rec);
     index_commit(purge->worker->master->index, &purge->change);
     return ST_OK;

@@ -52,11 +52,11 @@ struct index_log {
 
 struct index_options {
     const char *path;
-    bool sync;                 /* False for --sync=none. */
-    size_t cache_bytes;        /* The size of LevelDB's block cache. */
-    size_t record_cache_bytes; /* The size of the record cache, or 0 for none. */
-    size_t key_filter_bytes;   /* The maximum size of the key filter, or 0 for none. */
-    uint64_t reserve_bytes;    /* With less free space than this, commits fail with ST_NO_SPACE. */
+    bool sync;                   /* False for --sync=none. */
+    size_t cache_bytes;          /* The size of LevelDB's block cache. */
+    size_t record_cache_bytes;   /* The size of the record cache, or 0 for none. */
+    size_t key_filter_bytes;     /* The maximum size of the key filter, or 0 for none. */
+    uint64_t reserve_bytes;      /* With less free space, most commits fail with ST_NO_SPACE. */
     const struct index_log *log; /* NULL for a single master. Must outlive the index. */
     struct changes
         *changes; /* Receives events for watchers. May be NULL. Must outlive the index. */
@@ -133,9 +133,9 @@ void index_warm(struct index *index,
 struct index_change {
     struct buf ops; /* The operations, which the index_change_*() functions add. */
     bool lazy; /* The change needs no sync, because losing it in a power failure is harmless. */
-    void (*committed)(void *arg,
-                      /* Runs on `loop`. ST_OK means that the change is durable and visible. */
-                      enum status st);
+    bool uses_reserve; /* The change frees space or protects data, so it may use the reserve. */
+    /* Runs on `loop`. ST_OK means that the change is durable and visible. */
+    void (*committed)(void *arg, enum status st);
     void *arg;
     struct loop *loop;
     /* The term in which the change's record was read. 0 means the term in which index_commit() is
@@ -337,6 +337,9 @@ uint64_t index_created_ms(const struct index *index);
 size_t index_queued(struct index *index);
 /* Returns the result of the committer's last write. */
 enum status index_health(struct index *index);
+/* Returns true if the last attempt to write failed, so that the change may still appear. Unlike
+ * index_health(), it ignores changes that were refused only to keep the reserve free. */
+bool index_write_failed(struct index *index) MUST_CHECK;
 /* Returns how often the database was reopened after a failed write. Reopening can make that write
  * visible, so records that were read earlier may be out of date. */
 uint64_t index_reopenings(struct index *index);

@@ -35,7 +35,8 @@ enum {
     REOPEN_SPACE = 8 * 1024 * 1024, /* LevelDB writes a few files when it opens. */
     /* How long a successful check of the free space stays valid. The usual reserve of 16 MiB cannot
      * be used up in this time. */
-    SPACE_CHECK_MS = 10
+    SPACE_CHECK_MS = 10,
+    LAST_RESERVE = 2 * 1024 * 1024 /* What even a change with `uses_reserve` leaves free. */
 };
 
 /* --- Building changes --- */
@@ -44,7 +45,7 @@ void index_change_begin(struct index_change *change, struct loop *loop,
                         void (*committed)(void *arg, enum status st), void *arg)
 {
     buf_clear(&change->ops);
-    change->lazy = change->at_end_of_iteration = change->refused = false;
+    change->lazy = change->at_end_of_iteration = change->refused = change->uses_reserve = false;
     change->loop = loop;
     change->committed = committed;
     change->arg = arg;
@@ -464,19 +465,47 @@ static enum status commit_locally(struct index *index, const struct index_change
     return st;
 }
 
+/* Removes the changes that may not use the reserve from the group, and returns them. */
+static struct index_change *take_refused(struct index *index, struct index_change **group,
+                                         uint32_t *count)
+{
+    uint64_t half = index->options.reserve_bytes / 2;
+    bool has_space = !check_free(index, half < LAST_RESERVE ? half : LAST_RESERVE);
+    struct index_change *refused = NULL, **end = &refused;
+    while (*group) {
+        struct index_change *change = *group;
+        if (has_space && change->uses_reserve) {
+            group = &change->next;
+            continue;
+        }
+        *group = change->next;
+        change->next = NULL;
+        *end = change;
+        end = &change->next;
+        --*count;
+    }
+    return refused;
+}
+
 static void commit_group(struct index *index, struct index_change *group, uint64_t term,
                          uint32_t count)
 {
     if (planted("ack-before-commit"))
         post_results(&group, ST_OK);
-    enum status st = check_reserve(index); /* A leader needs space too, to apply what it logs. */
-    if (!st)
-        st = index->options.log ? index_commit_to_log(index, group, term, count)
-                                : commit_locally(index, group, count);
-    if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) /* These are not storage failures. */
-        index->health = st;
     index->writes++;
     index->changes += count;
+    enum status space = check_reserve(index); /* A leader needs it too, to apply what it logs. */
+    struct index_change *refused = space ? take_refused(index, &group, &count) : NULL;
+    enum status st = ST_OK;
+    if (count)
+        st = index->options.log ? index_commit_to_log(index, group, term, count)
+                                : commit_locally(index, group, count);
+    if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) { /* These are not storage failures. */
+        index->health = st ? st : space;
+        if (count)
+            index->write_failed = st != ST_OK;
+    }
+    post_results(&refused, space);
     post_results(&group, st);
 }
 
@@ -709,6 +738,11 @@ size_t index_queued(struct index *index)
 enum status index_health(struct index *index)
 {
     return index->health;
+}
+
+bool index_write_failed(struct index *index)
+{
+    return index->write_failed;
 }
 
 void index_counters(struct index *index, uint64_t *changes, uint64_t *writes)

@@ -34,6 +34,7 @@ static void set_term(struct index *index, uint64_t term)
 {
     index->term = term;
     index->health = ST_OK;
+    index->write_failed = false;
 }
 
 void index_begin_term(struct index *index, uint64_t term)

@@ -378,6 +378,7 @@ static void begin_change(struct edit *edit, void (*committed)(void *edit, enum s
 {
     index_change_begin(&edit->change, edit->worker->loop, committed, edit);
     edit->change.at_end_of_iteration = true;
+    edit->change.uses_reserve = !edit->adds_data;
     /* The key's own record comes last, because it was read first and so decides the term. */
     if (edit->history)
         history_add_changes(edit, &edit->change);

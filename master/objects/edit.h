@@ -115,6 +115,9 @@ struct edit {
     struct history_change *history; /* the history keys that the edit changes, or NULL */
     struct version_result result;   /* what `op.result` receives */
     const char *why;                /* explains an error if edit_end() is given no explanation */
+    /* The flow stores an object, so it is refused on a full store. Other edits free space or
+     * protect data, and may use the reserves of the index and the volumes. */
+    bool adds_data;
     /* The remaining members are private to edit.c. */
     const struct edit_flow *flow;
     bool locked;      /* This edit holds the key's lock. */

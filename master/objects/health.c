@@ -245,7 +245,8 @@ static void check_index(struct master *master, struct health *health)
                    errno == ENOENT ? "is missing" : "cannot be accessed");
     else if ((uint64_t)disk.f_bavail * disk.f_frsize < reserve)
         health_add(health, unwritable,
-                   "Free up space on that disk; writes then resume automatically",
+                   "Free up space on that disk; writes then resume automatically. Deletes work "
+                   "until it has 2 MiB left",
                    "the index disk (%s) has less than %" PRIu64 " MiB free (--reserve)", path,
                    reserve >> 20);
     else if (st == ST_NO_SPACE && master->cluster)

@@ -29,6 +29,7 @@
 
 #include "common/base/log.h"
 #include "common/format/properties.h"
+#include "common/format/reserve.h"
 #include "common/format/stored_headers.h"
 #include "common/http/http_source.h"
 #include "master/buckets/object_lock.h"
@@ -87,6 +88,7 @@ static enum status put_check(void *arg)
         if (!(st = history_mode(&put->edit, &put->mode)))
             st = put_set_headers(put, put->op.headers);
     }
+    put->edit.adds_data = !reserve_is_open_to(&put->edit.key, NAMING_LARDER);
     put->length = put->op.source ? put->op.source->length : 0;
     if (!st)
         st = undoes_change(put) ? ST_CONFLICT : put->op.refusal;

@@ -32,6 +32,8 @@ enum status put_next_generation(const struct put *put, uint64_t now_ms, uint64_t
 static enum spread_fit can_store(const void *arg, const struct ranked *volume)
 {
     const struct put *put = arg;
+    if (volume->state == VOLUME_FULL && !put->edit.adds_data)
+        return SPREAD_LAST_RESORT;
     if (!volume_writable(volume->state) ||
         (put->op.parts &&
          (volume->kind != VOLUME_LARDER || !record_has_place(put->op.parts_at, volume->place))))
@@ -40,7 +42,7 @@ static enum spread_fit can_store(const void *arg, const struct ranked *volume)
 }
 
 /* Chooses the locations that can store a replica now, in different zones if possible. Slow volumes
- * come last. */
+ * come last, and so do full ones if the file may use their reserve. */
 enum status put_choose_candidates(struct put *put)
 {
     const struct master *master = put->edit.worker->master;

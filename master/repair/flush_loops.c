@@ -13,6 +13,7 @@ void flush_loops_start(struct flush_loops *flush, struct master *master, struct 
                        void (*settled)(void *arg, enum status st), void *arg)
 {
     index_change_begin(&flush->change, home, settled, arg);
+    flush->change.uses_reserve = true;
     flush->change.lazy = true; /* The change is empty, so it needs no sync. */
     flush->visit = (struct loop_visit){.done = flush_loops_visited, .arg = flush, .home = home};
     visit_loops(master, &flush->visit);

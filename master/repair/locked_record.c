@@ -65,6 +65,7 @@ void locked_record_commit(struct locked_record *entry, bool lazy,
 {
     index_change_begin(&entry->change, entry->worker->loop, committed, arg);
     entry->change.lazy = lazy;
+    entry->change.uses_reserve = true;
     index_change_record(&entry->change, &entry->key, &entry->rec);
     index_commit(entry->worker->master->index, &entry->change);
 }

@@ -109,7 +109,7 @@ static void try_lock(void *arg)
     /* If the index's last write failed, that write may still become visible when the database is
      * reopened. The record that was just read may then be outdated, so it must not be used to
      * delete anything. */
-    if (st || !buf_ok(&repair->before) || index_health(entry->worker->master->index))
+    if (st || !buf_ok(&repair->before) || index_write_failed(entry->worker->master->index))
         finish(repair, REPAIR_KEY_LATER);
     else if (!has_work)
         finish(repair, REPAIR_KEY_DONE);

@@ -259,6 +259,7 @@ static void adopt(void *arg)
         return;
     }
     index_change_begin(&transfer->change, transfer->worker->loop, adopted, transfer);
+    transfer->change.uses_reserve = true;
     transfer->change.term = index_reading_term(master->index);
     enum status st = master->buckets->list->unreadable ? ST_IO : ST_OK;
     char *rest = transfer->lines.data;

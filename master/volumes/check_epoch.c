@@ -23,6 +23,7 @@ void check_begin_epoch(struct health_check *health)
         return;
     health->epoch_term = term;
     index_change_begin(&health->epoch, health->worker->loop, epoch_committed, health);
+    health->epoch.uses_reserve = true;
     health->epoch.term = term;
     index_change_epoch(master->index, &health->epoch, health->epoch_id);
     index_commit(master->index, &health->epoch);

@@ -44,6 +44,7 @@ static void mark_restored(struct health_check *health, const char *shards)
     if (shards)
         log_event(LOG_ERROR, "health", "event=unknown-shards error=\"%s\"", shards);
     index_change_begin(&health->restored, health->worker->loop, restored_saved, health);
+    health->restored.uses_reserve = true;
     index_change_restored(&health->restored, true);
     index_commit(master->index, &health->restored);
 }

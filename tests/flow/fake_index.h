@@ -162,6 +162,11 @@ void index_change_free(struct index_change *change)
     buf_free(&change->ops);
 }
 
+bool index_write_failed(struct index *index UNUSED)
+{
+    return fake_index.health != ST_OK;
+}
+
 enum status index_health(struct index *index UNUSED)
 {
     return fake_index.health;

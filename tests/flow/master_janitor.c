@@ -151,6 +151,11 @@ bool index_restored(const struct index *index UNUSED)
     return false;
 }
 
+bool index_write_failed(struct index *index UNUSED)
+{
+    return fake_health != ST_OK;
+}
+
 enum status index_health(struct index *index UNUSED)
 {
     return fake_health;

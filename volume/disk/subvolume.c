@@ -291,15 +291,30 @@ dev_t subvolume_device(struct subvolume *sub)
     return device;
 }
 
-/* Returns the number of bytes to keep free. The reserve is for writes that must always succeed:
- * tombstones, notes on corrupt replicas, directories and the file system's own metadata. The caller
- * holds the lock. */
+/*
+ * Returns the number of bytes to keep free. The reserve is for writes that must always succeed:
+ * tombstones, the files of common/format/reserve.h, notes on corrupt replicas, directories and the
+ * file system's own metadata. The caller holds the lock.
+ *
+ * The default is larger than the index's, unless the disk is tiny, because the two may share a
+ * disk.
+ */
 static uint64_t reserve_of(const struct subvolume *sub)
 {
-    const uint64_t max = 1ULL << 30;
+    const uint64_t min = 20 << 20, max = 1 << 30, share = sub->total / 20;
     if (sub->home->reserve != SUBVOLUME_RESERVE_DEFAULT)
         return sub->home->reserve;
-    return sub->total / 20 < max ? sub->total / 20 : max;
+    if (share < min && sub->total >= 2 * min)
+        return min;
+    return share < max ? share : max;
+}
+
+/* Returns the part of the reserve that even SUBVOLUME_WRITE_RESERVE leaves free. Delete markers
+ * must not use up the space that the deletion of versions needs. */
+static uint64_t last_reserve_of(const struct subvolume *sub)
+{
+    const uint64_t max = 64 << 20, half = reserve_of(sub) / 2;
+    return half < max ? half : max;
 }
 
 /* Returns true if the free space is less than the reserve plus 1/32 of it. A disk that is already
@@ -350,15 +365,16 @@ static enum status admit(struct subvolume *sub, enum subvolume_use use, uint64_t
     bool absent = state == SUBVOLUME_MISSING && !sub->id[0] && !sub->was_present && !sub->refused;
     /* The announced size of the object must fit without using the reserve. */
     uint64_t space = sub->free + sub->reclaimable;
-    bool fits = absent || (bytes <= space && space - bytes >= reserve_of(sub));
+    uint64_t keep = use == SUBVOLUME_WRITE_RESERVE ? last_reserve_of(sub) : reserve_of(sub);
+    bool fits = absent || (bytes <= space && space - bytes >= keep);
     (void)pthread_mutex_unlock(&sub->lock);
     if (state == SUBVOLUME_MISSING && !absent)
         return ST_UNAVAILABLE;
     if (use != SUBVOLUME_READ && state == SUBVOLUME_READ_ONLY)
         return ST_READ_ONLY;
-    if (use == SUBVOLUME_WRITE && (state == SUBVOLUME_FULL || !fits))
+    if (use == SUBVOLUME_WRITE && state == SUBVOLUME_FULL)
         return ST_NO_SPACE;
-    return ST_OK;
+    return use >= SUBVOLUME_WRITE && !fits ? ST_NO_SPACE : ST_OK;
 }
 
 /* This needs no disk I/O, so the event loop can refuse a request before it reads the body. */
@@ -377,7 +393,7 @@ enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use, uint6
  */
 static enum status admit_again(struct subvolume *sub, enum subvolume_use use)
 {
-    return admit(sub, use, 0, use == SUBVOLUME_WRITE);
+    return admit(sub, use, 0, use >= SUBVOLUME_WRITE);
 }
 
 /* --- Errors --- */
@@ -860,7 +876,7 @@ static int open_directory(struct subvolume *sub, enum subvolume_use use, const c
     const struct disk *disk = sub->home->disk;
     const char *name = directory_name(sub);
     int fd = disk->open(sub->home->dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
-    if (fd < 0 && errno == ENOENT && use == SUBVOLUME_WRITE) {
+    if (fd < 0 && errno == ENOENT && use >= SUBVOLUME_WRITE) {
         *st = make_directory(sub->home, name);
         if (*st) {
             log_event(LOG_ERROR, "subvolume",
@@ -916,7 +932,7 @@ static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
         if (admitted)
             return admitted;
     }
-    return use == SUBVOLUME_WRITE && !has_id ? ensure_identity(sub, fd, request) : ST_OK;
+    return use >= SUBVOLUME_WRITE && !has_id ? ensure_identity(sub, fd, request) : ST_OK;
 }
 
 /* The directory is opened before it is verified. A descriptor keeps referring to the same

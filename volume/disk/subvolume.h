@@ -37,8 +37,9 @@ enum subvolume_state {
 
 enum subvolume_use {
     SUBVOLUME_READ,
-    SUBVOLUME_DELETE, /* changes the disk, but needs no free space */
-    SUBVOLUME_WRITE   /* creates the directory and its identity if necessary */
+    SUBVOLUME_DELETE,       /* changes the disk, but needs no free space */
+    SUBVOLUME_WRITE,        /* creates the directory and its identity if necessary */
+    SUBVOLUME_WRITE_RESERVE /* the same, but may use a part of the reserve */
 };
 
 /* A consistent snapshot of a subvolume's state. */
@@ -57,7 +58,7 @@ struct subvolume_report {
     bool no_attributes; /* MD5s cannot be stored, so corruption goes undetected */
 };
 
-/* Selects the default reserve, which is the smaller of 1 GiB and 5% of the disk. */
+/* Selects the default reserve, which is 5% of the disk, but normally 20 MiB to 1 GiB. */
 #define SUBVOLUME_RESERVE_DEFAULT UINT64_MAX
 
 /* The settings that all subvolumes of a volume share. subvolumes.c owns this struct, and does not

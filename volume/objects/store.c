@@ -22,6 +22,7 @@
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/format/reserve.h"
 #include "volume/disk/compact_attribute.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/owner.h"
@@ -33,13 +34,26 @@
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/verified_cache.h"
 
+bool store_may_use_reserve(const struct store_op *op)
+{
+    struct key key;
+    uint64_t generation;
+    enum naming naming;
+    return !name_parse(op->file, strlen(op->file), &key, &generation, &naming) &&
+           reserve_is_open_to(&key, naming);
+}
+
 int store_enter(const struct store_op *op, int use, struct subvolume **sub, enum status *st)
 {
     *sub = subvolumes_get(op->disks, op->subvolume);
-    if (*sub)
-        return subvolume_enter(*sub, (enum subvolume_use)use, op->request, st);
-    *st = ST_NO_MEMORY;
-    return -1;
+    if (!*sub) {
+        *st = ST_NO_MEMORY;
+        return -1;
+    }
+    int root = subvolume_enter(*sub, (enum subvolume_use)use, op->request, st);
+    if (root < 0 && *st == ST_NO_SPACE && use == SUBVOLUME_WRITE && store_may_use_reserve(op))
+        root = subvolume_enter(*sub, SUBVOLUME_WRITE_RESERVE, op->request, st);
+    return root;
 }
 
 /* owners_begin_change() rejects a replaced master by its epoch. Masters of older releases send a

@@ -39,6 +39,10 @@ struct store_op {
     struct epoch epoch;        /* The master's epoch; see volume/disk/owner.h. */
 };
 
+/* Returns true if the file may be written to a full disk (common/format/reserve.h). This computes
+ * an MD5, so it is asked only after an ordinary write has been refused. */
+bool store_may_use_reserve(const struct store_op *op) MUST_CHECK;
+
 /* The extended attributes of an object; see larder-files(5), 'Attributes'. */
 struct store_attributes {
     char md5[MD5_HEX + 1];        /* The MD5 in hexadecimal, or "". */

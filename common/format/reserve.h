@@ -1,0 +1,18 @@
+/*
+ * Says which files may be written to a full disk. Whatever frees space or protects data must work
+ * on a full store, so the small files that record it may use a part of the disk's reserve. Masters
+ * and volume servers both decide this from the file's name.
+ */
+#ifndef LARDER_COMMON_RESERVE_H
+#define LARDER_COMMON_RESERVE_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "common/format/key.h"
+#include "common/format/name.h"
+
+/* Returns true for delete markers, sidecars and the settings of buckets. */
+bool reserve_is_open_to(const struct key *key, enum naming naming) MUST_CHECK;
+
+#endif
