@@ -16,6 +16,7 @@
 #include "common/format/name.h"
 #include "common/format/record.h"
 #include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "common/http/http_server.h"
 #include "master/api/api.h"
 #include "master/config.h"
@@ -120,7 +121,9 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
     buf_free(&url);
 }
 
-/* Replaces the contents of `text` with the URL of the replica. */
+/* Replaces the contents of `text` with the URL of the replica. The file name of generation 0 is
+ * used again after a DELETE, even by a PUT that fails. `md5` keeps a client that follows the
+ * redirect late from reading such a file. */
 static enum status write_location(struct buf *text, const struct found *found,
                                   const struct replica_status *replica, const struct key *key)
 {
@@ -131,10 +134,10 @@ static enum status write_location(struct buf *text, const struct found *found,
     enum status st = view->has_dirs
                          ? name_path_in(text, view->dirs, key, view->generation, view->naming)
                          : name_path(text, key, view->generation, view->naming);
-    if (found->avoid[0]) {
-        buf_adds(text, "?avoid=");
-        key_encode(text, found->avoid, strlen(found->avoid));
-    }
+    if (found->avoid[0])
+        url_put_text(text, "avoid", found->avoid);
+    if (!view->generation && view->md5[0] && replica->is_larder)
+        url_put_bytes(text, "md5", view->md5, MD5_HEX);
     return st || buf_ok(text) ? st : ST_NO_MEMORY;
 }
 
@@ -178,8 +181,12 @@ static void locate_replicas(struct worker *worker, struct http_request *req, con
     struct buf *places = &worker->scratch[1];
     size_t query_len;
     const char *query = http_request_query(req, &query_len);
-    found->avoid[0] = 0;
-    if (query_len && key_query(query, query_len, "avoid", found->avoid, AVOID_MAX) < 0)
+    char md5[MD5_HEX + 1];
+    if (!query_len || key_query(query, query_len, "avoid", found->avoid, AVOID_MAX) < 0)
+        found->avoid[0] = 0;
+    /* The client has looked for an earlier object, so its failure says nothing about this one. */
+    if (found->avoid[0] && key_query(query, query_len, "md5", md5, sizeof md5) == MD5_HEX &&
+        strcmp(md5, found->view.md5) != 0)
         found->avoid[0] = 0;
     buf_clear(places);
     uint64_t stamp = found->ticket.stamp;

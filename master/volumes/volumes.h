@@ -345,6 +345,7 @@ struct replica_status {
     /* The volume's current health check is taking unusually long. The volume does not count as slow
      * yet, but readers should prefer another replica. */
     bool lagging;
+    bool is_larder; /* The volume is a larder-volume, not a WebDAV server. */
 };
 
 /*

@@ -36,6 +36,7 @@ static void describe_replica(const struct volumes *volumes, const char *place, s
     replica->len = text->len - replica->offset;
     replica->state = volume ? volumes_state_of(volume, rest) : VOLUME_UNKNOWN;
     replica->unswept = volume && disks_is_in_doubt(volume, rest);
+    replica->is_larder = volume && volume->kind == VOLUME_LARDER;
     replica->lagging = volume && is_lagging(volume);
 }
 

@@ -116,9 +116,10 @@ class AnswersTest(ClusterTest):
         self.assertEqual(answer.headers["key-volumes"].split(","), places)
         self.assertEqual(answer.headers["key-balance"], "balanced")
         self.assertEqual(answer.headers["content-length"], "0")
+        query = "?md5=" + md5(b"hello")
         self.assertIn(answer.headers["location"],
-                      ["http://" + p + quote(file_path(key)) for p in places]
-                      + ["http://" + p + file_path(key) for p in places])
+                      ["http://" + p + quote(file_path(key)) + query for p in places]
+                      + ["http://" + p + file_path(key) + query for p in places])
 
     def test_files_on_the_disks(self):
         c = self.cluster

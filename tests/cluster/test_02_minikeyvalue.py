@@ -242,7 +242,8 @@ class HandOverTest(ClusterTest):
             self.expect(c.put(key, "x"), 201)
             location = c.request("GET", key, follow=False).headers["location"]
             wanted = "http://" + placement(key, c.names())[0]
-            self.assertIn(location, (wanted + mkv_path(key), wanted + quote(mkv_path(key))))
+            query = "?md5=" + md5(b"x")
+            self.assertIn(location, (wanted + mkv_path(key) + query, wanted + quote(mkv_path(key)) + query))
             self.assertEqual(mkv_path(key), file_path(key))
 
 

@@ -27,7 +27,7 @@
  *
  * Only regular files are served, and a symbolic link in the last component of the path is not
  * followed. A request for several ranges gets the whole object. A file of the wrong size counts as
- * missing.
+ * missing, and so does one whose MD5 differs from the request's `md5` parameter.
  *
  * The response for a large object has `Larder-Verified: blocks`. Concurrent requests share the
  * computation of its block checksums, and one that has waited for WAIT_MAX_MS gets 503. An object
@@ -136,6 +136,16 @@ static void get_close(struct get *get)
     get->blocks = NULL;
 }
 
+/* Returns true if the client was redirected to another object than the one that now has this name.
+ */
+static bool is_other_object(const struct get *get)
+{
+    char wanted[MD5_HEX + 1];
+    const char *md5 = get->object.attributes.md5;
+    return md5[0] && flow_query(get->flow.req, "md5", wanted, sizeof wanted) == MD5_HEX &&
+           strcmp(wanted, md5) != 0;
+}
+
 /* --- Deciding whether to verify --- */
 
 /* Returns true if the object is large, and is therefore verified by block checksums. A large object
@@ -182,7 +192,7 @@ static bool get_cached(struct get *get)
     }
     plan_response(&get->plan, get->flow.req, object);
     len = (size_t)plan->length;
-    if (plan->sends && !is_still_verified(get)) {
+    if (is_other_object(get) || (plan->sends && !is_still_verified(get))) {
         get_close(get);
         return false;
     }
@@ -430,6 +440,9 @@ static bool redirect_if_suspect(struct get *get)
 static void get_next(void *arg)
 {
     struct get *get = arg;
+    /* This follows the first read, so that a corrupt MD5 attribute is reported as corruption. */
+    if (!get->flow.result && !get->started && is_other_object(get))
+        get->flow.result = ST_NOT_FOUND;
     if (get->flow.result)
         get_fail(get);
     else if (redirect_if_suspect(get))

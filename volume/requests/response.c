@@ -15,6 +15,7 @@
 #include "common/format/properties.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
+#include "common/format/url.h"
 #include "common/http/conditions.h"
 #include "common/http/http_server.h"
 #include "volume/masters/access_list.h"
@@ -142,6 +143,9 @@ bool redirect_to_replica(struct flow *flow)
     buf_adds(&location, "?avoid=");
     bool sent = add_avoided(&location, avoid, buf_text(&here));
     key_encode(&location, buf_text(&here), here.len);
+    char md5[MD5_HEX + 1];
+    if (flow_query(flow->req, "md5", md5, sizeof md5) == MD5_HEX)
+        url_put_text(&location, "md5", md5);
     secret_add_ticket(&location, TICKET_FOR_MASTER, http_request_head(flow->req));
     sent = sent && buf_ok(&here) && buf_ok(&location);
     if (sent) {

@@ -1,0 +1,30 @@
+"""A client that follows a redirect late never reads a file that the master has not published."""
+from harness import SLOW, ClusterTest, Raw, fetch, poll
+
+
+class LateRedirects(ClusterTest):
+    def redirect_then_delete(self, c):
+        self.expect(c.put("/k", "older"), 201)
+        location = self.expect(c.request("GET", "/k", follow=False), 302).headers["location"]
+        self.expect(c.delete("/k"), 204)
+        c.wait_idle()
+        return location
+
+    def test_the_file_of_a_put_that_has_not_succeeded(self):
+        c = self.new_cluster(volumes=2, master_options=["--min-replicas", "2"])
+        location = self.redirect_then_delete(c)
+        volume = c.volume_of(location)
+        other, = set(c.volumes) - {volume}
+        other.pause()
+        with Raw(c.port).send(b"PUT /k HTTP/1.1\r\nHost: x\r\nContent-Length: 6\r\n\r\nfailed"):
+            poll("one volume has the file", 20 * SLOW, lambda: c.files(volume))
+            c.master.kill()
+        other.kill()
+        self.expect(fetch("GET", location, follow=False), 302, 404)
+
+    def test_a_newer_object_is_found_through_the_master(self):
+        c = self.new_cluster(volumes=1)
+        location = self.redirect_then_delete(c)
+        self.expect(c.put("/k", "newer"), 201)
+        self.assertNotEqual(fetch("GET", location, follow=False).status, 200)
+        poll("the volume refers to its master", 20 * SLOW, lambda: fetch("GET", location).body == b"newer")
