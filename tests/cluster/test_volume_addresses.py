@@ -71,7 +71,8 @@ class NameTest(ClusterTest):
         source, library = c.path("late.c"), c.path("late.so")
         with open(source, "w") as f:
             f.write(LATE)
-        subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", "-o", library, source, "-ldl"],
+        subprocess.run([*os.environ.get("CC", "cc").split(), "-shared", "-fPIC", "-o", library, source,
+                        "-ldl"],
                        check=True)
         return ["env", "LD_PRELOAD=" + library]
 
