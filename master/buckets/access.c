@@ -162,11 +162,17 @@ enum access_decision access_decide(const struct master *master, const struct acc
     const struct policy *policy = settings->parsed[SETTING_POLICY];
     if (settings->unknown)
         return ACCESS_NOT_KNOWN;
-    if (!access->object && policy_reads_object(policy, access->action))
+    /* Without versioning, a request that names a version acts on the object itself. */
+    struct access implied = *access;
+    if (policy && settings->versioning == VERSIONING_NEVER)
+        implied.action = action_on_object(access->action);
+    if (!access->object && (policy_reads_object(policy, access->action) ||
+                            policy_reads_object(policy, implied.action)))
         return ACCESS_NEEDS_OBJECT;
     enum policy_effect effect = ask_policy(policy, access);
     bool restricted = public_access_has(settings, RESTRICT_PUBLIC_BUCKETS);
-    if (effect == POLICY_DENIES)
+    if (effect == POLICY_DENIES ||
+        (implied.action != access->action && ask_policy(policy, &implied) == POLICY_DENIES))
         return ACCESS_DENIED;
     if (credentials_allow(master, access) && !shuts_out(settings, access))
         return ACCESS_ALLOWED;

@@ -7,26 +7,31 @@ const struct action_facts actions[ACTION_COUNT] = {
 #undef ACTION_ROW
 };
 
+static const struct {
+    enum action on_object, on_version;
+} pairs[] = {
+    {ACTION_GetObject, ACTION_GetObjectVersion},
+    {ACTION_GetObjectAttributes, ACTION_GetObjectVersionAttributes},
+    {ACTION_GetObjectAcl, ACTION_GetObjectVersionAcl},
+    {ACTION_GetObjectTagging, ACTION_GetObjectVersionTagging},
+    {ACTION_DeleteObject, ACTION_DeleteObjectVersion},
+    {ACTION_PutObjectAcl, ACTION_PutObjectVersionAcl},
+    {ACTION_PutObjectTagging, ACTION_PutObjectVersionTagging},
+    {ACTION_DeleteObjectTagging, ACTION_DeleteObjectVersionTagging},
+};
+
 enum action action_on_version(enum action action)
 {
-    switch (action) {
-    case ACTION_GetObject:
-        return ACTION_GetObjectVersion;
-    case ACTION_GetObjectAttributes:
-        return ACTION_GetObjectVersionAttributes;
-    case ACTION_GetObjectAcl:
-        return ACTION_GetObjectVersionAcl;
-    case ACTION_GetObjectTagging:
-        return ACTION_GetObjectVersionTagging;
-    case ACTION_DeleteObject:
-        return ACTION_DeleteObjectVersion;
-    case ACTION_PutObjectAcl:
-        return ACTION_PutObjectVersionAcl;
-    case ACTION_PutObjectTagging:
-        return ACTION_PutObjectVersionTagging;
-    case ACTION_DeleteObjectTagging:
-        return ACTION_DeleteObjectVersionTagging;
-    default:
-        return action;
-    }
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++)
+        if (pairs[i].on_object == action)
+            return pairs[i].on_version;
+    return action;
+}
+
+enum action action_on_object(enum action action)
+{
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++)
+        if (pairs[i].on_version == action)
+            return pairs[i].on_object;
+    return action;
 }

@@ -92,5 +92,7 @@ extern const struct action_facts {
 
 /* Returns the action that takes the place of `action` if the request names a version. */
 enum action action_on_version(enum action action);
+/* The reverse of action_on_version(). Both return any other action unchanged. */
+enum action action_on_object(enum action action);
 
 #endif
