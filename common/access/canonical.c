@@ -1,12 +1,12 @@
 /*
  * Builds the canonical text of a request, which is what an S3 signature covers. Two requests that
  * mean different things to a handler must not have the same canonical text, or a signature for one
- * would be valid for the other. canonical_v2() makes an exception for an '&' in the value of a
- * response- parameter.
+ * would be valid for the other.
  */
 #include "common/access/canonical.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -186,6 +186,30 @@ static const struct http_header *first_amz(const struct http_header *first,
     return first;
 }
 
+bool canonical_v2_covers(const char *parameter)
+{
+    return canonical_list_has(subresources, parameter);
+}
+
+/* Version 2 signs decoded values, so an '&' in a value looks like the start of another parameter.
+ * Returns whether the parameter could thus hide one. The value of a response- parameter may have a
+ * file name with an '&', as long as no parameter that could come next follows it. */
+static bool could_hide_parameter(const struct http_header *parameter)
+{
+    bool is_override = !strncmp(parameter->name, "response-", strlen("response-"));
+    for (const char *at = parameter->value; (at = strstr(at, "%26"));) {
+        char name[64];
+        at += strlen("%26");
+        const char *end = at + strcspn(at, "%");
+        (void)snprintf(name, sizeof name, "%.*s", (int)(end - at), at);
+        bool ends_name = !*end || !strncmp(end, "%3D", 3) || !strncmp(end, "%26", 3);
+        if (!is_override ||
+            (ends_name && canonical_v2_covers(name) && strcmp(name, parameter->name) >= 0))
+            return true;
+    }
+    return false;
+}
+
 enum status canonical_v2(struct buf *out, const struct http_head *head, const char *date,
                          const char *host_bucket, bool slash)
 {
@@ -221,11 +245,9 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
         buf_addc(out, '/');
     for (size_t i = 0, added = 0; i < query.count; i++) {
         const struct http_header *p = &query.parameters[i];
-        if (!canonical_list_has(subresources, p->name))
+        if (!canonical_v2_covers(p->name))
             continue;
-        if (strncmp(p->name, "response-", 9) != 0 && strstr(p->value, "%26"))
-            /* A decoded '&' would look like the start of another parameter. The response-
-             * parameters are exempt, because their values may contain a file name with an '&'. */
+        if (could_hide_parameter(p))
             return ST_BAD_REQUEST;
         buf_addf(out, "%c%s%s", added++ ? '&' : '?', p->name, *p->value ? "=" : "");
         add_decoded(out, p->value);

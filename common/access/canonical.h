@@ -21,10 +21,13 @@ enum status canonical_v4(struct buf *out, const struct http_head *head, const ch
 
 /* Appends the StringToSign of a version 2 signature. `host_bucket` is the bucket in the host name,
  * or NULL. If `slash` is set, a path that names only a bucket gets a final '/', which is how
- * botocore signs it. Returns ST_BAD_REQUEST if the query is invalid or has more than 100
- * parameters. May also return ST_NO_MEMORY. */
+ * botocore signs it. Returns ST_BAD_REQUEST if the query is invalid, is ambiguous or has more than
+ * 100 parameters. May also return ST_NO_MEMORY. */
 enum status canonical_v2(struct buf *out, const struct http_head *head, const char *date,
                          const char *host_bucket, bool slash) MUST_CHECK;
+
+/* Returns whether a version 2 signature covers the query parameter with this name. */
+bool canonical_v2_covers(const char *parameter) MUST_CHECK;
 
 /* Returns whether `name` is in the ';'-separated list `names`, ignoring case. */
 bool canonical_list_has(const char *names, const char *name) MUST_CHECK;

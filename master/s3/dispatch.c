@@ -13,6 +13,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/canonical.h"
 #include "common/access/digests.h"
 #include "common/access/query_headers.h"
 #include "common/http/allow_list.h"
@@ -262,6 +263,12 @@ static bool refuse_name(struct s3 *s3, const char *kind, const char *name, size_
     return refuse(s3, S3_NotImplemented, why);
 }
 
+/* Returns whether the holder of a presigned URL could have appended the selector. */
+static bool is_selector_unsigned(const struct s3 *s3, const char *selector)
+{
+    return selector && s3->signer.in_url && s3->signer.version2 && !canonical_v2_covers(selector);
+}
+
 bool s3_dispatch(struct s3 *s3)
 {
     const struct http_head *head = s3->head;
@@ -273,6 +280,11 @@ bool s3_dispatch(struct s3 *s3)
             "The request is for an object, but its path names only a bucket. " S3_HOST_ADVICE);
     if (!(s3->operation = choose(s3, &selector)))
         return refuse(s3, S3_NotImplemented, NULL);
+    if (is_selector_unsigned(s3, selector))
+        return refuse(s3, S3_AccessDenied,
+                      "A presigned URL of Signature Version 2 cannot be used for this operation, "
+                      "because it does not sign the parameter that selects it. Use Signature "
+                      "Version 4");
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
         if (!accepts_parameter(s3, selector, &parameter))
             return refuse_name(s3, "query parameter", parameter.name, parameter.name_len);

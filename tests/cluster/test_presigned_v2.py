@@ -1,0 +1,53 @@
+"""A presigned URL of Signature Version 2 allows only what it was signed for."""
+import hmac
+import time
+from urllib.parse import quote
+
+from access import file_with
+from harness import fetch
+from locks import LATE, LockTest
+from s3 import b64
+
+ROOT = ("root", "the-secret-of-root")
+
+
+class PresignedTest(LockTest):
+    def setUp(self):
+        self.store("--credentials", file_with("%s %s admin\n" % ROOT), account=ROOT, volumes=1)
+
+    def send(self, method, path, signed, sent, body=None):
+        """Signs the query `signed`, and sends the query `sent`."""
+        until = int(time.time()) + 3600
+        text = "%s\n\n\n%d\n%s%s" % (method, until, path, "?" + signed if signed else "")
+        signature = quote(b64(hmac.digest(ROOT[1].encode(), text.encode(), "sha1")), safe="")
+        return fetch(method, "http://%s%s?AWSAccessKeyId=root&Expires=%d&Signature=%s&%s" % (
+            self.s3.host, path, until, signature, sent), body)
+
+    def test_a_selector_cannot_be_appended(self):
+        self.ok(self.send("PUT", self.k, "", "", b"value"))
+        self.ok(self.hold("ON"))
+        off = b"<LegalHold><Status>OFF</Status></LegalHold>"
+        self.denied(self.send("PUT", self.k, "", "legal-hold", off))
+        retention = "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>"
+        self.denied(self.send("PUT", self.k, "", "retention", (retention % LATE).encode()))
+        self.assertEqual(self.lock_of(self.k), (None, None, "ON"))
+        for path, methods, selectors in (
+                (self.k, "GET PUT", "acl tagging legal-hold retention"), (self.k, "GET", "attributes"),
+                (self.b, "GET PUT DELETE", "policy publicAccessBlock ownershipControls"),
+                (self.b, "GET", "policyStatus encryption")):
+            for method in methods.split():
+                for selector in selectors.split():
+                    self.expect(self.send(method, path, "", selector), 403)
+        self.ok(self.send("GET", self.k, "tagging", "tagging"))
+
+    def test_a_parameter_cannot_be_hidden_in_an_override(self):
+        old = self.put()
+        self.ok(self.s3.put(self.k, b"newer"))
+        signed = "response-content-disposition=inline&versionId=" + old
+        self.assertEqual(self.ok(self.send("GET", self.k, signed, signed)).body, b"value")
+        for hidden in ("%26versionId=", "%26versionId%3d"):
+            self.expect(self.send("GET", self.k, signed, signed.replace("&versionId=", hidden)), 400)
+        for name in ("Q&A.txt", "terms&policy", "all&versions.txt"):
+            signed = "response-content-disposition=attachment;filename=" + name
+            response = self.ok(self.send("GET", self.k, signed, signed.replace("&", "%26")))
+            self.assertEqual(response.headers["content-disposition"], "attachment;filename=" + name)
