@@ -12,6 +12,7 @@
 #include "common/http/http_request.h"
 #include "master/api/api.h"
 #include "master/api/edit_request.h"
+#include "master/api/permit.h"
 #include "master/buckets/settings.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -35,6 +36,16 @@ struct copy_request {
     struct buf tags;
 };
 
+static void copy_request_free(struct copy_request *copy)
+{
+    reader_free(copy->put.source);
+    stored_free(&copy->original);
+    buf_free(&copy->fields);
+    buf_free(&copy->merged);
+    buf_free(&copy->tags);
+    free(copy);
+}
+
 static void copy_object_stored(void *arg, enum status st, const char *why, const char *md5)
 {
     struct copy_request *copy = arg;
@@ -51,12 +62,7 @@ static void copy_object_stored(void *arg, enum status st, const char *why, const
         bool corrupt = st == ST_DIGEST && !strcmp(copy->put.md5, copy->original.rec.md5);
         http_reply_status(copy->req, corrupt ? ST_CORRUPT : st, why);
     }
-    reader_free(copy->put.source);
-    stored_free(&copy->original);
-    buf_free(&copy->fields);
-    buf_free(&copy->merged);
-    buf_free(&copy->tags);
-    free(copy);
+    copy_request_free(copy);
 }
 
 /* Returns whether a Content-Type is one that curl, aiohttp or fetch() adds automatically to a
@@ -107,6 +113,10 @@ static bool may_overwrite(const struct copy_request *copy)
 static void copy_object_found(void *arg, enum status st)
 {
     struct copy_request *copy = arg;
+    if (!st && !permit_check_copy(copy->worker, copy->req, &copy->key, &copy->original)) {
+        copy_request_free(copy);
+        return;
+    }
     struct edit_operation op = edit_operation_of(copy->req, copy_object_stored, copy);
     op.put = &copy->put;
     op.result = &copy->version;

@@ -22,6 +22,7 @@
 #include "master/http/authorize.h"
 #include "master/http/input.h"
 #include "master/http/sandbox.h"
+#include "master/objects/stored.h"
 
 struct permit {
     struct worker *worker;
@@ -141,10 +142,12 @@ static void permit_free(struct permit *permit)
 static void decided(void *arg, enum status st, const char *why)
 {
     struct permit *permit = arg;
-    struct key source;
+    struct key source, copy;
     if (!st && !permit->at_source && is_copy(permit, &source)) {
         permit->at_source = true;
-        const struct access access = describe(permit, source.bytes, source.len);
+        struct access access = describe(permit, source.bytes, source.len);
+        /* The handler refuses an invalid key. */
+        access.copy = key_from_bytes(&copy, permit->path, permit->len) ? NULL : &copy;
         authorize_eager(permit->worker, &access, named_version(permit->req), decided, permit);
         return;
     }
@@ -223,6 +226,26 @@ static bool authenticate(struct permit *permit)
         return true;
     account_release(permit->account);
     return false;
+}
+
+bool permit_check_copy(struct worker *worker, struct http_request *req, const struct key *copy,
+                       const struct stored *original)
+{
+    struct permit permit = {
+        .worker = worker, .req = req, .permission = PERMIT_WRITE, .at_source = true};
+    if (!worker->master->credentials ||
+        (secret_is_set() && secret_is_claimed(http_request_head(req))))
+        return true;
+    if (!authenticate(&permit))
+        return false;
+    struct access access = describe(&permit, original->key.bytes, original->key.len);
+    access.object = original->meta.headers;
+    access.copy = copy;
+    enum access_decision decision = access_decide(worker->master, &access);
+    if (decision != ACCESS_ALLOWED)
+        refuse(&permit, ST_DENIED, access_why(worker->master, &access, decision));
+    account_release(permit.account);
+    return decision == ACCESS_ALLOWED;
 }
 
 static void check_account(struct permit *permit)

@@ -4,6 +4,8 @@
 
 #include "master/api/api.h"
 
+struct stored;
+
 /* How a request continues once it is allowed. */
 struct permit_next {
     gate_route *to_gate; /* It has not been through the gate (gate_start_eager()) yet. */
@@ -14,6 +16,12 @@ struct permit_next {
 /* Calls one of the functions in `next`, which is copied, or refuses the request. */
 void permit_start_eager(struct worker *worker, struct http_request *req, enum permission permission,
                         const struct permit_next *next);
+
+/* Decides again whether a copy is allowed, now for the object that will be copied, because the
+ * source may have changed since the request was permitted. Returns false if it has refused the
+ * request. */
+bool permit_check_copy(struct worker *worker, struct http_request *req, const struct key *copy,
+                       const struct stored *original) MUST_CHECK;
 
 /* These two functions split gate_start_eager() for a request on a key or prefix, so that it can be
  * authorized in between. The first waits until the local index is up to date, even for a write that

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/format/key.h"
 #include "common/format/properties.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
@@ -76,6 +77,9 @@ static enum policy_effect ask_policy(const struct policy *policy, const struct a
         request.tags = "";
         request.tags_len = 0;
     }
+    if (access->source)
+        request.inherited_tags =
+            stored_headers_find(access->source, PROPERTY_TAGS, &request.inherited_len);
     return policy_evaluate(policy, &request);
 }
 
@@ -148,7 +152,7 @@ static bool is_about_policy(enum action action)
            action == ACTION_DeleteBucketPolicy;
 }
 
-enum access_decision access_decide(const struct master *master, const struct access *access)
+static enum access_decision decide_action(const struct master *master, const struct access *access)
 {
     if (!access->account || (is_about_policy(access->action) &&
                              account_may(access->account, RIGHT_ADMIN, access->key, access->len)))
@@ -183,12 +187,46 @@ enum access_decision access_decide(const struct master *master, const struct acc
     return ask_acls(settings, access);
 }
 
+/* A copy that inherits tags also reads them, and then works like an upload that sets them. */
+static enum access_decision decide_inherited_tags(const struct master *master,
+                                                  const struct access *source)
+{
+    size_t len;
+    if (!source->object)
+        return ACCESS_NEEDS_OBJECT;
+    if (!stored_headers_find(source->object, PROPERTY_TAGS, &len) || !len)
+        return ACCESS_ALLOWED;
+    struct access reading = *source, writing = *source;
+    reading.action = source->action == ACTION_GetObject ? ACTION_GetObjectTagging
+                                                        : ACTION_GetObjectVersionTagging;
+    writing.action = ACTION_PutObject;
+    writing.right = RIGHT_WRITE;
+    writing.key = source->copy->bytes;
+    writing.len = source->copy->len;
+    writing.with_upload = true;
+    writing.object = "";
+    writing.source = source->object;
+    struct access tagging = writing;
+    tagging.action = ACTION_PutObjectTagging;
+    bool allowed = decide_action(master, &reading) == ACCESS_ALLOWED &&
+                   decide_action(master, &writing) == ACCESS_ALLOWED &&
+                   decide_action(master, &tagging) == ACCESS_ALLOWED;
+    return allowed ? ACCESS_ALLOWED : ACCESS_TAGS_DENIED;
+}
+
+enum access_decision access_decide(const struct master *master, const struct access *access)
+{
+    enum access_decision decision = decide_action(master, access);
+    return decision == ACCESS_ALLOWED && access->copy ? decide_inherited_tags(master, access)
+                                                      : decision;
+}
+
 bool access_may_list(const struct master *master, const struct access *access)
 {
     struct access listing = *access;
     listing.action = ACTION_ListBucket;
     listing.right = RIGHT_LIST;
-    return access_decide(master, &listing) == ACCESS_ALLOWED;
+    return decide_action(master, &listing) == ACCESS_ALLOWED;
 }
 
 bool access_hides_absence(const struct master *master, const struct access *access)
@@ -204,6 +242,10 @@ bool access_hides_absence(const struct master *master, const struct access *acce
 const char *access_why(const struct master *master, const struct access *access,
                        enum access_decision decision)
 {
+    if (decision == ACCESS_TAGS_DENIED)
+        return "the copy would inherit tags, which needs s3:GetObjectTagging for the source, and "
+               "permission to upload the copy with those tags (s3:PutObjectTagging). To leave them "
+               "out, copy through S3 with x-amz-tagging-directive: REPLACE";
     if (access->len < 2 || !memchr(access->key + 1, '/', access->len - 1))
         return decision == ACCESS_DENIED ? "the policy of a bucket under this prefix denies "
                                            "listing it; list each bucket separately"

@@ -9,6 +9,7 @@
 #include "master/buckets/action.h"
 
 struct http_head;
+struct key;
 struct master;
 
 struct access {
@@ -28,12 +29,18 @@ struct access {
     /* The stored headers of the object, "" if it does not exist, or NULL if it has not been looked
      * up. */
     const char *object;
+    /* If the action is the read of a copy's source, and the copy inherits the source's tags, this
+     * is the key of the copy. Otherwise it is NULL. */
+    const struct key *copy;
+    /* If the action is part of writing such a copy, these are the source's stored headers. */
+    const char *source;
 };
 
 enum access_decision {
     ACCESS_ALLOWED,
     ACCESS_NOT_GRANTED,
     ACCESS_DENIED,      /* A policy denies it. */
+    ACCESS_TAGS_DENIED, /* The source of a copy may be read, but its tags may not be copied. */
     ACCESS_NOT_KNOWN,   /* This master has not loaded the settings that would decide. */
     ACCESS_NEEDS_OBJECT /* The object's ACL or tags decide. Set `object`, and ask again. */
 };

@@ -389,6 +389,9 @@ static long read_value(char value[VALUE_MAX], const struct condition *condition,
     case SECURE_TRANSPORT:
         return copy_text(value, request->secure ? "true" : "false");
     case REQUEST_TAG:
+        if (request->inherited_tags)
+            return read_tag(value, request->inherited_tags, request->inherited_len,
+                            condition->tag.data);
         /* The tags of a PutObjectTagging are in its body, which has not been read yet. */
         if (head->method == HTTP_PUT && key_query_has(head->query, head->query_len, "tagging"))
             return NOT_KNOWN;

@@ -26,6 +26,9 @@ struct policy_request {
     /* The tags of the existing object, in the form of a query, or NULL if they are not known. */
     const char *tags;
     size_t tags_len;
+    /* The tags that a copy takes from its source, in the same form, or NULL. */
+    const char *inherited_tags;
+    size_t inherited_len;
 };
 
 /* A condition is undecided if it asks about something that is not known. The order of the values

@@ -11,6 +11,7 @@ struct lookup {
     struct worker *worker;
     struct access access;
     struct stored object;
+    struct key copy;
     authorized *done;
     void *arg;
 };
@@ -36,8 +37,9 @@ static bool may_be_missing(struct worker *worker, const struct access *access,
            stored_exists(worker, &key);
 }
 
-/* If the lookup fails in a bucket without settings, the request is denied. Objects there rarely
- * have an ACL, and a sender without permissions should not learn about the store's health. */
+/* If the lookup fails in a bucket without settings, a request that needs an ACL is denied. Objects
+ * there rarely have an ACL, and a sender without permissions should not learn about the store's
+ * health. */
 static void object_found(void *arg, enum status st)
 {
     struct lookup *lookup = arg;
@@ -47,7 +49,8 @@ static void object_found(void *arg, enum status st)
     enum access_decision decision = access_decide(master, access);
     if (st == ST_NOT_FOUND && decision == ACCESS_ALLOWED && access_hides_absence(master, access))
         decision = ACCESS_NOT_GRANTED;
-    if (st && st != ST_NOT_FOUND && bucket_settings_of(master, access->key, access->len)->number)
+    bool has_settings = bucket_settings_of(master, access->key, access->len)->number;
+    if (st && st != ST_NOT_FOUND && (has_settings || decision == ACCESS_ALLOWED))
         lookup->done(lookup->arg, st, NULL);
     else if (st == ST_NOT_FOUND && decision == ACCESS_NOT_GRANTED &&
              access_may_list(master, access))
@@ -78,6 +81,10 @@ void authorize_eager(struct worker *worker, const struct access *access, struct 
     lookup->worker = worker;
     lookup->access = *access;
     lookup->access.key = lookup->object.key.bytes;
+    if (access->copy) {
+        lookup->copy = *access->copy;
+        lookup->access.copy = &lookup->copy;
+    }
     lookup->object.version = version;
     lookup->done = done;
     lookup->arg = arg;

@@ -17,7 +17,7 @@ struct worker;
  */
 typedef void authorized(void *arg, enum status st, const char *why);
 
-/* Calls `done` once, usually before it returns. `access` and its key are copied. `version` is the
+/* Calls `done` once, usually before it returns. `access` and its keys are copied. `version` is the
  * version of the object that the request names. */
 void authorize_eager(struct worker *worker, const struct access *access, struct version_id version,
                      authorized *done, void *arg);

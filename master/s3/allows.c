@@ -81,6 +81,15 @@ bool s3_check_readable(struct s3 *s3, const struct stored *object, enum status s
     return false;
 }
 
+bool s3_check_inherited_tags(struct s3 *s3, const struct stored *original)
+{
+    struct access access = describe_object(s3, ACTION_GetObject, original);
+    access.copy = &s3->key;
+    enum access_decision decision = access_decide(s3->worker->master, &access);
+    return decision == ACCESS_ALLOWED ||
+           s3_check(s3, ST_DENIED, access_why(s3->worker->master, &access, decision));
+}
+
 bool s3_allows_with_upload(const struct s3 *s3, enum action action)
 {
     struct access access = describe(s3, action, s3->key.bytes, s3->key.len);

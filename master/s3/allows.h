@@ -32,6 +32,9 @@ bool s3_allows_object(const struct s3 *s3, enum action action,
 /* Returns false if it has refused the request because the sender may not read `object`, or may not
  * learn that it is missing. `st` is the result of its lookup. */
 bool s3_check_readable(struct s3 *s3, const struct stored *object, enum status st) MUST_CHECK;
+/* Returns false if it has refused the request because the sender may not copy the tags of
+ * `original` to the request's key. */
+bool s3_check_inherited_tags(struct s3 *s3, const struct stored *original) MUST_CHECK;
 /* Returns the reason why s3_allows() is false, or NULL if a permission is simply missing. */
 const char *s3_why_denied(const struct s3 *s3, enum action action, const char *key, size_t len);
 /* Returns whether an upload may also perform `action` on its new object. */

@@ -7,6 +7,7 @@
 #include "common/format/tags.h"
 #include "common/format/xml.h"
 #include "master/objects/stored.h"
+#include "master/s3/allows.h"
 #include "master/s3/properties.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
@@ -70,6 +71,8 @@ bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *t
     const char *why = NULL, *text;
     size_t len;
     if (!directive || !*directive || !strcasecmp(directive, "COPY")) {
+        if (!s3_check_inherited_tags(s3, original))
+            return false;
         if ((text = stored_headers_find(original->meta.headers, PROPERTY_TAGS, &len)))
             buf_add(tags, text, len);
     } else if (strcasecmp(directive, "REPLACE") != 0) {

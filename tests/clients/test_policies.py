@@ -134,7 +134,7 @@ class AccessTest(ClientTest):
     def test_a_policy_for_one_account_with_conditions(self):
         ann = {"AWS": "arn:aws:iam:::user/ann"}
         self.set_policy(
-            self.statement("s3:GetObject", principal=ann,
+            self.statement(["s3:GetObject", "s3:GetObjectTagging"], principal=ann,
                            Condition={"StringEquals": {"s3:ExistingObjectTag/kind": "shared file"}}),
             self.statement(["s3:PutObject", "s3:PutObjectTagging"], "/in/*", principal=ann,
                            Condition={"StringLikeIfExists": {"s3:x-amz-copy-source": "*/pub/*"},
