@@ -338,8 +338,8 @@ static void put_acl(struct s3 *s3, void (*change)(struct s3 *s3, const struct xm
 {
     if (bucket_acl_use(s3_settings(s3)) == ACLS_OFF)
         s3_refuse(s3, S3_AccessControlListNotSupported, NULL);
-    else if (!header(s3, "x-amz-acl") && http_request_has_body(s3->req))
-        s3_read_property(s3, "AccessControlPolicy", change);
+    else if (http_request_has_body(s3->req))
+        s3_read_optional_property(s3, "AccessControlPolicy", change);
     else
         change(s3, NULL);
 }

@@ -137,8 +137,10 @@ static void document_read(void *state)
 {
     const struct property_document *document = state;
     struct s3 *s3 = document->s3;
-    struct xml *root;
-    enum status st = xml_parse(&root, buf_text(&s3->document), s3->document.len);
+    struct xml *root = NULL;
+    enum status st = buf_ok(&s3->document) ? ST_OK : ST_NO_MEMORY;
+    if (!st && s3->document.len)
+        st = xml_parse(&root, s3->document.data, s3->document.len);
     if (st == ST_BAD_REQUEST)
         s3_refuse(s3, S3_MalformedXML, NULL);
     else if (s3_check(s3, st, NULL))
@@ -146,19 +148,32 @@ static void document_read(void *state)
     xml_free(root);
 }
 
-void s3_read_property(struct s3 *s3, const char *root,
-                      void (*parsed)(struct s3 *s3, const struct xml *root))
+static void read_property(struct s3 *s3, const char *root, bool may_be_empty,
+                          void (*parsed)(struct s3 *s3, const struct xml *root))
 {
     struct property_document *document = s3_state(s3, sizeof *document, NULL);
     if (!document)
         return;
     document->parsed = parsed;
     document->kind = (struct s3_document){.root = root,
+                                          .may_be_empty = may_be_empty,
                                           .checksums = true,
                                           .keep_body = true,
                                           .element = any_element,
                                           .done = document_read};
     s3_read_document(s3, &document->kind);
+}
+
+void s3_read_property(struct s3 *s3, const char *root,
+                      void (*parsed)(struct s3 *s3, const struct xml *root))
+{
+    read_property(s3, root, false, parsed);
+}
+
+void s3_read_optional_property(struct s3 *s3, const char *root,
+                               void (*parsed)(struct s3 *s3, const struct xml *root))
+{
+    read_property(s3, root, true, parsed);
 }
 
 /* --- Headers --- */

@@ -31,6 +31,9 @@ void s3_change_property(struct s3 *s3, const char *name, const char *value, int 
  * the body is malformed or has another root element, the request is refused instead. */
 void s3_read_property(struct s3 *s3, const char *root,
                       void (*parsed)(struct s3 *s3, const struct xml *root));
+/* Does the same, but passes NULL to `parsed` if the body is empty. */
+void s3_read_optional_property(struct s3 *s3, const char *root,
+                               void (*parsed)(struct s3 *s3, const struct xml *root));
 
 /* Adds the lock and ACL that the request gives a new object to its stored headers, and its tags to
  * `tags`. `original` is the object that is copied, or NULL. Returns false if it has refused the
