@@ -100,8 +100,8 @@ static enum action action_of(const struct permit *permit)
     enum action action;
     if (permit->permission == PERMIT_DOWNLOAD || permit->at_source)
         action = ACTION_GetObject;
-    else if (http_request_method(req) == HTTP_PUT)
-        action = ACTION_PutObject;
+    else if (http_request_method(req) == HTTP_PUT || http_request_method(req) == HTTP_POST)
+        action = ACTION_PutObject; /* With a POST, a client finds the shard for its PUT. */
     else
         action = ACTION_DeleteObject;
     return named_version(req).kind ? action_on_version(action) : action;

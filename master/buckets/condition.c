@@ -49,6 +49,7 @@ static const struct condition_operator {
 enum source {
     HEADER,
     S3_HEADER,
+    CANNED_ACL,
     DIRECTIVE,
     COPY_SOURCE,
     PREFIX,
@@ -74,7 +75,7 @@ static const struct condition_key {
     {"s3:prefix", TEXT, PREFIX, NULL},
     {"s3:delimiter", TEXT, LIST_PARAMETER, NULL},
     {"s3:max-keys", NUMBER, LIST_PARAMETER, NULL},
-    {"s3:x-amz-acl", TEXT, S3_HEADER, NULL},
+    {"s3:x-amz-acl", TEXT, CANNED_ACL, NULL},
     {"s3:x-amz-grant-read", TEXT, S3_HEADER, NULL},
     {"s3:x-amz-grant-write", TEXT, S3_HEADER, NULL},
     {"s3:x-amz-grant-read-acp", TEXT, S3_HEADER, NULL},
@@ -372,10 +373,13 @@ static long read_value(char value[VALUE_MAX], const struct condition *condition,
     case HEADER:
         return copy_text(value, http_head_header(head, field));
     case S3_HEADER:
+    case CANNED_ACL:
     case DIRECTIVE:
         len = request->native ? ABSENT : copy_text(value, http_head_header(head, field));
-        for (long i = 0; key->source == DIRECTIVE && i < len; i++)
-            value[i] = (char)toupper((unsigned char)value[i]);
+        /* These two work in any letter case, so a condition sees their usual spelling. */
+        for (long i = 0; key->source != S3_HEADER && i < len; i++)
+            value[i] = (char)(key->source == DIRECTIVE ? toupper((unsigned char)value[i])
+                                                       : tolower((unsigned char)value[i]));
         return len;
     case COPY_SOURCE:
         return read_copy_source(value, request);
