@@ -25,8 +25,9 @@
 #include "common/http/http_head.h"
 #include "common/http/http_signing.h"
 
-#define SIGNATURE "Larder-Signature"
-#define TICKET    "larder-ticket="
+#define SIGNATURE     "Larder-Signature"
+#define BROWSER_PROOF "Larder-Browser-Proof"
+#define TICKET        "larder-ticket="
 
 enum { LIFETIME_S = 15 * 60, SECRET_MIN = 16, PROOF_SIZE = 20 + 1 + SHA256_HEX + 1 };
 
@@ -190,6 +191,43 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
 bool secret_has_signed(const struct http_head *head)
 {
     return is_set && http_head_header(head, SIGNATURE) && !secret_refusal(head, TICKET_FOR_MASTER);
+}
+
+/* --- The address of a console's browser --- */
+
+static bool prove_browser(struct subject s, const char *address, char proof[PROOF_SIZE])
+{
+    char kind[128];
+    s.kind = kind;
+    s.headers = NULL;
+    return (size_t)snprintf(kind, sizeof kind, "browser %s", address) < sizeof kind &&
+           prove(&s, proof);
+}
+
+void secret_add_browser(struct buf *lines, const struct http_head *head, const char *address)
+{
+    char proof[PROOF_SIZE];
+    buf_addf(lines, HEADER_BROWSER ": %s\r\n", address);
+    if (is_set && prove_browser(subject_of(head), address, proof))
+        buf_addf(lines, BROWSER_PROOF ": %s\r\n", proof);
+    else if (is_set)
+        lines->failed = true;
+}
+
+const char *secret_proven_browser(const struct http_head *head)
+{
+    const char *address = is_set ? http_head_header(head, HEADER_BROWSER) : NULL;
+    const char *proof = address ? http_head_header(head, BROWSER_PROOF) : NULL;
+    if (!proof)
+        return NULL;
+    char given[PROOF_SIZE] = "", expected[PROOF_SIZE] = "";
+    struct subject s = subject_of(head);
+    uint64_t now = s.until - LIFETIME_S, latest = s.until + LIFETIME_S;
+    (void)snprintf(given, sizeof given, "%s", proof);
+    s.until = strtoull(given, NULL, 10);
+    bool valid = s.until >= now && s.until <= latest && prove_browser(s, address, expected) &&
+                 crypto_equal(given, expected, PROOF_SIZE);
+    return valid ? address : NULL;
 }
 
 /* --- The file --- */

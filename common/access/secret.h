@@ -19,6 +19,9 @@
 struct buf;
 struct http_head;
 
+/* In this header, the console gives the "ADDRESS:PORT" of the browser that it acts for. */
+#define HEADER_BROWSER "Larder-Browser"
+
 enum { SECRET_WHY = 1024 };
 
 /* The kind of server that accepts a ticket. A path on a volume server could also be a key on a
@@ -40,6 +43,13 @@ void secret_check_file(const char *path, struct buf *failures);
  * secret. If `request` has a ticket itself, the new ticket expires no later than that one. On
  * failure, marks `url` as failed. */
 void secret_add_ticket(struct buf *url, enum ticket_for target, const struct http_head *request);
+
+/* Appends HEADER_BROWSER to a request's header lines, and a proof of it if there is a secret.
+ * Unlike a signature, the proof authorizes nothing. On failure, marks `lines` as failed. */
+void secret_add_browser(struct buf *lines, const struct http_head *head, const char *address);
+/* Returns the value of HEADER_BROWSER if the request has a valid proof of it, and otherwise NULL.
+ */
+const char *secret_proven_browser(const struct http_head *head) MUST_CHECK;
 
 /* Returns whether the request has a signature or a ticket, without checking it. */
 bool secret_is_claimed(const struct http_head *head) MUST_CHECK;

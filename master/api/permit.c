@@ -20,6 +20,7 @@
 #include "common/http/http_request.h"
 #include "master/context.h"
 #include "master/http/authorize.h"
+#include "master/http/client_address.h"
 #include "master/http/input.h"
 #include "master/http/sandbox.h"
 #include "master/objects/stored.h"
@@ -117,7 +118,7 @@ static struct access describe(const struct permit *permit, const char *key, size
                            .len = len,
                            .head = http_request_head(permit->req),
                            .native = true,
-                           .peer = http_request_peer(permit->req)};
+                           .peer = client_address(permit->req)};
 }
 
 /* Returns a message that names the permission that the account lacks. */

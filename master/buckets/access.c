@@ -3,10 +3,12 @@
 
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/format/key.h"
 #include "common/format/properties.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
+#include "common/http/http_head.h"
 #include "master/buckets/access_settings.h"
 #include "master/buckets/policy.h"
 
@@ -80,7 +82,14 @@ static enum policy_effect ask_policy(const struct policy *policy, const struct a
     if (access->source)
         request.inherited_tags =
             stored_headers_find(access->source, PROPERTY_TAGS, &request.inherited_len);
-    return policy_evaluate(policy, &request);
+    enum policy_effect effect = policy_evaluate(policy, &request);
+    /* A console without the cluster secret cannot prove its browser's address, so `peer` is the
+     * console's own. Such a claim can take access away, but cannot give any. */
+    request.peer = http_head_header(access->head, HEADER_BROWSER);
+    if (!request.peer || effect == POLICY_DENIES)
+        return effect;
+    enum policy_effect for_browser = policy_evaluate(policy, &request);
+    return for_browser == POLICY_ALLOWS ? effect : for_browser;
 }
 
 /* Reading a version takes "read", because version IDs are easy to guess. Without versioning, the

@@ -11,6 +11,7 @@
 #include "common/access/payload.h"
 #include "common/format/xml.h"
 #include "master/context.h"
+#include "master/http/client_address.h"
 #include "master/http/input.h"
 #include "master/s3/form.h"
 #include "master/s3/versions.h"
@@ -31,7 +32,7 @@ struct s3 *s3_new(struct worker *worker, struct http_request *req)
     }
     s3->worker = worker;
     s3->req = req;
-    s3->peer = http_request_peer(req);
+    s3->peer = client_address(req);
     s3->head = s3->sent = http_request_head(req);
     http_reply_header(req, "x-amz-request-id", http_request_id(req));
     return s3;

@@ -283,6 +283,19 @@ const char *connection_header(const struct connection *connection, const char *n
     return value ? value : "";
 }
 
+void connection_add_peer(const struct connection *connection, struct buf *to)
+{
+    struct sockaddr_storage peer = {0};
+    socklen_t len = sizeof peer;
+    char host[NI_MAXHOST], port[NI_MAXSERV];
+    if (getpeername(bufferevent_getfd(connection->stream), (struct sockaddr *)&peer, &len) ||
+        getnameinfo((struct sockaddr *)&peer, len, host, sizeof host, port, sizeof port,
+                    NI_NUMERICHOST | NI_NUMERICSERV))
+        to->failed = true;
+    else
+        buf_addf(to, peer.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
+}
+
 void connection_take_body(struct connection *connection, struct buf *to)
 {
     struct evbuffer *body = evhttp_request_get_input_buffer(connection->req);

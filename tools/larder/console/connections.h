@@ -46,6 +46,8 @@ enum http_method connection_method(const struct connection *connection);
 const char *connection_target(const struct connection *connection);
 /* Returns the value of a header, or "" if there is none. */
 const char *connection_header(const struct connection *connection, const char *name);
+/* Appends the browser's "ADDRESS:PORT". Marks `to` as failed if the address is not known. */
+void connection_add_peer(const struct connection *connection, struct buf *to);
 /* Moves the body to the end of `to`. */
 void connection_take_body(struct connection *connection, struct buf *to);
 

@@ -278,7 +278,7 @@ static void admit(struct visit *visit)
     else if (login && is_route(visit, HTTP_POST, "/sign-out"))
         sign_out(visit);
     else if (!session_begin(visit->console->store, login ? &visit->login.key : NULL,
-                            &visit->session))
+                            visit->request->peer.data, &visit->session))
         visit_fail(visit, "contact the master");
     else if (!login || sign_in_confirm(visit))
         route(visit);

@@ -112,7 +112,8 @@ static void try_key(struct visit *visit)
     if (!read_word(visit, "access-key", login->key.name) ||
         !read_word(visit, "secret-key", login->key.secret)) {
         ask(visit, 403, "Enter an access key and its secret key.");
-    } else if (!session_begin(visit->console->store, &login->key, session) ||
+    } else if (!session_begin(visit->console->store, &login->key, visit->request->peer.data,
+                              session) ||
                !check_key(visit, &valid)) {
         ask(visit, 502, "Could not check the access key, because the master is unavailable.");
     } else if (!valid && session->status == 200) {

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/access/signature.h"
 #include "common/base/json.h"
 #include "common/base/pool.h"
@@ -53,22 +54,26 @@ struct store {
     struct drain *drains; /* One entry for each volume that has been seen draining. */
 };
 
-/* Signs with the struct user_key in `arg`. If `arg` is NULL, the request stays unsigned. */
+/* Signs with the key of the struct session in `arg`. If `arg` is NULL, the request stays unsigned.
+ */
 static void sign_as_user(void *arg, struct buf *lines, const struct http_head *head)
 {
-    const struct user_key *key = arg;
+    const struct session *session = arg;
     char target[HTTP_HEAD_MAX];
-    if (!key)
+    if (!session)
         return;
+    const struct user_key *key = session->key;
+    if (session->browser)
+        secret_add_browser(lines, head, session->browser);
     (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
                    (int)head->query_len, head->query);
     signature_sign(lines, key->name, key->secret, head->method_name, http_head_header(head, "Host"),
                    target, loop_wall_ms());
 }
 
-static void sign_for(const struct session *session)
+static void sign_for(struct session *session)
 {
-    http_signing_override(session->key ? sign_as_user : NULL, session->key);
+    http_signing_override(session->key ? sign_as_user : NULL, session);
 }
 
 /* Creates the first client. Its probe of the master needs no signature, and belongs to no user. */
@@ -110,9 +115,10 @@ void store_free(struct store *store)
 
 /* --- Requests to the master --- */
 
-bool session_begin(struct store *store, struct user_key *key, struct session *session)
+bool session_begin(struct store *store, struct user_key *key, const char *browser,
+                   struct session *session)
 {
-    *session = (struct session){.store = store, .key = key};
+    *session = (struct session){.store = store, .key = key, .browser = browser};
     sign_for(session);
     (void)pthread_mutex_lock(&store->lock);
     if (store->idle_count)
@@ -210,7 +216,7 @@ static bool can_scrub(const struct json *volume)
  *
  * This is the only request that a user's session signs with the cluster secret. `volume` comes from
  * the session's own request for /admin/volumes, so the master has just accepted it as an admin. */
-static struct json *request_scrub(const struct session *session, struct http_fetcher *fetcher,
+static struct json *request_scrub(struct session *session, struct http_fetcher *fetcher,
                                   const struct json *volume, const char *method, unsigned ms)
 {
     struct buf url = BUF_INIT;
@@ -262,7 +268,7 @@ static void count_keys(void *arg)
     uint64_t began = loop_now_ms();
     buf_adds(&path, "/admin/volume-keys");
     url_put_text(&path, "volume", drain->volume);
-    if (session_begin(drain->store, *drain->key.name ? &drain->key : NULL, &session) &&
+    if (session_begin(drain->store, *drain->key.name ? &drain->key : NULL, NULL, &session) &&
         buf_ok(&path) && !interrupt_seen() && !client_request(session.client, "GET", path.data))
         json = client_json(session.client);
     session_end(&session);

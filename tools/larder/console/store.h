@@ -31,14 +31,16 @@ struct session {
     struct store *store;
     struct client *client;
     struct user_key *key;
-    int status;     /* The HTTP status, or 0 if there was no response. */
-    struct buf why; /* The reason for a failure, worded to follow "Could not …". */
+    const char *browser; /* The "ADDRESS:PORT" of the user's browser, or NULL. */
+    int status;          /* The HTTP status, or 0 if there was no response. */
+    struct buf why;      /* The reason for a failure, worded to follow "Could not …". */
 };
 
-/* Starts a session. Until it ends, this thread signs its requests to masters only with `key`. If
- * `key` is NULL, it uses the credentials of the process. The caller must call session_end() even if
- * this returns false. */
-bool session_begin(struct store *store, struct user_key *key, struct session *session) MUST_CHECK;
+/* Starts a session. Until it ends, this thread signs its requests to masters only with `key`, and
+ * says that they are for `browser`. If `key` is NULL, it uses the credentials of the process. The
+ * caller must call session_end() even if this returns false. */
+bool session_begin(struct store *store, struct user_key *key, const char *browser,
+                   struct session *session) MUST_CHECK;
 /* Ends a session. It also accepts a zeroed session that has not begun. */
 void session_end(struct session *session);
 

@@ -141,6 +141,7 @@ static void exchange_free(struct exchange *exchange)
     buf_free(&request->cookies);
     buf_free(&request->content_type);
     buf_free(&request->token);
+    buf_free(&request->peer);
     buf_free(&request->location);
     buf_free(&request->disposition);
     buf_free(&request->cookie);
@@ -204,7 +205,8 @@ static bool is_foreign(const struct web *web, const struct connection *connectio
            strcmp(connection_target(connection), "/") != 0;
 }
 
-/* Copies the request for the handler's thread. Returns false if memory runs out. */
+/* Copies the request for the handler's thread. Returns false if memory runs out, or if the browser
+ * has already disconnected. */
 static bool copy_request(struct web_request *request, struct connection *connection)
 {
     const char *target = connection_target(connection);
@@ -217,13 +219,15 @@ static bool copy_request(struct web_request *request, struct connection *connect
     buf_adds(&request->cookies, connection_header(connection, "Cookie"));
     buf_add(&request->content_type, type, strcspn(type, "\r\n"));
     buf_adds(&request->token, connection_header(connection, "Larder-Token"));
+    connection_add_peer(connection, &request->peer);
     connection_take_body(connection, &request->content);
     if (method == HTTP_POST && request->content.len <= FORM_MAX) {
         buf_addc(&request->form, '&');
         buf_add(&request->form, buf_text(&request->content), request->content.len);
     }
     return buf_ok(&request->path) && buf_ok(&request->form) && buf_ok(&request->cookies) &&
-           buf_ok(&request->content_type) && buf_ok(&request->token) && buf_ok(&request->content);
+           buf_ok(&request->content_type) && buf_ok(&request->token) && buf_ok(&request->peer) &&
+           buf_ok(&request->content);
 }
 
 static void begin_exchange(struct web *web, struct connection *connection)

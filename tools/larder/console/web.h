@@ -26,7 +26,8 @@ struct web_request {
     struct buf content; /* The body of a PUT. */
     /* The Cookie, Content-Type and Larder-Token headers. */
     struct buf cookies, content_type, token;
-    bool secure; /* The browser uses TLS, either to this server or to a proxy. */
+    struct buf peer; /* The browser's "ADDRESS:PORT". */
+    bool secure;     /* The browser uses TLS, either to this server or to a proxy. */
     /* The handler sets the members below before its first call to web_send(). */
     int status;       /* The HTTP status, initially 200. */
     int64_t length;   /* The length of a streamed response, initially -1 for unknown. */

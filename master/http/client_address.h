@@ -1,0 +1,11 @@
+/* Determines the address that a request comes from, for the conditions of bucket policies. */
+#ifndef LARDER_MASTER_CLIENT_ADDRESS_H
+#define LARDER_MASTER_CLIENT_ADDRESS_H
+
+struct http_request;
+
+/* Returns the client's "ADDRESS:PORT", which is valid as long as the request. It is the other end
+ * of the connection, unless a trusted intermediary has sent the request for someone else. */
+const char *client_address(const struct http_request *req);
+
+#endif
