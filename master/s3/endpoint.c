@@ -145,6 +145,10 @@ static bool authenticate(struct s3 *s3)
         signature_check(s3->worker->master->credentials, s3->head, &context, &s3->signer);
     if (st == ST_UNSIGNED) /* A bucket's policy or an ACL may still allow the request. */
         s3->signer.account = account_nobody();
+    if (st == ST_AUTHORIZATION && s3_has_parameter(s3, "X-Amz-Credential")) {
+        s3_refuse(s3, S3_AuthorizationQueryParametersError, NULL);
+        return false;
+    }
     return st == ST_UNSIGNED || s3_check(s3, st, why[0] ? why : NULL);
 }
 

@@ -7,12 +7,16 @@
 
 #include "common/base/status.h"
 
-/* Each row is X(code, HTTP status, default message). */
+/* Each row is X(code, HTTP status, default message). The messages for a 404 are AWS's own, because
+ * some programs compare them. */
 #define S3_ERRORS(X)                                                                               \
     X(AccessControlListNotSupported, 400, "the bucket's ownership setting does not allow ACLs")    \
     X(AccessDenied, 403, "this access key does not have permission")                               \
     X(AccessForbidden, 403, "the bucket's CORS rules do not allow this request")                   \
     X(AuthorizationHeaderMalformed, 400, "the signature is malformed")                             \
+    X(AuthorizationQueryParametersError, 400,                                                      \
+      "an X-Amz- parameter of the presigned URL is missing or malformed. X-Amz-Expires must be "   \
+      "a number of seconds")                                                                       \
     X(BadDigest, 400, "the body does not match its checksum")                                      \
     X(BadRequest, 400, "the request is malformed")                                                 \
     X(BucketAlreadyOwnedByYou, 409,                                                                \
@@ -55,25 +59,32 @@
       "255 bytes for Content-Type, and 2 KiB for Cache-Control and the other standard headers")    \
     X(MethodNotAllowed, 405, "this version is a delete marker")                                    \
     X(MissingContentLength, 411, "send a Content-Length header, or use chunked encoding")          \
-    X(NoSuchBucket, 404, "there is no such bucket")                                                \
-    X(NoSuchBucketPolicy, 404, "this setting is not configured")                                   \
-    X(NoSuchCORSConfiguration, 404, "this setting is not configured")                              \
-    X(NoSuchKey, 404, "there is no such key")                                                      \
-    X(NoSuchLifecycleConfiguration, 404, "this setting is not configured")                         \
-    X(NoSuchObjectLockConfiguration, 404, "the object has no such lock")                           \
-    X(NoSuchPublicAccessBlockConfiguration, 404, "this setting is not configured")                 \
-    X(NoSuchTagSet, 404, "this setting is not configured")                                         \
-    X(NoSuchUpload, 404, "there is no such upload: it was completed or aborted, or has expired")   \
-    X(NoSuchVersion, 404, "there is no such version")                                              \
-    X(NoSuchWebsiteConfiguration, 404, "this setting is not configured")                           \
+    X(NoSuchBucket, 404, "The specified bucket does not exist")                                    \
+    X(NoSuchBucketPolicy, 404, "The bucket policy does not exist")                                 \
+    X(NoSuchCORSConfiguration, 404, "The CORS configuration does not exist")                       \
+    X(NoSuchKey, 404, "The specified key does not exist.")                                         \
+    X(NoSuchLifecycleConfiguration, 404, "The lifecycle configuration does not exist")             \
+    X(NoSuchObjectLockConfiguration, 404,                                                          \
+      "The specified object does not have a ObjectLock configuration")                             \
+    X(NoSuchPublicAccessBlockConfiguration, 404,                                                   \
+      "The public access block configuration was not found")                                       \
+    X(NoSuchTagSet, 404, "The TagSet does not exist")                                              \
+    X(NoSuchUpload, 404,                                                                           \
+      "The specified upload does not exist. The upload ID may be invalid, or the upload may "      \
+      "have been aborted or completed.")                                                           \
+    X(NoSuchVersion, 404, "The specified version does not exist.")                                 \
+    X(NoSuchWebsiteConfiguration, 404,                                                             \
+      "The specified bucket does not have a website configuration")                                \
     X(NotImplemented, 501, "larder does not support this request; see larder-s3(7)")               \
-    X(ObjectLockConfigurationNotFoundError, 404, "this setting is not configured")                 \
-    X(OwnershipControlsNotFoundError, 404, "this setting is not configured")                       \
+    X(ObjectLockConfigurationNotFoundError, 404,                                                   \
+      "Object Lock configuration does not exist for this bucket")                                  \
+    X(OwnershipControlsNotFoundError, 404, "The bucket ownership controls were not found")         \
     X(PreconditionFailed, 412, "a condition of the request is not met")                            \
-    X(ReplicationConfigurationNotFoundError, 404, "this setting is not configured")                \
+    X(ReplicationConfigurationNotFoundError, 404, "The replication configuration was not found")   \
     X(RequestTimeTooSkewed, 403, "the clocks of client and master differ too much")                \
     X(RequestTimeout, 400, "the client took too long")                                             \
-    X(ServerSideEncryptionConfigurationNotFoundError, 404, "this setting is not configured")       \
+    X(ServerSideEncryptionConfigurationNotFoundError, 404,                                         \
+      "The server side encryption configuration was not found")                                    \
     X(ServiceUnavailable, 503, "try again later; 'larder status' shows the cause")                 \
     X(SignatureDoesNotMatch, 403, "the signature is wrong")                                        \
     X(SlowDown, 503, "too many requests at once; try again")                                       \

@@ -152,6 +152,18 @@ static void add_details(struct s3 *s3, enum s3_error error)
     }
 }
 
+/* Programs that use minio-go compare the message of NoSuchBucket. Advice is therefore added to it
+ * only for another client's upload, which is where a bucket in the host name shows first. */
+static bool needs_host_advice(const struct s3 *s3, enum s3_error error)
+{
+    if ((error != S3_NoSuchBucket && error != S3_InvalidBucketName) || !s3_host_may_name_bucket(s3))
+        return false;
+    const char *agent = s3_header(s3, "User-Agent");
+    return error == S3_InvalidBucketName ||
+           (s3->head->method == HTTP_PUT && s3->key.len > s3->bucket_len &&
+            !(agent && strstr(agent, "minio-go")));
+}
+
 void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
 {
     if (s3->probe) {
@@ -159,9 +171,8 @@ void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
         return;
     }
     char advised[MESSAGE_SIZE];
-    const char *message = why ? why : s3_errors[error].text;
-    if ((error == S3_NoSuchBucket || error == S3_InvalidBucketName) &&
-        s3_host_may_name_bucket(s3)) {
+    const char *message = why && error != S3_NoSuchKey ? why : s3_errors[error].text;
+    if (needs_host_advice(s3, error)) {
         (void)snprintf(advised, sizeof advised, "%s. " S3_HOST_ADVICE, message);
         message = advised;
     }

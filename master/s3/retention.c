@@ -120,7 +120,7 @@ static void send_retention(struct s3 *s3, const struct stored *object)
     if (!read_lock(s3, object, &lock))
         return;
     if (!lock.retention.mode) {
-        s3_refuse(s3, S3_NoSuchObjectLockConfiguration, "the version has no retention");
+        s3_refuse(s3, S3_NoSuchObjectLockConfiguration, NULL);
         return;
     }
     s3_xml_begin(s3, "Retention");
@@ -159,7 +159,7 @@ static void send_legal_hold(struct s3 *s3, const struct stored *object)
     if (!read_lock(s3, object, &lock))
         return;
     if (!lock.hold) {
-        s3_refuse(s3, S3_NoSuchObjectLockConfiguration, "the version has never had a legal hold");
+        s3_refuse(s3, S3_NoSuchObjectLockConfiguration, NULL);
         return;
     }
     s3_xml_begin(s3, "LegalHold");

@@ -264,7 +264,7 @@ class CommandTest(VersionCommandTest):
         settings = json.loads(self.larder("bucket", "--json", self.b + "/"))["settings"]
         self.assertEqual(settings["tagging"].encode(), self.ok(self.s3.get(self.b, tagging="")).body)
         self.assertIsNone(settings["cors"])
-        self.assertIn("no such bucket", self.larder("bucket", "missing", status=1))
+        self.assertIn("bucket does not exist", self.larder("bucket", "missing", status=1))
         self.assertIn("not the name of a bucket", self.larder("bucket", self.b + "/key", status=2))
 
     def test_console(self):
