@@ -5,9 +5,10 @@
  *   Larder-Checksum: CRC32 Dd4Ywg==-2 y/Q5Jg== 4waSgw==   a composite checksum, then each part's
  *   Larder-Checksum: CRC32 FULL_OBJECT                    on an upload marker
  *
- * The checksums of the parts are omitted if they do not fit. An upload marker is the empty object
- * that represents a multipart upload in progress. Its line has the algorithm that the client chose,
- * and the checksum type if the client stated one.
+ * The checksums of the parts follow a multipart object's full-object checksum too. They are omitted
+ * if they do not fit. An upload marker is the empty object that represents a multipart upload in
+ * progress. Its line has the algorithm that the client chose, and the checksum type if the client
+ * stated one.
  *
  * Earlier releases stored "x-amz-checksum-crc32: y/Q5Jg==" in the index, and that form is still
  * read.

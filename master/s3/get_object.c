@@ -17,6 +17,7 @@
 #include "master/s3/allows.h"
 #include "master/s3/checksums.h"
 #include "master/s3/lifecycle.h"
+#include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/part_sizes.h"
 #include "master/s3/properties.h"
@@ -58,8 +59,10 @@ static enum status narrow(void *arg, const struct stored *object, struct conditi
     if (!part)
         return ST_OK;
     struct part_cursor cursor = part_cursor_begin(&object->meta);
-    if (part->number == 1 && cursor.count <= 1)
+    if (part->number == 1 && cursor.count <= 1) {
+        conditions->range = object->meta.size ? "bytes=0-" : NULL;
         return ST_OK;
+    }
     if (!part_cursor_seek(&cursor, part->number))
         return part->number > cursor.count ? ST_BAD_REQUEST : ST_NOT_IMPLEMENTED;
     (void)snprintf(part->range, sizeof part->range, "bytes=%" PRIu64 "-%" PRIu64, cursor.offset,
@@ -76,6 +79,19 @@ static bool is_overridden(const struct s3 *s3, const char *header)
     return false;
 }
 
+/* Adds the checksum of the bytes that a request with a partNumber gets, if it was stored. */
+static void add_part_checksum(const struct s3 *s3, struct stored_checksum saved, uint64_t parts)
+{
+    const struct part_request *part = s3->state;
+    struct checksum_value checksum = saved.value;
+    bool is_of_object = parts <= 1 && saved.type == CHECKSUM_FULL_OBJECT;
+    for (uint64_t i = 0; !is_of_object && i < part->number; i++)
+        if (!stored_checksum_next_part(&saved, &checksum))
+            return;
+    http_reply_header(s3->req, checksum_header(checksum.algorithm), checksum.base64);
+    http_reply_header(s3->req, CHECKSUM_HEADERS "type", checksum_type_name(saved.type));
+}
+
 static void add_headers(void *arg, const struct stored *object, char *lines, int status)
 {
     const struct s3 *s3 = arg;
@@ -86,9 +102,12 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
     s3_expiration_header(s3, object, lines);
     if (parts)
         http_reply_headerf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);
-    if (status == 200 && mode && !strcasecmp(mode, "ENABLED")) {
+    if (mode && !strcasecmp(mode, "ENABLED")) {
         const struct stored_checksum saved = stored_checksum_of(lines);
-        s3_checksum_headers(s3, &saved.value);
+        if (status == 200)
+            s3_checksum_headers(s3, &saved.value);
+        else if (status == 206 && s3->state)
+            add_part_checksum(s3, saved, parts);
     }
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);) {
         if (!stored_headers_is_internal(name) && !stored_checksum_is_line(name) &&
@@ -162,7 +181,7 @@ void s3_get_object(struct s3 *s3)
         if (!part)
             return;
         if (!input_number(s3->req, "partNumber", &part->number) || !part->number ||
-            s3_header(s3, "Range")) {
+            part->number > PARTS_MAX || s3_header(s3, "Range")) {
             s3_refuse(s3, S3_InvalidArgument,
                       "partNumber must be 1 to 10000, and cannot be combined with Range");
             return;

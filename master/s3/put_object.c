@@ -55,7 +55,7 @@ struct writing {
     struct stored original;
     enum reader_failure failure;
     struct reader_spec range;          /* The range of the original to copy. */
-    struct stored upload;              /* The upload marker, if a part is copied. */
+    struct stored upload;              /* The upload marker, for a part. */
     struct checksum_request requested; /* The checksum headers of a request that has no body. */
     struct checksum_value checksum;    /* The checksum of the copied bytes. */
     char md5[MD5_HEX + 1];             /* The MD5 of a part, once it has been stored. */
@@ -408,13 +408,6 @@ static void choose_checksum(struct writing *writing, enum checksum_algorithm inh
         s3_fail(writing->s3, ST_NO_MEMORY, NULL);
 }
 
-static void upload_found(void *arg, enum status st)
-{
-    struct writing *writing = arg;
-    if (s3_is_open(writing->s3, st))
-        choose_checksum(writing, stored_checksum_of(writing->upload.meta.headers).value.algorithm);
-}
-
 static void add_source_version(const struct s3 *s3, const struct stored *object)
 {
     char text[VERSION_ID_TEXT];
@@ -453,10 +446,9 @@ static void original_found(void *arg, enum status st)
                !(object->version.kind && s3_is_versioned(s3, &object->key))) {
         s3_refuse(s3, S3_InvalidRequest,
                   "copying an object onto itself requires x-amz-metadata-directive: REPLACE");
-    } else if (writing->kind == PART && s3_name_upload(s3, &writing->upload.key)) {
-        stored_find_eager(s3->worker, &writing->upload, upload_found, writing);
     } else {
-        choose_checksum(writing, stored_checksum_of(object->meta.headers).value.algorithm);
+        const struct stored *model = writing->kind == PART ? &writing->upload : object;
+        choose_checksum(writing, stored_checksum_of(model->meta.headers).value.algorithm);
     }
 }
 
@@ -515,14 +507,11 @@ static struct writing *writing_new(struct s3 *s3, unsigned kind)
     return writing;
 }
 
-/* Starts to store an object or a part under `key`. */
-static void begin(struct s3 *s3, unsigned kind, const struct key *key)
+/* Starts to store an object or a part under `writing->key`. */
+static void begin(struct writing *writing)
 {
+    struct s3 *s3 = writing->s3;
     const char *source = s3_header(s3, "x-amz-copy-source");
-    struct writing *writing = writing_new(s3, kind);
-    if (!writing)
-        return;
-    writing->key = *key;
     /* This callback is set here, not in writing_new(), because upload markers must not have it.
      * Markers are stored by shard_edit_submit(), which would call the callback with its own `arg`
      * instead of `writing`. */
@@ -537,7 +526,11 @@ static void begin(struct s3 *s3, unsigned kind, const struct key *key)
 
 void s3_put_object(struct s3 *s3)
 {
-    begin(s3, OBJECT, &s3->key);
+    struct writing *writing = writing_new(s3, OBJECT);
+    if (!writing)
+        return;
+    writing->key = s3->key;
+    begin(writing);
 }
 
 /* Creates the upload if `st` is ST_NOT_FOUND, which callers pass if the object does not exist or
@@ -589,18 +582,42 @@ void s3_create_upload(struct s3 *s3)
         stored_check_eager(s3->worker, &s3->key, create_upload, writing);
 }
 
-static void upload_part(void *s3, enum status st)
+/* A part need not have a checksum. A malformed one is refused later. */
+static bool has_other_algorithm(const struct writing *writing)
 {
-    struct key part;
-    if (s3_is_open(s3, s3_name_part(s3, &part) ? st : ST_NOT_FOUND))
-        begin(s3, PART, &part);
+    enum checksum_algorithm chosen =
+        stored_checksum_of(writing->upload.meta.headers).value.algorithm;
+    struct checksum_request sent;
+    const char *why;
+    return chosen && !checksum_read_request(&sent, writing->s3->head, &why) &&
+           sent.value.algorithm && sent.value.algorithm != chosen;
+}
+
+static void upload_found(void *arg, enum status st)
+{
+    struct writing *writing = arg;
+    if (!s3_is_open(writing->s3, st))
+        return;
+    if (has_other_algorithm(writing))
+        s3_refuse(writing->s3, S3_InvalidRequest,
+                  "the upload was created with a different checksum algorithm; use the same one "
+                  "for each part");
+    else
+        begin(writing);
 }
 
 void s3_upload_part(struct s3 *s3)
 {
     uint64_t number = 0;
-    if (!input_number(s3->req, "partNumber", &number) || !number || number > PARTS_MAX)
+    if (!input_number(s3->req, "partNumber", &number) || !number || number > PARTS_MAX) {
         s3_refuse(s3, S3_InvalidArgument, "partNumber must be 1 to 10000");
+        return;
+    }
+    struct writing *writing = writing_new(s3, PART);
+    if (!writing)
+        return;
+    if (s3_name_upload(s3, &writing->upload.key) && s3_name_part(s3, &writing->key))
+        stored_find_eager(s3->worker, &writing->upload, upload_found, writing);
     else
-        s3_find_upload(s3, upload_part);
+        upload_found(writing, ST_NOT_FOUND);
 }
