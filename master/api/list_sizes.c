@@ -91,6 +91,7 @@ static enum status parse_shard_query(const struct http_request *req, struct cata
         return st ? st : ST_BAD_REQUEST;
     page->tail = page->versions ? 0 : (size_t)tail;
     page->names_only = http_request_has(req, "names");
+    page->checksums = http_request_has(req, "checksums");
     page->internal = http_request_has(req, "hidden");
     return st;
 }

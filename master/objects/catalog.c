@@ -46,8 +46,9 @@ static enum status read_page(void *arg)
 
 /* The value of a row is "SIZE TIME MD5,ETAG" for an object, "/" for a folder, and empty for a key
  * without metadata. In a listing of versions, a row's key is its position, and the value starts
- * with '+' if the version is the latest that its shard has. */
-enum { ROW_MAX = 48 + MD5_HEX + META_ETAG };
+ * with '+' if the version is the latest that its shard has. If the request asks for checksums, an
+ * object that has one ends with " ALGORITHM TYPE". */
+enum { ROW_MAX = 72 + MD5_HEX + META_ETAG };
 
 void catalog_add_rows(const struct catalog *page, struct buf *rows)
 {
@@ -58,6 +59,10 @@ void catalog_add_rows(const struct catalog *page, struct buf *rows)
         if (entry->kind == CATALOG_OBJECT)
             (void)snprintf(text + entry->latest, sizeof text - 1, "%" PRIu64 " %" PRIu64 " %s,%s",
                            entry->size, entry->time_ms, entry->md5, entry->etag);
+        if (page->checksums && entry->algorithm)
+            (void)snprintf(text + strlen(text), sizeof text - strlen(text), " %s %s",
+                           checksum_name(entry->algorithm),
+                           checksum_type_name(entry->checksum_type));
         buf_truncate(&key, 0);
         buf_add(&key, entry->key, entry->len);
         if (entry->version.kind)
@@ -79,6 +84,17 @@ static bool repeats_key(const struct catalog *page)
     return page->entries[page->count - 2].len == len && !memcmp(name - len - 1, name, len);
 }
 
+static void read_etag_and_checksum(struct catalog_entry *entry, const char *text)
+{
+    const char *algorithm = strchrnul(text, ' ');
+    const char *type = *algorithm ? strchr(algorithm + 1, ' ') : NULL;
+    (void)snprintf(entry->etag, sizeof entry->etag, "%.*s", (int)(algorithm - text), text);
+    if (type) {
+        entry->algorithm = checksum_named(algorithm + 1, (size_t)(type - algorithm - 1));
+        entry->checksum_type = checksum_type_named(type + 1, strlen(type + 1));
+    }
+}
+
 static bool add_merged_row(void *arg, const struct entry_op *row)
 {
     struct catalog *page = arg;
@@ -94,7 +110,7 @@ static bool add_merged_row(void *arg, const struct entry_op *row)
     if (comma && sscanf(text + (*text == '+'), "%" SCNu64 " %" SCNu64 " %32[^,]", &entry->size,
                         &entry->time_ms, entry->md5) >= 2) {
         entry->kind = CATALOG_OBJECT;
-        (void)snprintf(entry->etag, sizeof entry->etag, "%s", comma + 1);
+        read_etag_and_checksum(entry, comma + 1);
     }
     return true;
 }
@@ -106,6 +122,8 @@ static void prepare_merge(void *arg, struct buf *path)
     url_put_uint(path, "tail", page->tail);
     if (page->names_only)
         url_put_flag(path, "names");
+    if (page->checksums)
+        url_put_flag(path, "checksums");
     if (page->internal)
         url_put_flag(path, "hidden");
     merge_add_key(path, "prefix", &page->prefix);

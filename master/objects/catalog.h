@@ -12,6 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/access/checksum.h"
 #include "common/base/buf.h"
 #include "common/base/md5.h"
 #include "common/format/meta.h"
@@ -32,6 +33,8 @@ struct catalog_entry {
     size_t len;
     uint64_t size, time_ms;
     char md5[MD5_HEX + 1], etag[META_ETAG];
+    enum checksum_algorithm algorithm; /* The algorithm of the S3 checksum, or CHECKSUM_NONE. */
+    enum checksum_type checksum_type;
     /* The remaining members are set only in a listing of versions, and not for a folder. */
     bool latest; /* No version or delete marker of the key is newer. */
     bool marker; /* This is a delete marker. Its kind is CATALOG_OBJECT. */
@@ -51,8 +54,9 @@ struct catalog {
     size_t limit;    /* The maximum number of entries. */
     bool names_only; /* Omits sizes, times and ETags. */
     bool needs_md5;  /* Waits for the MD5s that are pending. */
-    bool internal;   /* Includes internal keys (KEY_INTERNAL). */
-    bool local;      /* Lists only the keys of the local shard. */
+    bool checksums; /* Rows name the checksums. A master of an earlier release cannot read those. */
+    bool internal;  /* Includes internal keys (KEY_INTERNAL). */
+    bool local;     /* Lists only the keys of the local shard. */
     /* Lists all versions and delete markers, and each key's newest first. `start` and `next` may
      * then be positions among a key's versions. `tail` and `internal` must not be set. */
     bool versions;

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "common/access/stored_checksum.h"
+#include "common/format/stored_headers.h"
 #include "master/index/index_cursor.h"
 
 struct scan {
@@ -19,6 +21,12 @@ void catalog_describe(struct catalog_entry *entry, const struct meta *meta, cons
     entry->time_ms = meta->time_ms;
     memcpy(entry->md5, md5, strlen(md5) + 1);
     meta_etag(meta, md5, entry->etag);
+    /* Most objects have no checksum, and this is the quickest way to tell. */
+    if (strstr(meta->headers, STORED_CHECKSUM) || strstr(meta->headers, CHECKSUM_HEADERS)) {
+        const struct stored_checksum saved = stored_checksum_of(meta->headers);
+        entry->algorithm = saved.value.algorithm;
+        entry->checksum_type = checksum_type_for(saved.value.algorithm, saved.type);
+    }
 }
 
 struct catalog_entry *catalog_add_entry(struct catalog *page, const char *key, size_t len,

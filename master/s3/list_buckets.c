@@ -26,6 +26,7 @@
 
 enum {
     PAGE = 1000,
+    MAX_BUCKETS_LIMIT = 10000,
     /* The FOLDERS phase reads at most this many pages, because a store may have all its keys at the
      * top level. A bucket that lies beyond these pages may be left out if it has no marker. */
     FOLDER_PAGES_MAX = 110
@@ -97,11 +98,18 @@ static int compare_buckets(const void *a, const void *b)
     return order ? order : !one->created_ms - !other->created_ms;
 }
 
+static bool has_parameters(const struct s3 *s3)
+{
+    return s3_has_parameter(s3, "prefix") || s3_has_parameter(s3, "max-buckets") ||
+           s3_has_parameter(s3, "continuation-token") || s3_has_parameter(s3, "bucket-region");
+}
+
 static void send_buckets(struct listing *listing)
 {
     struct s3 *s3 = listing->s3;
     struct bucket *all = (void *)listing->found.data;
     size_t count = listing->found.len / sizeof *all, i = 0;
+    bool with_regions = has_parameters(s3); /* As in S3. */
     if (count)
         qsort(all, count, sizeof *all, compare_buckets);
     s3_xml_begin(s3, "ListAllMyBucketsResult");
@@ -113,6 +121,8 @@ static void send_buckets(struct listing *listing)
         s3_xml_time(s3, "CreationDate",
                     all[i].created_ms ? all[i].created_ms
                                       : index_created_ms(s3->worker->master->index));
+        if (with_regions)
+            s3_xml(s3, "BucketRegion", "us-east-1");
         buf_adds(&s3->xml, "</Bucket>");
         do
             i++;
@@ -121,6 +131,9 @@ static void send_buckets(struct listing *listing)
     buf_adds(&s3->xml, "</Buckets>");
     if (i && i < count)
         s3_xml(s3, "ContinuationToken", all[i - 1].name);
+    if (s3_has_parameter(s3, "prefix") &&
+        !s3_xml_forbids(buf_text(&listing->prefix), listing->prefix.len))
+        s3_xml(s3, "Prefix", buf_text(&listing->prefix));
     s3->xml.failed |= !buf_ok(&listing->found);
     s3_respond(s3, 200);
 }
@@ -219,6 +232,9 @@ void s3_list_buckets(struct s3 *s3)
         !s3_parameter(s3, "continuation-token", &listing->after) ||
         !input_number(s3->req, "max-buckets", &listing->max_buckets))
         s3_refuse(s3, S3_InvalidArgument, NULL);
+    else if (!listing->max_buckets ||
+             (listing->max_buckets > MAX_BUCKETS_LIMIT && listing->max_buckets != UINT64_MAX))
+        s3_refuse(s3, S3_InvalidArgument, "max-buckets must be 1 to 10000");
     else if (listing->prefix.len > KEY_BUCKET_MAX || strchr(buf_text(&listing->prefix), '/'))
         send_buckets(listing); /* No bucket name can have this prefix. */
     else

@@ -6,6 +6,7 @@
  * ListMultipartUploads lists upload markers, whose keys end with the upload ID (names.h).
  */
 #include <string.h>
+#include <strings.h>
 
 #include "common/base/text.h"
 #include "master/http/input.h"
@@ -93,6 +94,10 @@ static void add_entry(const struct list *list, const struct catalog_entry *entry
         s3_xml(s3, "ETag", entry->etag);
         s3_xml_number(s3, "Size", entry->size);
     }
+    if (entry->algorithm) {
+        s3_xml(s3, "ChecksumAlgorithm", checksum_name(entry->algorithm));
+        s3_xml(s3, "ChecksumType", checksum_type_name(entry->checksum_type));
+    }
     if (list->with_owners)
         s3_xml_account(s3, "Owner");
     buf_adds(&s3->xml, entry->marker ? "</" : "<StorageClass>STANDARD</StorageClass></");
@@ -162,7 +167,7 @@ static void send_page(void *arg, enum status st)
         add_continuation(list, end - 1);
     for (const struct catalog_entry *entry = page->entries; entry < end; entry++) {
         count += entry->kind != CATALOG_NAME;
-        if (entry->kind == (page->names_only ? CATALOG_NAME : CATALOG_OBJECT))
+        if (entry->kind == CATALOG_OBJECT)
             add_entry(list, entry);
     }
     for (const struct catalog_entry *entry = page->entries; entry < end; entry++)
@@ -179,8 +184,8 @@ static void send_page(void *arg, enum status st)
 static bool parameter_is(const struct s3 *s3, const char *parameter, const char *word)
 {
     char text[8];
-    return key_query(s3->head->query, s3->head->query_len, parameter, text, sizeof text) > 0 &&
-           !strcmp(text, word);
+    return key_query(s3->head->query, s3->head->query_len, parameter, text, sizeof text) >= 0 &&
+           !strcasecmp(text, word);
 }
 
 /* Sets the page to start after the client's marker or token. Without either, the page starts after
@@ -263,9 +268,10 @@ static void list_begin(struct s3 *s3, enum kind kind)
     struct catalog *page = &list->page;
     list->kind = kind;
     if (kind == UPLOADS) {
-        *page = (struct catalog){.tail = UPLOAD_TAIL, .names_only = true, .internal = true};
+        *page = (struct catalog){.tail = UPLOAD_TAIL, .internal = true};
         buf_adds(&page->prefix, NAMES_UPLOADS);
     }
+    page->checksums = true;
     size_t internal_len = page->prefix.len;
     buf_adds(&page->prefix, s3->key.bytes);
     list->name_offset = page->prefix.len;
@@ -276,6 +282,9 @@ static void list_begin(struct s3 *s3, enum kind kind)
     } else if (!s3_allows(s3, formats[kind].action, page->prefix.data + internal_len,
                           page->prefix.len - internal_len)) {
         s3_fail(s3, ST_DENIED, NULL);
+    } else if (!list->url_encode && s3_has_parameter(s3, "encoding-type") &&
+               !parameter_is(s3, "encoding-type", "")) {
+        s3_refuse(s3, S3_InvalidArgument, "encoding-type must be url");
     } else if (kind == VERSIONS && list->token.len && !list->marker.len) {
         s3_refuse(s3, S3_InvalidArgument, "A version-id-marker needs a key-marker as well");
     } else if (kind == VERSIONS && list->token.len &&
