@@ -26,6 +26,8 @@ static bool read_zone(const char *at, int64_t *seconds)
 {
     int hours, minutes;
     char sign = *at++;
+    if (!sign)
+        return true;
     if (sign == 'Z' || sign == 'z')
         return !*at;
     if ((sign != '+' && sign != '-') || !read_field(&at, 2, "", 23, &hours))

@@ -67,6 +67,8 @@ enum action_scope {
     X(PutLifecycleConfiguration, BUCKET, RIGHT_ADMIN)                                              \
     /* The remaining settings are never configured, so deleting one changes nothing. */            \
     X(GetBucketLogging, BUCKET, 0)                                                                 \
+    X(PutBucketLogging, BUCKET, RIGHT_WRITE)                                                       \
+    X(PutBucketNotification, BUCKET, RIGHT_WRITE)                                                  \
     X(GetBucketNotification, BUCKET, 0)                                                            \
     X(GetAccelerateConfiguration, BUCKET, 0)                                                       \
     X(GetBucketRequestPayment, BUCKET, 0)                                                          \

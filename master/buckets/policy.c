@@ -278,11 +278,13 @@ static struct policy *parse_document(struct parser *parser, const struct json *j
     const struct json *statements = json_member(json, "Statement");
     const char *version = string_member(json, "Version");
     size_t count = json_is_list(statements) ? json_count(statements) : statements != NULL;
-    check_object(parser, json, "the policy", " Version Id Statement ");
+    check_object(parser, json, "the policy", " Version Id ID Statement ");
     if (json_member(json, "Version") && strcmp(version, "2012-10-17") != 0 &&
         strcmp(version, "2008-10-17") != 0)
         refuse(parser, "Version must be \"2012-10-17\" or \"2008-10-17\"");
-    if (json_member(json, "Id") && !json_text(json_member(json, "Id")))
+    /* MinIO writes "ID". */
+    if ((json_member(json, "Id") && !json_text(json_member(json, "Id"))) ||
+        (json_member(json, "ID") && !json_text(json_member(json, "ID"))))
         refuse(parser, "Id must be a string");
     if (!count)
         refuse(parser, "the policy must have at least one Statement");

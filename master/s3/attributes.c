@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/access/stored_checksum.h"
+#include "common/base/text.h"
 #include "common/http/conditions.h"
 #include "master/http/input.h"
 #include "master/objects/stored.h"
@@ -16,11 +17,23 @@
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
 
+#define ATTRIBUTE_NAMES "ETag|Checksum|ObjectParts|StorageClass|ObjectSize"
+#define SEPARATORS      ", \t"
+
 enum { LISTED_MAX = 1000 };
+/* These bits are in the order of ATTRIBUTE_NAMES. */
+enum {
+    WANTS_ETAG = 1,
+    WANTS_CHECKSUM = 2,
+    WANTS_PARTS = 4,
+    WANTS_STORAGE_CLASS = 8,
+    WANTS_SIZE = 16
+};
 
 struct attributes {
     struct s3 *s3;
     struct stored object;
+    unsigned requested;
     /* The part number after which to start, and how many parts to list. */
     uint64_t after, max_parts;
 };
@@ -31,15 +44,24 @@ static void attributes_clear(void *state)
     stored_free(&attributes->object);
 }
 
-/* Returns whether the client asked for an attribute. Some clients send one header with a list, and
- * others send a header for each attribute. */
-static bool is_requested(const struct s3 *s3, const char *attribute)
+/* Returns the set of requested attributes, or 0 if one is unknown. Some clients send one header
+ * with a list, and others send a header for each attribute. */
+static unsigned read_requested(const struct http_head *head)
 {
-    for (size_t i = 0; i < s3->head->header_count; i++)
-        if (!strcasecmp(s3->head->headers[i].name, "x-amz-object-attributes") &&
-            strstr(s3->head->headers[i].value, attribute))
-            return true;
-    return false;
+    unsigned requested = 0;
+    for (size_t i = 0; i < head->header_count; i++) {
+        if (strcasecmp(head->headers[i].name, "x-amz-object-attributes") != 0)
+            continue;
+        for (const char *at = head->headers[i].value; *(at += strspn(at, SEPARATORS));) {
+            size_t len = strcspn(at, SEPARATORS);
+            int found = text_choice(ATTRIBUTE_NAMES, at, len);
+            if (found < 0)
+                return 0;
+            requested |= 1U << found;
+            at += len;
+        }
+    }
+    return requested;
 }
 
 static void add_checksum(struct s3 *s3, const struct meta *meta)
@@ -105,15 +127,15 @@ static void object_found(void *arg, enum status st)
     s3_version_header(s3, stored_version(&attributes->object));
     s3_xml_begin(s3, "GetObjectAttributesResponse");
     /* Unlike other responses, this one has the ETag without quotes. */
-    if (is_requested(s3, "ETag"))
+    if (attributes->requested & WANTS_ETAG)
         s3_xml_bytes(s3, "ETag", etag + 1, strlen(etag) - 2, false);
-    if (is_requested(s3, "Checksum"))
+    if (attributes->requested & WANTS_CHECKSUM)
         add_checksum(s3, meta);
-    if (is_requested(s3, "ObjectParts"))
+    if (attributes->requested & WANTS_PARTS)
         add_parts(attributes);
-    if (is_requested(s3, "StorageClass"))
+    if (attributes->requested & WANTS_STORAGE_CLASS)
         s3_xml(s3, "StorageClass", "STANDARD");
-    if (is_requested(s3, "ObjectSize"))
+    if (attributes->requested & WANTS_SIZE)
         s3_xml_number(s3, "ObjectSize", meta->size);
     s3_respond(s3, 200);
 }
@@ -126,8 +148,13 @@ void s3_get_attributes(struct s3 *s3)
     if (!attributes)
         return;
     attributes->max_parts = LISTED_MAX;
-    if ((after && !input_is_number(after, &attributes->after)) ||
-        (max_parts && !input_is_number(max_parts, &attributes->max_parts)))
+    attributes->requested = read_requested(s3->head);
+    if (!attributes->requested)
+        s3_refuse(s3, S3_InvalidArgument,
+                  "x-amz-object-attributes must list one or more of ETag, Checksum, ObjectParts, "
+                  "StorageClass and ObjectSize");
+    else if ((after && !input_is_number(after, &attributes->after)) ||
+             (max_parts && !input_is_number(max_parts, &attributes->max_parts)))
         s3_refuse(s3, S3_InvalidArgument,
                   "x-amz-max-parts and x-amz-part-number-marker must be numbers");
     else

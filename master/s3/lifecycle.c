@@ -100,6 +100,9 @@ static void add_headers(const struct s3 *s3, const struct lifecycle *rules,
         lifecycle_due(rules, &subject, s3->worker->master->config->lifecycle_day_ms, &rule);
     if (!rule)
         return;
+    uint64_t abandoned = subject.since_ms + s3->worker->master->config->abandon_after_ms;
+    if (subject.role == LIFECYCLE_UPLOAD && abandoned < due)
+        due = abandoned;
     date_format((time_t)(due / 1000), date);
     key_encode(&id, rule->id, strlen(rule->id));
     if (subject.role == LIFECYCLE_UPLOAD) {

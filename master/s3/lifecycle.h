@@ -21,7 +21,7 @@ void s3_expiration_header(const struct s3 *s3, const struct stored *object, cons
 /* Does the same for the object that the request has just stored. */
 void s3_new_expiration_header(const struct s3 *s3);
 /* Adds x-amz-abort-date and x-amz-abort-rule-id, if a rule will abort the upload with this upload
- * marker. */
+ * marker. If --abandon-after ends the upload sooner, the date is that of the option. */
 void s3_abort_headers(const struct s3 *s3, const struct key *upload);
 
 #endif

@@ -225,6 +225,29 @@ static enum status add_encodings(struct buf *lines, const char *list)
     return st;
 }
 
+/* Adds the header `at` of the request, if it is stored. A name that is sent several times is added
+ * once, with its values joined by commas. */
+static enum status add_header(struct buf *lines, const struct http_head *head,
+                              const struct http_header *at)
+{
+    if (!stored_headers_accepts(at->name) || stored_headers_is_internal(at->name))
+        return ST_OK;
+    for (const struct http_header *earlier = head->headers; earlier < at; earlier++)
+        if (!strcasecmp(earlier->name, at->name))
+            return ST_OK;
+    struct buf joined = BUF_INIT;
+    for (const struct http_header *next = at + 1; next < head->headers + head->header_count; next++)
+        if (!strcasecmp(next->name, at->name))
+            buf_addf(&joined, "%s,%s", joined.len ? "" : at->value, next->value);
+    const char *value = joined.len ? joined.data : at->value;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&joined))
+        st = strcasecmp(at->name, "Content-Encoding") ? stored_headers_add(lines, at->name, value)
+                                                      : add_encodings(lines, value);
+    buf_free(&joined);
+    return st;
+}
+
 /* Adds the checksum, if it is known by now, and returns all stored headers. */
 static const char *add_checksum_header(void *arg)
 {
@@ -247,10 +270,7 @@ static enum status collect_headers(struct writing *writing)
          at < head->headers + head->header_count && !st; at++) {
         if (stored_headers_is_user_metadata(at->name))
             user_bytes += strlen(at->name) - strlen(STORED_USER_PREFIX) + strlen(at->value);
-        if (!strcasecmp(at->name, "Content-Encoding"))
-            st = add_encodings(lines, at->value);
-        else if (!stored_headers_is_internal(at->name))
-            st = stored_headers_add(lines, at->name, at->value);
+        st = add_header(lines, head, at);
     }
     size_t len = lines->len;
     if (!st && writing->kind == UPLOAD)

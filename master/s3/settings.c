@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/format/xml.h"
 #include "master/buckets/access_settings.h"
 #include "master/buckets/policy.h"
 #include "master/config.h"
@@ -15,6 +16,7 @@
 #include "master/s3/dispatch.h"
 #include "master/s3/lifecycle.h"
 #include "master/s3/operations.h"
+#include "master/s3/properties.h"
 #include "master/s3/s3.h"
 
 /* In S3, deleting most settings needs the permission to put them. */
@@ -162,6 +164,19 @@ void s3_delete_setting(struct s3 *s3)
         s3_change_settings(s3, &change, 204); /* Some shards may lack an earlier deletion. */
     else
         s3_respond(s3, 204);
+}
+
+static void accept_if_empty(struct s3 *s3, const struct xml *root)
+{
+    if (!root || (!strcmp(root->name, find(s3)->root) && !root->first))
+        s3_respond(s3, 200);
+    else
+        s3_refuse(s3, S3_NotImplemented, NULL);
+}
+
+void s3_put_empty_setting(struct s3 *s3)
+{
+    s3_read_optional_property(s3, NULL, accept_if_empty);
 }
 
 /* A change that has no effect is not validated, so BlockPublicPolicy would miss this case. */

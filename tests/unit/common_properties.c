@@ -86,7 +86,7 @@ START_TEST(times)
 {
     static const char *const bad[] = {"",
                                       "2030-01-01",
-                                      "2030-01-01T00:00:00",
+                                      "2030-01-01T00:00:00+",
                                       "2030-02-29T00:00:00Z",
                                       "2030-00-01T00:00:00Z",
                                       "2030-01-01T24:00:00Z",
@@ -98,6 +98,7 @@ START_TEST(times)
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(!iso_time_parse(bad[i], &ms), "%s", bad[i]);
     ck_assert(iso_time_parse("1970-01-01T01:30:01.2345+01:30", &ms) && ms == 1234);
+    ck_assert(iso_time_parse("1970-01-01T00:00:02", &ms) && ms == 2000);
     for (size_t round = 0; round < 1000; round++) {
         uint64_t when = (uint64_t)rand_r(&seed) * 100003;
         ck_assert(iso_time_parse(iso_time_text(when, text), &ms) && ms == when);
