@@ -41,7 +41,8 @@ def check(wanted):
         if not os.path.exists(path):
             sys.exit("bench: %s is missing; run `make bench`" % path)
     if any(row.startswith("-") for row in wanted):
-        print("Usage: bench.sh [ROW]...   e.g. get-302, put, volume-1M; see the table for all", file=sys.stderr)
+        print("Usage: bench.sh [ROW]...   e.g. get-302, put, volume-1M; see the table for all",
+              file=sys.stderr)
         sys.exit(2)
     if not means.nginx_path():
         print("nginx is missing: rows that need it are skipped (tools/deps.sh bench installs it)")
