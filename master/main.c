@@ -213,6 +213,7 @@ static int serve(struct config *config, const char *self, bool rebalance)
     log_start();
     raise_descriptor_limit();
     keep_memory_small();
+    http_tls_reload_if_changed(&config->tls); /* The first check starts to track writers. */
     if (server_start(&server, config))
         return EXIT_FAILURE;
     log_event(LOG_INFO, "master", "event=listening address=%s port=%u db=\"%s\" replicas=%u",

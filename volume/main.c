@@ -67,7 +67,9 @@ static int wait_for_stop(const struct config *config, const sigset_t *wanted)
         if (number == SIGHUP) {
             struct buf failures = BUF_INIT;
             log_reopen();
-            http_tls_reload(&config->tls, &failures);
+            const char *paths[] = {config->tls.cert, config->tls.key, config->tls.ca};
+            if (file_watch_may_reload(paths, &failures))
+                http_tls_reload(&config->tls, &failures);
             secret_check_file(config->secret, &failures);
             reload_respond(&info, &failures);
             buf_free(&failures);
@@ -83,6 +85,7 @@ static int run(const struct config *config, const sigset_t *wanted)
 {
     struct server *server;
     const struct disk *disk = config->sync == CONFIG_SYNC_FULL ? &disk_real : &disk_unsynced;
+    http_tls_reload_if_changed(&config->tls); /* The first check starts to track writers. */
     if (server_start(&server, config, disk))
         return EXIT_FAILED;
     notify_manager("READY=1");

@@ -5,7 +5,6 @@
 #include "common/access/credentials.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <pthread.h>
 #include <search.h>
 #include <stdatomic.h>
@@ -13,8 +12,8 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
 #include "common/base/file_advice.h"
+#include "common/base/file_writers.h"
 #include "common/base/text.h"
 #include "common/format/key.h"
 
@@ -221,6 +220,10 @@ struct parser {
     void *accounts;         /* The root of a tsearch() tree. */
     account_visitor *visit; /* May be NULL. */
     void *arg;
+    /* The file is being written, so a last line without a line ending may still lack its prefixes.
+     */
+    bool is_unfinished;
+    bool has_skipped; /* There was such a line. */
 };
 
 static const char *add_account(struct parser *parser, const char *line, unsigned number)
@@ -255,7 +258,10 @@ static enum status parse_text(struct parser *parser, struct buf *text, const cha
     char *rest = text->data;
     for (unsigned number = 1; rest; number++) {
         const char *line = text_trim(strsep(&rest, line_end));
-        const char *error = *line && *line != '#' ? add_account(parser, line, number) : NULL;
+        if (!*line || *line == '#')
+            continue;
+        parser->has_skipped = parser->is_unfinished && !rest;
+        const char *error = parser->has_skipped ? NULL : add_account(parser, line, number);
         if (error) {
             buf_addf(why, "%s, line %u: %s", path, number, error);
             return ST_BAD_REQUEST;
@@ -304,18 +310,25 @@ static void share_public_access(void *accounts)
         twalk_r(accounts, link_to_public, *anonymous);
 }
 
-enum status credentials_reload(struct credentials *c, struct buf *why)
+static enum status load(struct credentials *c, bool is_reload, struct buf *why)
 {
     struct buf content = BUF_INIT;
-    struct parser parser = {0};
-    enum status st = durable_read(AT_FDCWD, c->path, &content);
+    bool is_finished;
+    enum status st = file_writers_read(c->path, &content, &is_finished);
+    struct parser parser = {.is_unfinished = !is_finished};
     if (st)
         buf_addf(why, "cannot read %s: %s", c->path,
                  st == ST_CORRUPT ? "it is larger than 1 MiB"
                                   : file_advice_unreadable(c->path, errno));
-    else
+    else if (is_finished || !is_reload)
         st = parse(&parser, &content, c->path, why);
-    if (!st && !parser.accounts) {
+    if (!st && !is_finished && !parser.accounts) {
+        buf_addf(why, "a process has %s open for writing, and must close it first", c->path);
+        st = ST_LOCKED;
+    } else if (!st && parser.has_skipped) {
+        buf_addf(why, "a process has %s open for writing, so its last line is ignored for now",
+                 c->path);
+    } else if (!st && !parser.accounts) {
         buf_addf(why,
                  "%s has no accounts; run 'larder key add', or add a line ACCESS-KEY SECRET "
                  "PERMISSIONS [PREFIX...]",
@@ -335,6 +348,11 @@ enum status credentials_reload(struct credentials *c, struct buf *why)
     return st;
 }
 
+enum status credentials_reload(struct credentials *c, struct buf *why)
+{
+    return load(c, true, why);
+}
+
 enum status credentials_open(struct credentials **opened, const char *path, struct buf *why)
 {
     *opened = NULL;
@@ -346,7 +364,7 @@ enum status credentials_open(struct credentials **opened, const char *path, stru
     }
     pthread_mutex_init(&c->lock, NULL);
     memcpy(c->path, path, size);
-    enum status st = credentials_reload(c, why);
+    enum status st = load(c, false, why);
     if (st)
         credentials_free(c);
     else

@@ -40,7 +40,10 @@ struct account;
 
 /* Load or reload the file. Both block. On failure, they leave the accounts unchanged, and append
  * the file name, line number and cause to `why`. The message never quotes the file, which contains
- * secret keys. */
+ * secret keys.
+ *
+ * If the file is being written, a reload fails with ST_LOCKED. credentials_open() has no accounts
+ * to keep, so it loads the complete lines, and appends a warning to `why` if it skips the rest. */
 enum status credentials_open(struct credentials **opened, const char *path,
                              struct buf *why) MUST_CHECK;
 enum status credentials_reload(struct credentials *c, struct buf *why) MUST_CHECK;

@@ -14,6 +14,8 @@
 
 #include "common/base/attr.h"
 
+struct buf;
+
 enum {
     FILE_WATCH_FILES = 3,
     FILE_WATCH_POLL_MS = 250,  /* How often the owner should call file_watch_is_due(). */
@@ -30,6 +32,7 @@ struct file_watch {
     const char *paths[FILE_WATCH_FILES];
     struct file_version seen[FILE_WATCH_FILES];
     bool pending;     /* The files have changed since file_watch_mark(). */
+    bool postponed;   /* They would be due, but a process has one of them open for writing. */
     uint64_t seen_ms; /* When the latest change was noticed. */
 };
 
@@ -37,9 +40,15 @@ struct file_watch {
  * invalid file is then tried only once, and a change during the attempt is not missed. */
 void file_watch_mark(struct file_watch *watch);
 
-/* Returns whether the files have changed since file_watch_mark(), and have then stayed unchanged
- * for FILE_WATCH_QUIET_MS. A group with a pipe is never due, because a pipe cannot be read
- * twice. */
+/* Returns whether the files have changed since file_watch_mark(), have then stayed unchanged for
+ * FILE_WATCH_QUIET_MS, and are not open for writing. The first call starts to track their writers
+ * (see file_writers.h), so make it early. A group with a pipe is never due, because a pipe cannot
+ * be read twice. */
 bool file_watch_is_due(struct file_watch *watch) MUST_CHECK;
+
+/* Checks a reload that was requested with a signal. If a process has one of the files open for
+ * writing, this function logs that, appends it to `failures`, and returns false. */
+bool file_watch_may_reload(const char *const paths[FILE_WATCH_FILES],
+                           struct buf *failures) MUST_CHECK;
 
 #endif

@@ -4,7 +4,6 @@ import re
 import shutil
 import ssl
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from access import basic, file_with
@@ -36,23 +35,16 @@ class AutomaticReloadTest(ClusterTest):
         def status(user, key):
             return fetch("GET", c.url + key, None, basic(user + ":pw")).status
 
-        # The writer takes longer than QUIET, and each incomplete version would let "app" read any key.
-        with path.open("w") as file, ThreadPoolExecutor(1) as pool:
-            def write_slowly():
-                for _ in range(100):
-                    print(end=" ", file=file, flush=True)
-                    time.sleep(QUIET / 100)
-                print("/app/", file=file, flush=True)
-            file.write("root pw admin\napp pw read")
-            writer = pool.submit(write_slowly)
-
-            def has_ended():
-                self.assertNotEqual(status("app", "/private"), 404)
-                return writer.done()
-            poll("the writer has ended", 60, has_ended)
-            writer.result()
+        # The incomplete file would let "app" read any key.
+        with path.open("w") as file:
+            print("root pw admin\napp pw read", end="", file=file, flush=True)
+            self.wait_metric([c.master], "credentials_reload_failed", 1)
+            self.assertEqual(status("app", "/private"), 403)
+            file.write(" /app/")
         poll("the account may read only its prefix", 10 * SLOW,
              lambda: (status("app", "/app/a"), status("app", "/private")) == (404, 403))
+
+        self.wait_metric([c.master], "credentials_reload_failed", 0)
 
         path.unlink()
         self.wait_metric([c.master], "credentials_reload_failed", 1)

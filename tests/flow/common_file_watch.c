@@ -6,15 +6,13 @@
 #include "tests/flow/fake_loop.h"
 
 static char paths[2][32];
-static int fds[2];
 static struct file_watch watch;
 
 static void setup(void)
 {
     for (size_t i = 0; i < 2; i++) {
         (void)snprintf(paths[i], sizeof paths[i], "/tmp/larder-watch.XXXXXX");
-        fds[i] = mkstemp(paths[i]);
-        ck_assert_int_ge(fds[i], 0);
+        ck_assert_int_eq(close(mkstemp(paths[i])), 0);
     }
     watch = (struct file_watch){.paths = {paths[0], paths[1]}};
     file_watch_mark(&watch);
@@ -22,16 +20,22 @@ static void setup(void)
 
 static void teardown(void)
 {
-    for (size_t i = 0; i < 2; i++) {
-        (void)close(fds[i]);
+    for (size_t i = 0; i < 2; i++)
         (void)unlink(paths[i]);
-    }
+}
+
+/* Appends a byte, and returns the descriptor. */
+static int begin_writing(size_t file)
+{
+    int fd = open(paths[file], O_WRONLY | O_APPEND | O_CLOEXEC);
+    ck_assert_int_eq(write(fd, "x", 1), 1);
+    ck_assert(!file_watch_is_due(&watch));
+    return fd;
 }
 
 static void append_to(size_t file)
 {
-    ck_assert_int_eq(write(fds[file], "x", 1), 1);
-    ck_assert(!file_watch_is_due(&watch));
+    ck_assert_int_eq(close(begin_writing(file)), 0);
 }
 
 static bool is_due_after(uint64_t ms)
@@ -71,11 +75,22 @@ START_TEST(a_stalled_server_waits_again)
 }
 END_TEST
 
+START_TEST(a_writer_that_pauses_delays_the_reload)
+{
+    int fd = begin_writing(1);
+    ck_assert(!is_due_after(60000));
+    ck_assert(watch.postponed);
+    ck_assert_int_eq(close(fd), 0);
+    ck_assert(file_watch_is_due(&watch));
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{one_reload_follows_the_quiet_time, 1},
                                    {a_slow_writer_of_either_file_delays_the_reload, 1},
                                    {a_stalled_server_waits_again, 1},
+                                   {a_writer_that_pauses_delays_the_reload, 1},
                                    {NULL, 0}};
     return play_all("common_file_watch", tests, setup, teardown);
 }

@@ -14,8 +14,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "common/base/durable.h"
 #include "common/base/file_advice.h"
+#include "common/base/file_writers.h"
 #include "tools/larder/files/tree.h"
 
 #define SERVICE_GROUP "larder"
@@ -87,7 +87,14 @@ bool edited_file_open(struct edited_file *file, const char *path, bool lock, str
         buf_addf(why, "cannot edit %s: it is not a regular file", path);
         return false;
     }
-    enum status st = durable_read(AT_FDCWD, path, &file->content);
+    bool is_finished;
+    enum status st = file_writers_read(path, &file->content, &is_finished);
+    /* Replacing the file would make half a line permanent. */
+    if (lock && !is_finished && file->content.len &&
+        file->content.data[file->content.len - 1] != '\n') {
+        buf_addf(why, "cannot edit %s: another process is writing it. Try again later", path);
+        return false;
+    }
     if (st)
         buf_addf(why, "cannot read %s: %s", path,
                  st == ST_CORRUPT ? "it is larger than 1 MiB"

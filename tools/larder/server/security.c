@@ -12,6 +12,7 @@
 #include "common/access/credentials.h"
 #include "common/access/secret.h"
 #include "common/base/file_advice.h"
+#include "common/base/file_writers.h"
 #include "common/base/text.h"
 #include "common/format/address.h"
 #include "tools/larder/server/certificates.h"
@@ -103,9 +104,11 @@ static bool restore(const struct machine *machine, enum file file)
 static void copy_if_changed(struct machine *machine, enum file file)
 {
     const struct disk *home = directories_home(machine);
+    char path[FILE_PATH_SIZE];
     struct buf content = BUF_INIT;
+    set_path(machine, path, "", file);
     if (!files_read(home, files[file].name, &content) ||
-        buf_equal(&content, &machine->copied[file])) {
+        buf_equal(&content, &machine->copied[file]) || file_writers_exist(path)) {
         buf_free(&content);
         return;
     }
@@ -390,7 +393,7 @@ static void follow_given_ca(struct machine *machine)
     struct buf pem = BUF_INIT, ca = BUF_INIT;
     if (members->settings[SETTING_TLS_CERT][0] && machine->paths.ca[0] &&
         !durable_read(AT_FDCWD, machine->paths.ca, &pem) && certificates_extract(&pem, &ca) &&
-        !buf_equal(&ca, &machine->token.ca)) {
+        !buf_equal(&ca, &machine->token.ca) && !file_writers_exist(machine->paths.ca)) {
         buf_clear(&machine->token.ca);
         buf_add(&machine->token.ca, ca.data, ca.len);
         (void)!master_client_open(machine);

@@ -1,0 +1,120 @@
+"""A credentials or TLS file is not loaded while a process is still writing it."""
+import os
+import shutil
+import ssl
+import subprocess
+import unittest
+from pathlib import Path
+
+from access import basic
+from certificates import Authority
+from harness import BIN, SLOW, ClusterTest, fetch, poll
+from supervised import ServerTest
+
+HALF = "root pw admin\napp pw read"  # Without the rest, "app" could read every key.
+REST = " /app/"
+NOBODY = 65534
+
+
+def larder(*args):
+    return subprocess.run([BIN + "/larder", *map(str, args)], capture_output=True, text=True, timeout=120)
+
+
+class UnfinishedTest(ClusterTest):
+    def setUp(self):
+        self.c = self.new_cluster(volumes=1, start=False)
+        self.path = Path(self.c.path("credentials"))
+        self.path.write_text("root pw admin\n")
+        self.c.master.argv += ["--credentials", str(self.path)]
+
+    def begin(self, path, text=HALF):
+        file = self.enterContext(path.open("w"))
+        print(text, end="", file=file, flush=True)
+        return file
+
+    def may_read(self, user, key):
+        return fetch("GET", self.c.url + key, None, basic(user + ":pw")).status not in (401, 403)
+
+    def finish(self, file):
+        self.assertTrue(self.may_read("root", "/private"))
+        self.assertFalse(self.may_read("app", "/private"))
+        file.write(REST)
+        file.close()
+        poll("the finished file is loaded", 30 * SLOW, lambda: self.may_read("app", "/app/a"))
+        self.assertFalse(self.may_read("app", "/private"))
+
+    def assert_postponed(self, server, count=1):
+        done = larder("reload", server.pid)
+        self.assertEqual(done.returncode, 1, done)
+        self.assertIn("open for writing", done.stderr)
+        # The request has logged the event, and the automatic reload logs it too.
+        poll("the reload is postponed", 30 * SLOW,
+             lambda: server.log_text().count("reload-postponed") >= 2 * count)
+
+    def test_the_start_skips_half_a_line(self):
+        file = self.begin(self.path)
+        self.c.master.start()
+        self.finish(file)
+
+    def test_an_edit_does_not_make_half_a_line_permanent(self):
+        self.begin(self.path)
+        done = larder("key", "add", "other", "--credentials", self.path)
+        self.assertIn("another process is writing it", done.stderr)
+        self.assertEqual(self.path.read_text(), HALF)
+
+    @unittest.skipIf(os.getuid(), "needs root")
+    def test_a_master_that_does_not_own_the_file(self):
+        os.chown(self.path, NOBODY, NOBODY)
+        self.c.master.argv[:0] = ["setpriv", "--bounding-set=-lease", "--inh-caps=-lease"]
+        self.c.master.start()
+        file = self.begin(self.path)
+        self.assert_postponed(self.c.master)
+        self.finish(file)
+
+        # The master is paused, so it cannot have watched the new file before it is written.
+        self.c.master.pause()
+        self.path.unlink()
+        file = self.begin(self.path, "new pw read\n" + HALF)
+        os.chown(self.path, NOBODY, NOBODY)
+        self.c.master.resume()
+        self.assert_postponed(self.c.master, self.c.master.log_text().count("reload-postponed") // 2 + 1)
+        self.finish(file)
+        poll("the new file is loaded", 30 * SLOW, lambda: self.may_read("new", "/a"))
+
+    def test_half_a_chain_of_certificates(self):
+        ca = Authority()
+        (old, key), (new, new_key) = ca.issue(), ca.issue()
+        servers = self.c.servers()
+        for server in servers:
+            server.argv += ["--tls-cert", old, "--tls-key", key, "--tls-ca", ca.cert]
+            server.url = server.url.replace("http:", "https:")
+            server.start()
+
+        def served():
+            return {ssl.get_server_certificate(("127.0.0.1", server.port)) for server in servers}
+
+        before = served()
+        file = self.begin(Path(old), Path(new).read_text())
+        shutil.copy(new_key, key)
+        for server in servers:
+            self.assert_postponed(server)
+        self.assertEqual(served(), before)
+        file.write(Path(ca.cert).read_text())
+        file.close()
+        poll("the new certificate is served", 30 * SLOW, lambda: served() == {Path(new).read_text()})
+
+
+class CopyTest(ServerTest):
+    def test_half_a_line_is_not_copied_to_other_disks(self):
+        store = self.local_machine()
+        (store / "secret").write_text("a cluster secret that is long enough\n")
+        store.run("a", "b", "--secret", "secret", "--setup-only")
+        copy = store / "b/security-copy/credentials"
+        before = copy.read_text()
+        with (store / "a/security/credentials").open("w") as file:
+            print(HALF, end="", file=file, flush=True)
+            store.run("a", "b", "--setup-only")
+            self.assertEqual(copy.read_text(), before)
+            file.write(REST)
+        store.run("a", "b", "--setup-only")
+        self.assertEqual(copy.read_text(), HALF + REST)
