@@ -3,7 +3,8 @@
 # Usage: start-server PROGRAM CONFIG_DIR
 set -eu
 program=$1 config_dir=$2
-set -- --config "$config_dir/server.conf"
+state_dirs=${STATE_DIRECTORY:-/var/lib/larder}
+set -- --config "$config_dir/server.conf" --state-file "${state_dirs%%:*}/has-store"
 
 # Conflicts= would stop the other service. A port that is in use would not be enough either: systemd would
 # keep retrying, and this store would take the port during that service's next restart. systemd has one of

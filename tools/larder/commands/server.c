@@ -17,6 +17,7 @@
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/monitor.h"
 #include "tools/larder/server/security.h"
+#include "tools/larder/server/state_file.h"
 #include "tools/larder/server/supervisor.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -91,7 +92,7 @@ static bool check_rebuild(const struct machine *machine)
 
 static int run_machine(struct machine *machine)
 {
-    if (!directories_load(machine) || !check_rebuild(machine))
+    if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine))
         return EXIT_FAILED;
     if (!join_load_token(machine) || !apply_settings(machine) ||
         !security_check_files(machine->members))
@@ -105,6 +106,7 @@ static int run_machine(struct machine *machine)
         !directories_initialize(machine) || !security_prepare(machine) ||
         !master_client_open(machine))
         return EXIT_FAILED;
+    state_file_create(machine);
     if (machine->options->setup_only) {
         banner_print_setup(machine);
         return output_flush() ? EXIT_OK : EXIT_FAILED;
@@ -201,6 +203,8 @@ int server_run(int argc, char **argv)
          "refill this empty directory in place of a lost disk"},
         {"without", 0, OPTION_LIST, &o.without, 0, 0, NULL, "DIR", "run without this disk for now"},
         {"forget", 0, OPTION_LIST, &o.forget, 0, 0, NULL, "DIR", "give up this disk for good"},
+        {"state-file", 0, OPTION_TEXT, &o.state_file, 0, 0, NULL, "FILE",
+         "create this file with the store, and no new store while it exists"},
         {"replicas", 'r', OPTION_TEXT, &replicas, 0, 0, NULL, "N|auto",
          "replicas of each object (default: auto, one per disk up to 3)"},
         {"zone", 0, OPTION_TEXT, &settings[SETTING_ZONE], 0, 0, NULL, "NAME",

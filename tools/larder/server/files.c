@@ -95,7 +95,7 @@ static bool is_storable(const char *path)
     return true;
 }
 
-bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE])
+const char *files_make_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE])
 {
     char here[PATH_MAX] = "";
     struct buf full = BUF_INIT;
@@ -114,10 +114,16 @@ bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE])
         why = "the path is longer than 1023 bytes";
     else if (!is_storable(buf_text(&full)))
         why = "a path must be UTF-8, without control characters or double quotes";
-    if (why)
-        output_file_error("cannot use", typed, why);
-    else
+    if (!why)
         (void)snprintf(path, DISK_PATH_SIZE, "%s", full.len ? buf_text(&full) : "/");
     buf_free(&full);
+    return why;
+}
+
+bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE])
+{
+    const char *why = files_make_absolute(typed, resolve, path);
+    if (why)
+        output_file_error("cannot use", typed, why);
     return !why;
 }

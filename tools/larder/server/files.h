@@ -25,5 +25,8 @@ bool files_write(const struct disk *disk, const char *name, const struct buf *co
 /* Converts a path that the user typed to an absolute one. If `resolve` is set, symbolic links are
  * resolved as far as the path exists. On failure, it prints an error and returns false. */
 bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE]) MUST_CHECK;
+/* Works like files_absolute(), but prints nothing. Returns NULL, or the cause of the failure. */
+const char *files_make_absolute(const char *typed, bool resolve,
+                                char path[DISK_PATH_SIZE]) MUST_CHECK;
 
 #endif

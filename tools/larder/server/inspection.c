@@ -13,6 +13,7 @@
 
 #include "common/base/file_advice.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/mounts.h"
 #include "tools/larder/terminal/output.h"
 
 bool inspection_is_listed(const struct option_list *list, const char *path)
@@ -198,6 +199,24 @@ static bool examine(struct inspection *inspection, struct inspected *dir)
     return record && add_record(inspection, dir, record) && check_owner(dir);
 }
 
+/* A store that is already below a bare mount point still starts. */
+static bool check_mounted(const struct inspection *inspection, const struct inspected *dir)
+{
+    char point[DISK_PATH_SIZE];
+    if (!mounts_find_missing(dir->path, point))
+        return true;
+    if (dir->id[0])
+        output_error("warning: %s is in /etc/fstab, but is not mounted. Mounting it would hide the "
+                     "objects in %s. Move that directory, or remove the line from /etc/fstab",
+                     point, dir->path);
+    else
+        output_error("cannot use %s, because %s is in /etc/fstab, but is not mounted. Mount it, or "
+                     "remove its line from /etc/fstab%s",
+                     dir->path, point,
+                     inspection->newest ? ". To run without that disk for now, use --without" : "");
+    return dir->id[0];
+}
+
 struct inspection *inspection_run(const struct server_options *options)
 {
     struct inspection *inspection = calloc(1, sizeof *inspection);
@@ -216,6 +235,8 @@ struct inspection *inspection_run(const struct server_options *options)
     }
     for (size_t i = 0; i < inspection->count && ok; i++)
         ok = examine(inspection, &inspection->dirs[i]);
+    for (size_t i = 0; i < inspection->count && ok; i++)
+        ok = check_mounted(inspection, &inspection->dirs[i]);
     if (ok)
         return inspection;
     inspection_free(inspection);

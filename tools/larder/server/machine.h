@@ -35,7 +35,7 @@ enum {
 struct server_options {
     struct option_list dirs, replace, without, forget;
     char *settings[SETTINGS];
-    char *token, *master_config, *volume_config;
+    char *token, *master_config, *volume_config, *state_file;
     unsigned port, volume_port;     /* These have their defaults filled in. */
     unsigned s3_port, console_port; /* 0 means that the service is turned off. */
     unsigned replicas;

@@ -1,0 +1,84 @@
+"""`larder server` does not mistake disks that are not mounted for a new store."""
+import subprocess
+
+from harness import BIN, ROOT, patience
+from namespaces import NetworkTest
+from supervised import ServerTest, wipe
+
+
+class FstabTest(NetworkTest):
+    def setUp(self):
+        super().setUp()
+        self.store = self.host()
+        self.disk = self.store / "my disk"
+        self.disk.mkdir()
+        # The machine gets a private /etc, which need not have had an fstab.
+        self.inside(self.store, "mount", "-t", "tmpfs", "none", "/etc")
+
+    def list_in_fstab(self, point, options="nofail"):
+        escaped = str(point).replace(" ", r"\040")
+        self.store.seen("/etc/fstab").write_text(
+            f"# comment\nUUID=1 / ext4 defaults 0 1\nUUID=2 none swap sw\nUUID=3 {escaped} ext4 {options}\n")
+
+    def assert_unmounted(self, *args):
+        self.assert_refused(self.store, [*args, "--setup-only"],
+                            f"{self.disk} is in /etc/fstab, but is not mounted")
+
+    def test_a_new_directory(self):
+        store = self.store
+        (store / "link").symlink_to("my disk")
+        for point in self.disk, f"{self.disk}/", store / "link":
+            self.list_in_fstab(point)
+            self.assert_unmounted("my disk/larder")
+        self.assert_unmounted("my disk")
+        self.assert_unmounted("link/a/b")
+        store.run("my disk 2", "--setup-only")
+        self.assert_unmounted("my disk 2", "my disk/larder")
+        store.run("my disk 2", "--setup-only")
+
+        self.inside(store, "mount", "--bind", self.disk, self.disk)  # systemd does this for ReadWritePaths=.
+        self.assert_unmounted("my disk/larder")
+        self.inside(store, "mount", "-t", "tmpfs", "none", self.disk)
+        self.assertNotIn("fstab", store.run("my disk/larder", "--setup-only"))
+
+    def test_other_kinds_of_mounts(self):
+        store = self.store
+        self.list_in_fstab(self.disk)
+        (self.disk / "inner").mkdir()
+        self.inside(store, "mount", "-t", "tmpfs", "none", self.disk / "inner")
+        store.run("my disk/inner/larder", "--setup-only")
+        (store / "source").mkdir()
+        self.list_in_fstab(self.disk, "bind")
+        self.assert_unmounted("my disk/larder")
+        self.inside(store, "mount", "--bind", store / "source", self.disk)
+        store.run("my disk/larder", "--setup-only")
+
+    def test_a_store_below_a_bare_mount_point_still_starts(self):
+        self.store.run("my disk/larder", "--setup-only")
+        self.list_in_fstab(self.disk)
+        self.assertIn("would hide the objects", self.store.run("my disk/larder", "--setup-only"))
+
+
+class ServiceTest(ServerTest):
+    def test_the_service_remembers_its_store(self):
+        store = self.local_machine()
+        (store / "state").mkdir()
+        (store / "server.conf").write_text(
+            f"dir = {store / 'a'}\nlisten = {store.host}\nport = {store.port}\ns3 = off\nconsole = off\n"
+            "setup-only = true\n")
+
+        def start(status):
+            done = subprocess.run([ROOT + "/tools/package/start-server.sh", BIN + "/larder", store.top],
+                                  env={"STATE_DIRECTORY": store / "state"}, capture_output=True, text=True,
+                                  timeout=60 * patience())
+            self.assertEqual(done.returncode, status, done)
+            return done.stderr
+
+        store.run("a", "--setup-only")  # The store is older than the service's memory.
+        start(0)
+        start(0)
+        wipe(store / "a")
+        self.assertIn(f"delete {store / 'state/has-store'}", start(1))
+        self.assertEqual(list((store / "a").iterdir()), [])
+        (store / "state/has-store").unlink()
+        start(0)

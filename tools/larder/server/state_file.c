@@ -1,0 +1,34 @@
+/* Checks and creates the file in --state-file. */
+#include "tools/larder/server/state_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tools/larder/terminal/output.h"
+
+/* A token creates no store, and its master knows whether this machine has had disks. */
+bool state_file_check(const struct machine *machine)
+{
+    const char *path = machine->options->state_file;
+    if (!path || !machine->is_new || machine->options->token || access(path, F_OK))
+        return true;
+    output_error("this machine has had a store, but %s and any other directories are empty or "
+                 "missing. Mount the store's disks, or correct the list of directories. To create "
+                 "a new, empty store instead, delete %s",
+                 machine->members->disks[0].path, path);
+    return false;
+}
+
+void state_file_create(const struct machine *machine)
+{
+    static const char text[] = "This machine has had a store. While this file exists, 'larder "
+                               "server' does not create another.\n";
+    const char *path = machine->options->state_file;
+    if (path && *path && access(path, F_OK) &&
+        (durable_write(AT_FDCWD, path, text, strlen(text)) || swap_sync_parent(path)))
+        output_error("--state-file: cannot create %s: %s. Until that is corrected, a start without "
+                     "any of the disks creates a new store",
+                     path, strerror(errno));
+}

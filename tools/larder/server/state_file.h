@@ -1,0 +1,19 @@
+/*
+ * The file in --state-file remembers, outside the disks, that this machine has had a store. Without
+ * it, a start on which all disks are missing looks like the first one. Only its existence counts;
+ * the text is for people.
+ */
+#ifndef LARDER_TOOLS_STATE_FILE_H
+#define LARDER_TOOLS_STATE_FILE_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+/* Returns false, after printing an error, if this start would create a second store. */
+bool state_file_check(const struct machine *machine) MUST_CHECK;
+/* Creates the file. A failure is printed, but does not keep the store from running. */
+void state_file_create(const struct machine *machine);
+
+#endif
