@@ -19,11 +19,12 @@
 
 enum {
     DAY_S = 24 * 60 * 60,
-    CA_DAYS = 30 * 365,
     SERVER_DAYS = 820,
     RENEW_DAYS = 90, /* A certificate is renewed this long before it expires. */
     EARLY_DAYS = 1   /* A certificate is valid this long before it is made, for slow clocks. */
 };
+
+#define CA_NAME "larder CA "
 
 /* --- PEM text --- */
 
@@ -86,19 +87,36 @@ static bool add_extensions(X509 *certificate, X509 *issuer, const struct extensi
     return ok;
 }
 
-/* Creates a key pair and its certificate, and appends both. If `issuer` is NULL, the certificate
- * signs itself. */
-static bool create(const char *name, int days, const struct extension *extensions, X509 *issuer,
-                   EVP_PKEY *issuer_key, struct buf *certificate_out, struct buf *key_out)
+static bool set_new_serial(X509 *certificate)
 {
     uint64_t serial = 0;
+    return RAND_bytes((unsigned char *)&serial, sizeof serial) == 1 &&
+           ASN1_INTEGER_set_uint64(X509_get_serialNumber(certificate), serial | 1);
+}
+
+/* A CA's dates do not depend on the clock, which may be wrong. The end is the one that RFC 5280
+ * gives to a certificate that does not expire. */
+static bool set_ca_dates(X509 *certificate)
+{
+    return ASN1_TIME_set_string_X509(X509_getm_notBefore(certificate), "19700101000000Z") &&
+           ASN1_TIME_set_string_X509(X509_getm_notAfter(certificate), "99991231235959Z");
+}
+
+static bool set_server_dates(X509 *certificate)
+{
+    return X509_time_adj_ex(X509_getm_notBefore(certificate), -EARLY_DAYS, 0, NULL) &&
+           X509_time_adj_ex(X509_getm_notAfter(certificate), SERVER_DAYS, 0, NULL);
+}
+
+/* Creates a key pair and its certificate, and appends both. If `issuer` is NULL, the certificate is
+ * that of a CA, and signs itself. */
+static bool create(const char *name, const struct extension *extensions, X509 *issuer,
+                   EVP_PKEY *issuer_key, struct buf *certificate_out, struct buf *key_out)
+{
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *made = X509_new();
-    bool ok = key && made && RAND_bytes((unsigned char *)&serial, sizeof serial) == 1 &&
-              X509_set_version(made, X509_VERSION_3) &&
-              ASN1_INTEGER_set_uint64(X509_get_serialNumber(made), serial | 1) &&
-              X509_time_adj_ex(X509_getm_notBefore(made), -EARLY_DAYS, 0, NULL) &&
-              X509_time_adj_ex(X509_getm_notAfter(made), days, 0, NULL) &&
+    bool ok = key && made && X509_set_version(made, X509_VERSION_3) && set_new_serial(made) &&
+              (issuer ? set_server_dates(made) : set_ca_dates(made)) &&
               X509_NAME_add_entry_by_txt(X509_get_subject_name(made), "CN", MBSTRING_ASC,
                                          (const unsigned char *)name, -1, -1, 0) &&
               X509_set_issuer_name(made, X509_get_subject_name(issuer ? issuer : made)) &&
@@ -119,8 +137,43 @@ bool certificates_create_ca(const char *store, struct buf *ca, struct buf *ca_ke
         {NID_subject_key_identifier, "hash"},
         {NID_undef, NULL}};
     char name[32];
-    (void)snprintf(name, sizeof name, "larder CA %.8s", store);
-    return create(name, CA_DAYS, extensions, NULL, NULL, ca, ca_key);
+    (void)snprintf(name, sizeof name, CA_NAME "%.8s", store);
+    return create(name, extensions, NULL, NULL, ca, ca_key);
+}
+
+static bool has_own_name(const X509 *certificate)
+{
+    char name[32];
+    return X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name,
+                                     sizeof name) > 0 &&
+           strncmp(name, CA_NAME, strlen(CA_NAME)) == 0;
+}
+
+/* Any further certificates in the text are kept. */
+bool certificates_renew_ca(struct buf *ca, const struct buf *ca_key)
+{
+    if (!ca_key->len || certificates_are_fresh(ca))
+        return false;
+    struct buf renewed = BUF_INIT;
+    char *rest = NULL;
+    BIO *in = reader(ca);
+    X509 *certificate = in ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
+    EVP_PKEY *key = read_key(ca_key);
+    bool ok = certificate && key && has_own_name(certificate) &&
+              X509_verify(certificate, key) == 1 && set_new_serial(certificate) &&
+              set_ca_dates(certificate) && X509_sign(certificate, key, EVP_sha256()) > 0 &&
+              write_pem(certificate, NULL, &renewed);
+    long rest_len = ok ? BIO_get_mem_data(in, &rest) : 0;
+    if (rest_len > 0)
+        buf_add(&renewed, rest, (size_t)rest_len);
+    BIO_free(in);
+    X509_free(certificate);
+    EVP_PKEY_free(key);
+    ok = ok && buf_ok(&renewed);
+    buf_free(ok ? ca : &renewed);
+    if (ok)
+        *ca = renewed;
+    return ok;
 }
 
 /* Appends the hosts in OpenSSL's syntax for subjectAltName. */
@@ -152,7 +205,7 @@ bool certificates_issue(const struct buf *ca, const struct buf *ca_key, const ch
     EVP_PKEY *issuer_key = read_key(ca_key);
     bool ok = buf_ok(&names) && issuer && issuer_key &&
               X509_check_private_key(issuer, issuer_key) == 1 &&
-              create("larder server", SERVER_DAYS, extensions, issuer, issuer_key, out, out);
+              create("larder server", extensions, issuer, issuer_key, out, out);
     X509_free(issuer);
     EVP_PKEY_free(issuer_key);
     buf_free(&names);

@@ -16,6 +16,11 @@ struct buf;
  * the store's ID, which distinguishes the CA's name from those of other stores. */
 bool certificates_create_ca(const char *store, struct buf *ca, struct buf *ca_key) MUST_CHECK;
 
+/* If larder has created the CA, and its certificate is not valid now or expires soon, this function
+ * replaces `ca` with a certificate that is always valid, and returns true. The name and the key
+ * stay the same, so both certificates vouch for the same servers. */
+bool certificates_renew_ca(struct buf *ca, const struct buf *ca_key) MUST_CHECK;
+
 /* Appends a new server certificate, followed by its private key. `hosts` is a comma-separated list
  * of host names and IP addresses. Returns false if the CA is unusable. */
 bool certificates_issue(const struct buf *ca, const struct buf *ca_key, const char *hosts,

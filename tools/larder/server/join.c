@@ -10,6 +10,7 @@
 #include "common/base/loop.h"
 #include "common/format/address.h"
 #include "tools/larder/server/addresses.h"
+#include "tools/larder/server/certificates.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/master_client.h"
@@ -113,6 +114,7 @@ bool join_load_token(struct machine *machine)
         token_free(token); /* The first machine makes its own token. */
         return true;
     }
+    (void)!certificates_renew_ca(&token->ca, &token->ca_key);
     members->secured = true;
     members->tls = token->tls;
     members->tls_declined = !token->tls;

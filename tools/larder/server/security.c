@@ -191,6 +191,19 @@ static bool issue_certificate(const struct machine *machine)
     return ok;
 }
 
+/* Earlier releases took the CA's dates from the clock, which may have been wrong. Returns whether
+ * the CA's certificate was replaced. */
+static bool renew_ca(struct machine *machine)
+{
+    struct token *token = &machine->token;
+    if (!certificates_renew_ca(&token->ca, &token->ca_key) || !store(machine, CA, &token->ca))
+        return false;
+    output_error("the dates of the CA certificate did not fit the clock, so it was signed again. "
+                 "If a client rejects its copy, give it the new %s",
+                 machine->paths.ca);
+    return true;
+}
+
 /* Takes the store's own CA from the token or from the disk, or creates it. The key is written
  * first, so that the certificate never exists without it. */
 static bool prepare_own_ca(struct machine *machine)
@@ -240,14 +253,23 @@ static bool prepare_tls(struct machine *machine)
     const char *key = members->settings[SETTING_TLS_KEY];
     set_path(machine, machine->paths.cert, cert, SERVER_CERT);
     set_path(machine, machine->paths.key, *key ? key : cert, SERVER_CERT);
-    return *cert ? prepare_given_ca(machine)
-                 : prepare_own_ca(machine) && issue_certificate(machine);
+    if (*cert)
+        return prepare_given_ca(machine);
+    if (!prepare_own_ca(machine))
+        return false;
+    (void)renew_ca(machine);
+    return issue_certificate(machine);
 }
 
-void security_renew(struct machine *machine)
+bool security_renew(struct machine *machine)
 {
-    if (machine->members->tls && !machine->members->settings[SETTING_TLS_CERT][0])
-        (void)issue_certificate(machine);
+    if (!machine->members->tls || machine->members->settings[SETTING_TLS_CERT][0])
+        return false;
+    bool has_new_ca = renew_ca(machine);
+    if (has_new_ca)
+        (void)!master_client_open(machine);
+    (void)issue_certificate(machine);
+    return has_new_ca;
 }
 
 /* --- The token and client.conf --- */

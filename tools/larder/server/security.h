@@ -22,8 +22,9 @@ bool security_decide(struct machine *machine) MUST_CHECK;
 bool security_prepare(struct machine *machine) MUST_CHECK;
 /* Brings the token and the copies up to date. Call it every second or so. */
 void security_refresh(struct machine *machine);
-/* Renews the certificate if it will expire soon. */
-void security_renew(struct machine *machine);
+/* Renews the certificates that larder has created, if they are not valid now or expire soon.
+ * Returns whether the CA's certificate has changed. */
+bool security_renew(struct machine *machine) MUST_CHECK;
 /* Returns whether a credentials file has appeared in a store that is running without one. */
 bool security_is_requested(const struct machine *machine) MUST_CHECK;
 void security_free(struct machine *machine);

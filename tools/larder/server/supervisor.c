@@ -37,7 +37,7 @@ enum {
     SETTLE_MS = 2000,
     RETRY_MIN_MS = 60 * 1000,
     RETRY_MAX_MS = 6 * 60 * 60 * 1000,
-    RENEW_MS = 60 * 60 * 1000
+    HOUR_MS = 60 * 60 * 1000
 };
 
 struct supervisor {
@@ -255,16 +255,17 @@ static void spread_objects(struct supervisor *supervisor, const struct observati
 /* Returns true if the store has been given credentials. */
 static bool keep_running(struct supervisor *supervisor)
 {
-    uint64_t check_ms = 0, renew_ms = loop_now_ms() + RENEW_MS;
+    uint64_t check_ms = 0, renewed_hour = UINT64_MAX;
     supervisor->parts->have_started = true;
     notify_manager("READY=1");
     while (parts_wait(supervisor->parts, POLL_MS)) {
         if (security_is_requested(supervisor->machine))
             return true;
-        if (loop_now_ms() >= renew_ms) {
-            security_renew(supervisor->machine);
-            renew_ms = loop_now_ms() + RENEW_MS;
-        }
+        /* This follows the wall clock, so that a corrected clock takes effect at once. */
+        uint64_t hour = loop_wall_ms() / HOUR_MS;
+        if (hour != renewed_hour && security_renew(supervisor->machine))
+            parts_restart(part_at(supervisor, PART_CONSOLE)); /* It does not reload the CA. */
+        renewed_hour = hour;
         if (loop_now_ms() >= check_ms) {
             struct observation seen = check_store(supervisor);
             spread_objects(supervisor, &seen);
