@@ -15,6 +15,7 @@
 #include "common/base/file_writers.h"
 #include "common/base/text.h"
 #include "common/format/address.h"
+#include "common/format/origin.h"
 #include "tools/larder/server/certificates.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
@@ -165,19 +166,45 @@ static bool prepare_credentials(struct machine *machine)
 
 /* --- Certificates --- */
 
+/* Copies the s3-domain in --master-config, and returns whether there is one. The master reports
+ * mistakes in that file. A pipe is left to the master too, because it can be read only once. */
+static bool find_s3_domain(const struct machine *machine, char domain[ORIGIN_SIZE])
+{
+    const char *path = machine->options->master_config;
+    char *typed = NULL;
+    const struct option_spec option = {.name = "s3-domain", .kind = OPTION_TEXT, .target = &typed};
+    const struct option_program program = {.name = "larder server", .options = &option, .count = 1};
+    struct buf text = BUF_INIT;
+    struct stat info;
+    bool found = path && !machine->members->joined && !stat(path, &info) && S_ISREG(info.st_mode) &&
+                 !durable_read(AT_FDCWD, path, &text) &&
+                 options_config_subset(&program, buf_text(&text), text.len, path) && typed &&
+                 !origin_domain(typed, domain) && network_is_valid_host(domain) &&
+                 !network_is_numeric(domain);
+    options_free(&program);
+    buf_free(&text);
+    return found;
+}
+
 /* Issues the machine's certificate, unless the present one is still good. */
 static bool issue_certificate(const struct machine *machine)
 {
     const struct token *token = &machine->token;
     const char *host = machine->members->host;
+    char buckets[2 + ORIGIN_SIZE] = "*.", *domain = buckets + 2;
+    bool has_domain = find_s3_domain(machine, domain);
     struct buf pem = BUF_INIT, hosts = BUF_INIT;
-    bool ok = files_read(directories_home(machine), files[SERVER_CERT].name, &pem) &&
-              certificates_are_fresh(&pem) && certificates_cover(&pem, host) &&
-              certificates_signed_by(&pem, &token->ca);
+    bool ok =
+        files_read(directories_home(machine), files[SERVER_CERT].name, &pem) &&
+        certificates_are_fresh(&pem) && certificates_cover(&pem, host) &&
+        certificates_signed_by(&pem, &token->ca) &&
+        (!has_domain || (certificates_cover(&pem, domain) && certificates_cover(&pem, buckets)));
     if (!ok) {
         buf_clear(&pem);
         buf_adds(&hosts, host);
         network_add_own_hosts(&hosts);
+        if (has_domain)
+            buf_addf(&hosts, ",%s,%s", domain, buckets);
         ok = buf_ok(&hosts) &&
              certificates_issue(&token->ca, &token->ca_key, buf_text(&hosts), &pem);
         if (!ok)
