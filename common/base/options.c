@@ -300,15 +300,19 @@ static bool config_line(const struct option_program *program, char *line, const 
     line = text_trim(line);
     if (!*line || *line == '#')
         return true;
-    char *equals = strchr(line, '=');
+    char *equals = strchr(line, '='), *comment = find_comment(line);
+    if (comment && (!equals || comment < equals)) {
+        *comment = 0;
+        equals = NULL;
+    }
     if (equals)
         *equals = 0;
     char *name = text_trim(line);
     char *value = equals ? text_trim(equals + 1) : NULL;
     char where[300];
-    /* Error messages quote `name`. If the '=' was forgotten, that is the whole line, which may
-     * contain a URL with a password. So if `name` contains an '@', only its first word is shown. */
-    int shown = strchr(name, '@') ? (int)strcspn(name, " \t:") : 100;
+    /* Error messages quote `name`. If the '=' was forgotten, it includes the value, or the start
+     * of one that has an '='. That may be a password, so only the first word is shown. */
+    int shown = (int)strcspn(name, " \t:");
     (void)snprintf(where, sizeof where, "%.150s:%u: %.*s", origin, number,
                    shown < 100 ? shown : 100, name);
 

@@ -6,7 +6,7 @@
  * A config file has one "name = value" per line. Names are case-insensitive, and values may be
  * quoted. The file may be UTF-8 or UTF-16, with any kind of line ending.
  *
- * A '#' starts a comment at the beginning of a line, or after a value and white space. To put a
+ * A '#' starts a comment at the beginning of a line, or after white space. To put a
  * comment after a directory name, quote the name. Otherwise the comment counts as part of the name,
  * and the line is refused unless a directory of that name exists.
  *

@@ -401,6 +401,28 @@ START_TEST(config_errors_name_the_line)
 }
 END_TEST
 
+START_TEST(a_line_without_its_equals_sign_is_not_quoted)
+{
+    static const char *const bad[] = {"proxy http://me:hunter2=@host", "password hunter2",
+                                      "me:hunter2=x@host", "proxy\thttp://host/?hunter2=1"};
+    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+        forget_printed();
+        ck_assert(!config(bad[i]));
+        ck_assert_msg(!strstr(printed(), "hunter2"), "%s", printed());
+    }
+}
+END_TEST
+
+START_TEST(a_comment_may_follow_a_flag)
+{
+    ck_assert_msg(config("protect # on"), "%s", printed());
+    ck_assert(protect);
+    ck_assert_msg(config("no-protect\t# protect = true"), "%s", printed());
+    ck_assert(!protect);
+    ck_assert(!config("port # = 1"));
+}
+END_TEST
+
 START_TEST(command_line_wins)
 {
     char path[] = "/tmp/larder-options.XXXXXX";
@@ -444,6 +466,8 @@ int main(void)
     Suite *suite = suite_create("options");
     TCase *tcase = suite_case(suite, "options", tests);
     tcase_add_checked_fixture(tcase, start, end);
+    tcase_add_test(tcase, a_line_without_its_equals_sign_is_not_quoted);
+    tcase_add_test(tcase, a_comment_may_follow_a_flag);
     tcase_add_loop_test(tcase, command_line_wins, 0, 2);
     return suite_run(suite);
 }

@@ -55,7 +55,7 @@ static bool parse_setting(enum setting setting, const char *typed, char value[DI
         return files_absolute(typed, false, value);
     const char *why = zoning_parse_zone(&zoning, typed);
     if (why)
-        output_error("--zone: '%s' %s", typed, why);
+        output_error("--zone: '%s' %s", options_redact(typed), why);
     (void)snprintf(value, DISK_PATH_SIZE, "%s", zoning.zone);
     return !why;
 }
@@ -158,8 +158,8 @@ static bool parse_number(const char *option, const char *text, const char *word,
         return true;
     if (text_choice(word, text, strlen(text)) < 0 &&
         (!decimal_parse(text, &parsed) || parsed < 1 || parsed > max)) {
-        output_error("--%s: '%s' is neither a number from 1 to %u nor '%s'", option, text, max,
-                     word);
+        output_error("--%s: '%s' is neither a number from 1 to %u nor '%s'", option,
+                     options_redact(text), max, word);
         return false;
     }
     *number = (unsigned)parsed;
