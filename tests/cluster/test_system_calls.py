@@ -1,0 +1,72 @@
+"""The systemd units allow every system call that the programs make."""
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import unittest
+
+from harness import BIN, ROOT, SANITIZED
+from supervised import ServerTest, objects
+
+LIBRARY_FUNCTIONS = {"gethostname", "syscall"}  # These are system calls only on other architectures.
+
+
+def output(*argv):
+    return subprocess.run(argv, check=True, capture_output=True, text=True).stdout
+
+
+@unittest.skipUnless(shutil.which("systemd-analyze") and not SANITIZED,
+                     "needs systemd-analyze, and programs without a sanitizer")
+class SystemCallTest(ServerTest):
+    def setUp(self):
+        listing = re.sub(r"#.*", "", output("systemd-analyze", "syscall-filter"))
+        self.groups = {name: members.split()
+                       for name, members in re.findall(r"(?m)^(@\S+)\n((?: .*\n)+)", listing)}
+
+    def expand(self, names):
+        return {call for name in names
+                for call in (self.expand(self.groups[name]) if "@" in name else [name])}
+
+    def allowed(self, part):
+        """Applies the filter lines of a unit in their order."""
+        calls = set()
+        template = pathlib.Path(ROOT, "tools/package/larder.service.in").read_text()
+        for parts, negated, names in re.findall(r"(?m)^(?:([a-z ]+): )?SystemCallFilter=(~?)(.*)", template):
+            if not parts or part in parts.split():
+                named = self.expand(names.split())
+                calls = calls - named if negated else calls | named
+        return calls
+
+    def test_the_calls_that_the_servers_are_linked_with(self):
+        """This finds calls that only another kernel or file system needs."""
+        for part in "master", "volume":
+            imported = set(re.findall(r" U (\w+)", output("nm", "-D", f"{BIN}/larder-{part}")))
+            calls = imported & self.expand(["@known"]) - LIBRARY_FUNCTIONS
+            self.assertIn("fsync", calls)
+            for source in (path for top in (part, "common") for path in pathlib.Path(ROOT, top).rglob("*.c")):
+                calls.update(re.findall(r"\bSYS_([a-z]\w+)", source.read_text()))
+            for unit in part, "server":
+                self.assertEqual(calls - self.allowed(unit), set(), f"larder-{part} in the {unit} unit")
+
+    @unittest.skipUnless(shutil.which("strace"), "needs strace")
+    def test_the_calls_of_a_running_store(self):
+        store = self.local_machine()
+        trace = store.root / "trace"
+        store.prefix = ["strace", "-DD", "-ff", "-e", "raw=all", "-o", trace]
+        store.start("a", "--tls")
+        store.prefix = []
+        self.assert_readable(store, self.fill(store, {**objects(1), "/large": os.urandom(1 << 20)}))
+        self.expect(store.request("DELETE", "/large"), 204)
+        store.larder("scrub", "--wait")
+        store.larder("reload", str(store.server.pid))
+        threads = {part: os.listdir(f"/proc/{store.parts()[name]}/task")
+                   for part, name in (("master", "master"), ("volume", "a"))}
+        store.stop()
+        threads["server"] = [path.suffix[1:] for path in store.root.glob("trace.*")]
+        for part, numbers in threads.items():
+            text = "".join(trace.with_suffix("." + number).read_text() for number in numbers)
+            # An old strace does not know the name of cachestat().
+            calls = set(re.findall(r"(?m)^(\w+)\(", text.replace("syscall_0x1c3(", "cachestat(")))
+            self.assertIn("accept4", calls)
+            self.assertEqual(calls - self.allowed(part), set(), part)
