@@ -392,7 +392,7 @@ void config_address(const struct config *config, unsigned port, char *address, s
 {
     char name[128] = "localhost";
     const char *host = config->listen;
-    if (address_is_wildcard(host)) {
+    if (address_is_wildcard(host) || strcmp(host, "*") == 0) {
         (void)gethostname(name, sizeof name - 1);
         host = name;
     }

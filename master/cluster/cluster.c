@@ -17,6 +17,7 @@
 #include "common/format/address.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
+#include "master/cluster/own_address.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -128,13 +129,14 @@ static enum status start_threads(struct cluster *cluster)
 
 enum status cluster_start(struct cluster *cluster, uint16_t port)
 {
-    /* Without --advertise, the listening address is published. If that is a wildcard address,
-     * clients cannot be redirected to it, so the operator must give --advertise. This function
-     * checks neither for a wildcard nor that the address is reachable. */
     const struct config *config = cluster->config;
+    char name[ADDRESS_HOST_SIZE];
     size_t size = sizeof cluster->address;
-    int len = config->advertise ? snprintf(cluster->address, size, "%s", config->advertise)
-                                : address_format(cluster->address, size, config->listen, port);
+    const char *host = config->advertise ? NULL : own_address_choose(config->listen, name);
+    int len = host ? address_format(cluster->address, size, host, port)
+                   : snprintf(cluster->address, size, "%s", config->advertise);
+    if (host && host != config->listen)
+        (void)address_format(cluster->former_address, size, config->listen, port);
     if (len <= 0 || (size_t)len >= size)
         return ST_BAD_REQUEST;
     /* If etcd responds, an index that does not belong to this store makes the start fail. Otherwise

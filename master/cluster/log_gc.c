@@ -94,6 +94,18 @@ static bool publish_position(struct log_gc *gc)
     return !st;
 }
 
+/* The position under the former address would count as that of a master that is down, and that may
+ * be too old for versions. */
+static void drop_former_position(struct log_gc *gc)
+{
+    struct cluster *cluster = gc->cluster;
+    char position[OPLOG_KEY_MAX];
+    (void)snprintf(position, sizeof position, "%.220s%.280s", cluster->keys.positions,
+                   cluster->former_address);
+    if (!etcd_delete(gc->etcd, position, NULL, REQUEST_MS))
+        cluster->former_address[0] = 0;
+}
+
 /* Refreshes the cached list of members, so that status requests need not wait for etcd. A stale
  * read is good enough, because collection uses the positions instead. */
 static void read_members(struct log_gc *gc)
@@ -270,6 +282,8 @@ void *log_gc_run(void *arg)
         if (tick % SYNC_TICKS == 0 || cluster->unsynced_bytes > SYNC_BYTES)
             sync_index(cluster);
         published = publish_position(&gc) || published;
+        if (published && cluster->former_address[0])
+            drop_former_position(&gc);
         read_members(&gc);
         read_releases(&gc);
         if (tick % SYNC_TICKS == 0 && may_collect(cluster))

@@ -45,6 +45,8 @@ struct cluster {
     struct master *master; /* the master, which owns the index */
     struct oplog_keys keys;
     char address[CLUSTER_ADDRESS_MAX]; /* this master's address */
+    /* The wildcard address that an earlier release published for this master, or "". */
+    char former_address[CLUSTER_ADDRESS_MAX];
     struct index_log log;
     struct etcd *etcd; /* the committer thread's client */
     struct thread threads[THREAD_COUNT];
