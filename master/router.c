@@ -10,7 +10,8 @@
  *    prefix, the authorization follows the wait of step 3.
  * 3. In a master cluster, a write is redirected to the leader, and a read waits until the index is
  *    up to date (api/gate.c).
- * 4. Unsupported parameters and headers are refused (api/supported.c).
+ * 4. A removed shard refuses clients if the store has credentials. Unsupported parameters and
+ * headers are refused (api/supported.c).
  * 5. A request for a key of another shard is redirected there.
  * 6. The handler runs.
  *
@@ -21,6 +22,7 @@
 
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/format/key.h"
 #include "common/http/http_latency.h"
 #include "common/http/http_server.h"
@@ -35,6 +37,7 @@
 #include "master/objects/edit.h"
 #include "master/objects/shard_client.h"
 #include "master/s3/endpoint.h"
+#include "master/shards/map/shards.h"
 #include "master/shards/route.h"
 #include "master/shards/shard_requests.h"
 
@@ -232,11 +235,24 @@ static void dispatch_key(struct worker *worker, struct http_request *req, const 
         route_by_key(worker, req, &key, route->on_key);
 }
 
+/* Returns whether the request comes from another shard, or was allowed by one. A ticket does not
+ * show that in a cluster, where a follower of this shard may have added it. */
+static bool is_from_other_shard(const struct master *master, const struct http_head *head)
+{
+    return master->cluster ? secret_has_signed(head) : secret_is_set() && secret_is_claimed(head);
+}
+
 static void dispatch(struct worker *worker, struct http_request *req, const struct route *route)
 {
-    if (route->name[0] != '/')
+    struct shards *shards = worker->master->shards;
+    bool for_keys = route->name[0] != '/';
+    char why[SHARDS_WHY];
+    if (for_keys)
         atomic_fetch_add_explicit(&worker->requests, 1, memory_order_relaxed);
-    if (route->on_key) {
+    if (for_keys && shards_refuse_clients(shards) &&
+        !is_from_other_shard(worker->master, http_request_head(req))) {
+        http_reply_status(req, ST_SHARD_UNAVAILABLE, shards_why(shards, 0, why));
+    } else if (route->on_key) {
         dispatch_key(worker, req, route);
     } else if (!has_method(http_request_head(req), route->methods)) {
         bool post = route->methods == POST;

@@ -169,8 +169,8 @@ enum status shards_open(struct shards *shards, struct config *config)
         st = ST_BAD_REQUEST;
     if (shards->map->number && !shards_self(shards))
         log_event(LOG_WARN, "shards",
-                  "event=removed advice=\"this shard was removed from the store, and only "
-                  "redirects clients; to join again, empty --db\"");
+                  "event=removed advice=\"this shard was removed from the store, and has no "
+                  "keys; to join again, empty --db\"");
     config_settings(config, shards->settings, SHARD_SETTINGS);
     return st;
 }

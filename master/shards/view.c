@@ -15,17 +15,17 @@ bool shards_view(struct shards *shards, struct shard_view *view)
     const struct shard_map *map = shards_hold(shards);
     bool member = shard_map_find(map, map->self) != NULL;
     bool moves = member && is_leader && shard_map_is_moving(map);
-    *view = (struct shard_view){.name = map->self,
-                                .removed = map->self && !member,
-                                .emptied = !member ||
-                                           (map->leaves == map->self && shard_map_sent_all(map)),
-                                .serves = shards_serves(shards),
-                                .low_on_space = shards_lack_space(shards),
-                                .count = map->count,
-                                .sending = moves && !shard_map_sent_all(map),
-                                .passed = map->passed,
-                                .moved = map->moved,
-                                .settings = shards->settings};
+    *view = (struct shard_view){
+        .name = map->self,
+        .removed = map->self && !member,
+        .emptied = !member || (map->leaves == map->self && shard_map_sent_all(map)),
+        .serves = shards_serves(shards) && (member || !shards_refuse_clients(shards)),
+        .low_on_space = shards_lack_space(shards),
+        .count = map->count,
+        .sending = moves && !shard_map_sent_all(map),
+        .passed = map->passed,
+        .moved = map->moved,
+        .settings = shards->settings};
     if (view->sending)
         view->stalled_ms = loop_now_ms() - shards->advanced_ms;
     if (member && shard_map_first(map) != map->self && strcmp(map->settings, shards->settings) != 0)

@@ -63,6 +63,11 @@ bool shards_are_unknown(struct shards *shards)
     return shards && shards->unknown && !shards->active && shards->restored;
 }
 
+bool shards_refuse_clients(struct shards *shards)
+{
+    return shards && shards->emptied && shards->master->credentials;
+}
+
 bool shards_keep_volumes(struct shards *shards)
 {
     const struct shard_map *map = shards_hold(shards);
@@ -113,6 +118,8 @@ static void replace(struct shards *shards, struct shard_map *map, struct peer *p
     free(shards->peers);
     shards->map = map;
     shards->peers = peers;
+    shards->emptied = map->self && (!shard_map_find(map, map->self) ||
+                                    (map->leaves == map->self && shard_map_sent_all(map)));
 }
 
 bool shards_load_map(void *arg, const char *text, bool restored)
@@ -273,6 +280,11 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
     }
     if (unknown)
         (void)snprintf(text, SHARDS_WHY, SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE);
+    else if (!shard && shards_refuse_clients(shards))
+        (void)snprintf(text, SHARDS_WHY,
+                       "shard %u was removed from the store, so this master cannot check "
+                       "permissions. Use a master of another shard",
+                       map->self);
     else if (!map->self)
         (void)snprintf(text, SHARDS_WHY,
                        "this master has not joined the store at %s yet; its log says why",

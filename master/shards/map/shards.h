@@ -80,6 +80,16 @@ bool shards_are_unknown(struct shards *shards) MUST_CHECK;
     "Start this master with --join URL, naming any shard. If all their indexes are lost, run "     \
     "'larder rebuild'"
 
+/*
+ * Returns true if this master must refuse clients, because its shard has given up its last key and
+ * the store has credentials. A shard that has left is no longer sent changes of bucket policies, so
+ * it cannot decide who may do what.
+ *
+ * The removal cannot end before the shard's own index records that it has no keys. The refusal
+ * therefore begins in time, even if this master never learns that the removal has ended.
+ */
+bool shards_refuse_clients(struct shards *shards) MUST_CHECK;
+
 /* Returns true if this is the first shard, which maintains the volume list for all shards. */
 bool shards_keep_volumes(struct shards *shards) MUST_CHECK;
 
@@ -111,7 +121,8 @@ void shards_locate_eager(struct worker *worker, const struct key *key, shards_lo
                          void *arg);
 
 /* Waits until the index is trusted enough to be read, and calls `done` once, usually before it
- * returns. The status is ST_LAGGING if the index is still not trusted after a short wait. */
+ * returns. The status is ST_LAGGING if the index is still not trusted after a short wait, and
+ * ST_SHARD_UNAVAILABLE if shards_refuse_clients() is true. */
 void shards_await_trust_eager(struct worker *worker, void (*done)(void *arg, enum status st),
                               void *arg);
 

@@ -40,8 +40,9 @@ struct purge_progress {
 struct shards {
     struct master *master;
     _Atomic bool active;
-    _Atomic bool unknown;            /* see shards_note_unknown() */
-    _Atomic bool low_on_space;       /* true if the index disk is nearly full */
+    _Atomic bool unknown;      /* see shards_note_unknown() */
+    _Atomic bool emptied;      /* true if this shard is leaving or has left, and has no keys */
+    _Atomic bool low_on_space; /* true if the index disk is nearly full */
     _Atomic uint64_t volumes_digest; /* see struct shard_report */
     /* These members are set at startup. */
     char address[SHARD_ADDRESS];   /* this master's address */

@@ -93,7 +93,9 @@ static bool check_trust(const struct wait *wait, enum status failure)
 void shards_await_trust_eager(struct worker *worker, void (*done)(void *arg, enum status st),
                               void *arg)
 {
-    if (trust_may_read(worker->master))
+    if (shards_refuse_clients(worker->master->shards))
+        done(arg, ST_SHARD_UNAVAILABLE);
+    else if (trust_may_read(worker->master))
         done(arg, ST_OK);
     else
         wait_start(

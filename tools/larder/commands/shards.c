@@ -206,6 +206,8 @@ int remove_shard_run(int argc, char **argv)
         "clients can keep using the store. The command waits for shards that are down, and "
         "returns\n"
         "when you can stop the shard's master. Interrupting it does not stop the move.\n"
+        "If the store has credentials, that master refuses clients once its keys have moved, so\n"
+        "point them at another master first.\n"
         "To add a shard, start 'larder-master --join URL'.\n"
         "Exit status: 0 the shard is removed (or already was), 1 it is not, 2 usage error.",
         options, sizeof options / sizeof options[0]};
