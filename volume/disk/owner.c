@@ -426,6 +426,11 @@ static bool has_objects(int root, const char *path, unsigned depth, bool inside)
     return found;
 }
 
+bool owners_disk_has_objects(int root)
+{
+    return has_objects(root, ".", 0, false);
+}
+
 /* --- Changes --- */
 
 /* Returns true if `heir` may own a disk without a claim. If other shards own the disk, they must
@@ -433,7 +438,7 @@ static bool has_objects(int root, const char *path, unsigned depth, bool inside)
 static bool may_inherit(const struct disk_owner *owners, int root, const struct owner *heir)
 {
     if (!owners->first)
-        return !has_objects(root, ".", 0, false);
+        return !owners_disk_has_objects(root);
     const struct owner *other = &owners->first->owner;
     return !strcmp(other->store, heir->store) && !strcmp(other->place, heir->place);
 }
@@ -639,7 +644,7 @@ static enum status claim_disk(struct disk_owner *owners, const struct owner_clai
         st = check_claim(owners, shard, claim, why);
     }
     (void)pthread_mutex_unlock(&owners->lock);
-    if (!st && claim->only_if_empty && !joins && has_objects(root, ".", 0, false)) {
+    if (!st && claim->only_if_empty && !joins && owners_disk_has_objects(root)) {
         (void)snprintf(why, OWNERS_WHY, "it already holds objects");
         st = ST_CONFLICT;
     }

@@ -127,6 +127,9 @@ void owners_each(struct subvolumes *disks, unsigned subvolume,
 /* Saves the current number of each owner's epoch on the disks. Call it at shutdown. Blocks. */
 void owners_save(struct subvolumes *disks);
 
+/* Returns true if the disk whose directory is `root` holds objects, or may do so. Blocks. */
+bool owners_disk_has_objects(int root) MUST_CHECK;
+
 /* --- For subvolume.c --- */
 
 /* The ownership state of one subvolume. */

@@ -42,6 +42,7 @@
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/identity.h"
+#include "volume/disk/letter_case.h"
 #include "volume/disk/owner.h"
 
 enum {
@@ -58,6 +59,8 @@ struct subvolume {
     struct disk_owner owner;
     _Atomic(struct disk_queue *) queue; /* the queue of the file system that was last found */
     atomic_uint_least64_t temps;        /* counter for the names of temporary files */
+    struct disk exact_calls;            /* replaces the home's table while `ignores_case` is set */
+    atomic_bool ignores_case;
     pthread_mutex_t small_files;
     pthread_mutex_t check_lock; /* guards the next two members */
     bool xattrs_logged;         /* The lack of extended attributes has been logged. */
@@ -92,6 +95,7 @@ struct subvolume *subvolume_new(const struct subvolume_home *home, unsigned inde
         return NULL;
     sub->home = home;
     sub->index = index;
+    sub->exact_calls = letter_case_exact_calls(home->disk);
     sub->state = SUBVOLUME_MISSING;
     path_subvolume_name(index, sub->name);
     (void)snprintf(sub->id, sizeof sub->id, "%s", recorded);
@@ -117,7 +121,7 @@ void subvolume_free(struct subvolume *sub)
 
 const struct disk *subvolume_disk(const struct subvolume *sub)
 {
-    return sub->home->disk;
+    return sub->ignores_case ? &sub->exact_calls : sub->home->disk;
 }
 
 const char *subvolume_name(const struct subvolume *sub)
@@ -460,7 +464,7 @@ struct check {
     char id[IDENTITY_SIZE + 1];
     struct stat directory;
     struct statvfs fs;
-    bool no_attributes;
+    bool no_attributes, ignores_case;
     bool first; /* this disk has just appeared; `quarantined` is set only then */
     uint64_t quarantined;
 };
@@ -518,6 +522,21 @@ static void note_open_failure(const struct subvolume *sub, struct check *check, 
     check->result = is_disk_error(err) ? IDENTITY_UNREADABLE : IDENTITY_MISMATCH;
 }
 
+/* Returns true, and logs it, if a disk without an identity must be refused because it ignores
+ * case. If DIR does so too, the volume was created by an earlier release, and still needs its
+ * remaining subvolumes. */
+static bool refuse_if_ignores_case(const struct subvolume *sub, int fd, enum log_level level)
+{
+    if (!letter_case_is_ignored(fd) || letter_case_is_ignored(sub->home->dir_fd) ||
+        owners_disk_has_objects(fd))
+        return false;
+    log_event(level, "subvolume",
+              "subvolume=\"%s\" error=\"the disk is not used: " LETTER_CASE_ERROR
+              "\" advice=\"" LETTER_CASE_ADVICE "\"",
+              sub->name);
+    return true;
+}
+
 /* Reads the file system's statistics, and then checks the disk's identity. */
 static void examine(const struct subvolume *sub, struct check *check, int fd)
 {
@@ -530,6 +549,10 @@ static void examine(const struct subvolume *sub, struct check *check, int fd)
     check->no_attributes =
         fgetxattr(fd, "user.larder.md5", NULL, 0) < 0 && (errno == EOPNOTSUPP || errno == ENOSYS);
     check->result = identity_check(fd, sub->home, sub->name, sub->id, check->level, check->id);
+    check->ignores_case = letter_case_is_ignored(fd);
+    if (check->ignores_case && check->result == IDENTITY_MATCH && !check->id[0] &&
+        refuse_if_ignores_case(sub, fd, check->level))
+        check->result = IDENTITY_MISMATCH;
 }
 
 /* Removes the temporary files of earlier processes. This process's files are kept, because a disk
@@ -606,6 +629,20 @@ static void publish_absent(struct subvolume *sub, const struct check *check)
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
+/* A check that fails to notice the file system's kind must not end the protection, so only a
+ * disk that has just appeared clears the flag. The caller holds check_lock. */
+static void note_letter_case(struct subvolume *sub, bool ignores_case, bool new_disk)
+{
+    if (ignores_case && !sub->ignores_case)
+        log_event(LOG_WARN, "subvolume",
+                  "subvolume=\"%s\" error=\"" LETTER_CASE_ERROR "; such writes are refused, and "
+                  "all requests are slower\" advice=\"drain the volume, and " LETTER_CASE_ADVICE
+                  "\"",
+                  sub->name);
+    if (ignores_case || new_disk)
+        sub->ignores_case = ignores_case;
+}
+
 /* Publishes the result of a check that found the right disk. `failed` is not cleared, because the
  * data of a failed sync is lost even if the disk seems healthy again. */
 static void publish(struct subvolume *sub, const struct check *check)
@@ -670,6 +707,7 @@ static void check_disk(struct subvolume *sub)
                 (void)subvolume_sync_error(sub, "-", "syncfs", directory_name(sub), errno);
         }
         disk_owner_read(&sub->owner, sub->name, fd, check.first);
+        note_letter_case(sub, check.ignores_case, check.first);
         publish(sub, &check);
     } else if (check.result == IDENTITY_UNKNOWN) {
         postpone(sub, check.level);
@@ -838,10 +876,15 @@ static enum status ensure_identity(struct subvolume *sub, int fd, const char *re
     if (!has_id) {
         struct disk_queue *queue = subvolume_queue(sub);
         uint64_t began = disk_queue_wait_begin(queue);
-        st = identity_assign(fd, sub->home, sub->name, id);
+        st = durable_mkdir(fd, ".larder"); /* The test of the letter case needs it. */
+        if (!st && refuse_if_ignores_case(sub, fd, LOG_ERROR))
+            st = ST_UNAVAILABLE;
+        if (!st)
+            st = identity_assign(fd, sub->home, sub->name, id);
         disk_queue_wait_end(queue, began);
     }
     if (!has_id && !st) {
+        note_letter_case(sub, letter_case_is_ignored(fd), false);
         (void)pthread_mutex_lock(&sub->lock);
         memcpy(sub->id, id, sizeof id);
         (void)pthread_mutex_unlock(&sub->lock);
@@ -967,6 +1010,6 @@ int subvolume_open_cached(struct subvolume *sub, const char *file, int flags)
     if (subvolume_admit(sub, SUBVOLUME_READ, 0))
         return -1;
     int len = snprintf(path, sizeof path, "%s/%s", directory_name(sub), file);
-    return len < (int)sizeof path ? sub->home->disk->open_cached(sub->home->dir_fd, path, flags)
+    return len < (int)sizeof path ? subvolume_disk(sub)->open_cached(sub->home->dir_fd, path, flags)
                                   : -1;
 }

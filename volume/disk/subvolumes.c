@@ -28,6 +28,8 @@
 #include "common/base/log.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/identity.h"
+#include "volume/disk/letter_case.h"
+#include "volume/disk/owner.h"
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
 
@@ -138,6 +140,10 @@ static enum status load_identity(struct subvolumes *disks, char **error)
                       "%s has lost its identity: .larder/id is %s; restore that file, or delete "
                       ".larder to start as a new volume with the existing objects",
                       disks->dir, st == ST_CORRUPT ? "corrupt" : "missing");
+    if (st == ST_NOT_FOUND && letter_case_is_ignored(disks->home.dir_fd) &&
+        !owners_disk_has_objects(disks->home.dir_fd))
+        return refuse(error, ST_FOREIGN,
+                      "cannot use %s: " LETTER_CASE_ERROR "; " LETTER_CASE_ADVICE, disks->dir);
     if (st == ST_NOT_FOUND)
         st = identity_assign(disks->home.dir_fd, &disks->home, "", disks->id);
     if (st)

@@ -1,0 +1,90 @@
+"""Disks that ignore the case of letters. The tests mount exFAT through FUSE, which needs root."""
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+from block_devices import can_mount, works
+from harness import SLOW, ClusterTest, fetch, file_path, poll
+
+FIRST, SECOND = "/bkt/012885G", "/bkt/012885a"
+REASON = "ignores the case of letters"
+
+
+@unittest.skipUnless(can_mount() and os.path.exists("/dev/fuse") and shutil.which("mkfs.exfat")
+                     and shutil.which("mount.exfat-fuse"), "needs root, loop devices, FUSE and exFAT")
+class LetterCase(ClusterTest):
+    def setUp(self):
+        super().setUp()
+        self.assertEqual(file_path(FIRST).lower(), file_path(SECOND).lower())
+        folder = tempfile.mkdtemp()
+        self.addCleanup(shutil.rmtree, folder)
+        self.exfat, image = folder + "/disk", folder + "/image"
+        os.mkdir(self.exfat)
+        with open(image, "wb") as file:
+            file.truncate(64 << 20)
+        self.assertTrue(works("mkfs.exfat", image))
+        device = subprocess.check_output(["losetup", "-f", "--show", image], text=True).strip()
+        self.addCleanup(works, "losetup", "-d", device)
+        self.assertTrue(works("mount.exfat-fuse", device, self.exfat))
+        self.addCleanup(works, "umount", "-l", self.exfat)
+
+    def test_a_new_directory_is_refused(self):
+        volume = self.new_cluster(volumes=0, start=False).new_volume(start=False, directory=self.exfat)
+        for _ in range(2):
+            done = subprocess.run(volume.argv, capture_output=True, text=True, timeout=20 * SLOW)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(REASON, done.stderr)
+
+    def test_a_new_disk_is_refused(self):
+        volume = self.new_cluster(volumes=0, start=False).new_volume()
+        os.symlink(self.exfat, volume.dir + "/sv00")
+        self.expect(fetch("PUT", volume.url + "/sv00" + file_path(FIRST), b"first"), 503)
+        poll("the disk is missing", 30 * SLOW,
+             lambda: b'"missing"' in fetch("GET", volume.url + "/admin/health").body)
+        poll("the log says why", 30 * SLOW, lambda: REASON in volume.log_text())
+        self.assertEqual(os.listdir(self.exfat), [".larder"])
+
+    def test_an_existing_store_keeps_its_keys_apart(self):
+        c = self.new_cluster(volumes=1, subvolumes=1)
+        volume = c.volumes[0]
+        self.expect(c.put(FIRST, "first"), 201)
+        c.master.stop()
+        volume.stop()
+        subprocess.check_call(["cp", "-r", volume.dir + "/.", self.exfat])
+        shutil.rmtree(volume.dir)
+        os.symlink(self.exfat, volume.dir)
+        volume.start()
+        c.client.close()
+        c.start_master()
+        self.soon(lambda: c.put("/other", "other"), 201)
+
+        self.assertGreaterEqual(c.put(SECOND, "second").status, 400)
+        self.expect(c.get(SECOND), 404)
+        c.wait_idle()  # The master has removed what the failed PUT may have left.
+        self.assertEqual(self.expect(c.get(FIRST), 200).body, b"first")
+        self.expect(c.delete(FIRST), 204)
+        self.soon(lambda: c.put(SECOND, "second"), 201)
+        self.assertEqual(self.expect(c.get(SECOND), 200).body, b"second")
+
+    def test_existing_files_are_found_only_by_their_exact_names(self):
+        files = {"/3e/7f/Name": "/3e/7f/nAME", "/3e/7f/Dir/name": "/3e/7f/dIR/name"}
+        for path in files:
+            os.makedirs(os.path.dirname(self.exfat + path), exist_ok=True)
+            with open(self.exfat + path, "w") as file:
+                file.write(path)
+        volume = self.new_cluster(volumes=0, start=False).new_volume(directory=self.exfat)
+        for disk in ("", "/sv00"):
+            url = volume.url + disk
+            for path, other in files.items():
+                self.expect(fetch("PUT", url + path, path.encode()), 201 if disk else 204)
+                for method, status in (("GET", 404), ("HEAD", 404), ("DELETE", 404), ("UNLINK", 404)):
+                    self.expect(fetch(method, url + other), status)
+                self.expect(fetch("PUT", url + other, b"other"), 409)
+                self.assertEqual(self.expect(fetch("GET", url + path), 200).body, path.encode())
+        self.expect(fetch("GET", volume.url + "/.LARDER/id"), 404)
+
+
+if __name__ == "__main__":
+    unittest.main()
