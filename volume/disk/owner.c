@@ -476,23 +476,35 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
     return st;
 }
 
-/* Returns true if `file` was written by a request with an epoch. For other requests, writing.c puts
- * a leading '0' before the creation time. Returns false if the file has no
- * creation time, which means that larder did not write it or that the file system has no extended
- * attributes. */
-static bool is_owned_object(int root, const char *file)
+/* Returns ST_FORBIDDEN if the open file was written by a request with an epoch. For other requests,
+ * writing.c puts a leading '0' before the creation time. A file has no creation time if larder did
+ * not write it, or if the file system has no extended attributes. */
+static enum status check_creation(int fd)
 {
-    char path[PATH_LIMIT + 32];
     char text[COMPACT_ATTRIBUTE_SIZE] = "";
-    if (!file[0])
-        return false;
-    (void)snprintf(path, sizeof path, "/proc/self/fd/%d/%s", root, file);
     const char *created = text;
-    if (lgetxattr(path, COMPACT_ATTRIBUTE, text, sizeof text - 1) > 0)
+    ssize_t len = fgetxattr(fd, COMPACT_ATTRIBUTE, text, sizeof text - 1);
+    if (len > 0)
         created = compact_attribute_split(text).created;
-    else if (lgetxattr(path, "user.larder.created", text, sizeof text - 1) <= 0)
-        return false;
-    return created[0] && created[0] != '0';
+    else if (len == 0 || errno == ENODATA)
+        len = fgetxattr(fd, "user.larder.created", text, sizeof text - 1);
+    if (len < 0 && errno != ENODATA && errno != EOPNOTSUPP && errno != ENOSYS)
+        return ST_IO;
+    return created[0] && created[0] != '0' ? ST_FORBIDDEN : ST_OK;
+}
+
+/* Returns ST_OK if a request without an epoch may change `file` on a disk that has an owner. A file
+ * that cannot be examined may be the owner's, so it gives an error. */
+static enum status check_unowned(int root, const char *file)
+{
+    int fd = openat(root, file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == ENAMETOOLONG
+                   ? ST_OK
+                   : status_of_errno(errno);
+    enum status st = check_creation(fd);
+    (void)close(fd);
+    return st;
 }
 
 /* Decides whether the change is allowed. Returns ST_NOT_FOUND if its epoch does not own this disk.
@@ -514,9 +526,7 @@ static enum status check_change(const struct owners_change *change, struct disk_
         return unread;
     if (change->epoch->id[0])
         return ours ? ST_OK : ST_NOT_FOUND;
-    if (!released && is_owned_object(change->root, change->file))
-        return ST_FORBIDDEN;
-    return ST_OK;
+    return released ? ST_OK : check_unowned(change->root, change->file);
 }
 
 enum status owners_begin_change(const struct owners_change *change)
