@@ -86,6 +86,7 @@ struct server {
     struct service service;         /* the part that requests can access */
     struct registrar *registrar;    /* runs on lane 0; NULL without --master */
     struct loop_timer *check_timer; /* runs on lane 0 */
+    struct loop_timer *owner_timer; /* runs on lane 0 */
     struct pool *check_pool;
     struct check checks[CHECKS];
     uint64_t drain_until; /* loop_now_ms() at which the loops stop even if they are busy */
@@ -94,6 +95,13 @@ struct server {
 };
 
 /* --- Periodic checks --- */
+
+static void tick_owners(void *arg)
+{
+    struct server *server = arg;
+    loop_timer_set(server->owner_timer, OWNERS_TICK_MS);
+    owners_tick(server->service.disks);
+}
 
 static void check_disks(void *arg)
 {
@@ -246,8 +254,10 @@ static enum status start_services(struct server *server)
     struct loop *loop = server->lane[0].shared.loop;
     server->check_pool = pool_new(CHECKS, CHECKS);
     server->check_timer = loop_timer_new(loop, start_check, server);
-    if (!server->check_pool || !server->check_timer)
+    server->owner_timer = loop_timer_new(loop, tick_owners, server);
+    if (!server->check_pool || !server->check_timer || !server->owner_timer)
         return ST_NO_MEMORY;
+    tick_owners(server);
     /* The event loop is not running yet, so the checks are started directly. */
     uint64_t until = loop_now_ms() + CHECK_FIRST_MS;
     do
@@ -421,6 +431,7 @@ void server_free(struct server *server)
     disk_queues_free(server->service.queues);
     registrar_free(server->registrar);
     loop_timer_free(server->check_timer);
+    loop_timer_free(server->owner_timer);
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
         http_server_free(lane->shared.http);

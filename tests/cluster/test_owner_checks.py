@@ -22,6 +22,31 @@ class OwnerChecks(ClusterTest):
         with open(path) as file:
             self.assertEqual(file.read(), "v")
 
+    @no_stalls
+    def test_a_stall_does_not_make_the_owner_inactive(self):
+        c = self.new_cluster(volumes=1, subvolumes=1)
+        volume = c.volumes[0]
+        c.master.kill()  # The test sends its heartbeat, so that no other one arrives.
+
+        def disk(**headers):
+            response = fetch("GET", volume.url + "/admin/health?owners", None, headers)
+            return json.loads(response.body)["subvolumes"][""]
+        epoch = " ".join(disk()["owner"].split()[1:3])
+
+        def pause_after_heartbeat():
+            volume.resume()
+            began = time.monotonic()
+            disk(**{"Larder-Turn": epoch})
+            volume.pause()
+            return time.monotonic() - began < 0.3
+        poll("the volume pauses soon after a heartbeat", 30 * SLOW, pause_after_heartbeat)
+        time.sleep(1.1)
+        with socket.create_connection(("127.0.0.1", volume.port)) as connection:
+            connection.sendall(b"GET /admin/health?owners HTTP/1.0\r\n\r\n")
+            volume.resume()
+            self.assertIn(b'"heard":true', connection.makefile("rb").read())
+        poll("the silent owner becomes inactive", 30 * SLOW, lambda: not disk()["heard"])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -14,6 +14,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +36,9 @@
 
 enum {
     ACTIVE_MS = 1000, /* an owner seen this recently is active; health checks come twice a second */
-    SAVE_MS = 5000,   /* minimum time between two saves of an epoch's number */
+    STALL_MS =
+        2 * OWNERS_TICK_MS, /* the time after a tick at which the process counts as stalled */
+    SAVE_MS = 5000,         /* minimum time between two saves of an epoch's number */
     /* The master commits a change to its index after the disk has made it, so the epoch's number
      * rises later. The number is therefore still saved for this long after a change. */
     SETTLE_MS = 10000,
@@ -43,6 +46,7 @@ enum {
 };
 
 static const struct owner nobody;
+static atomic_uint_least64_t tick_ms; /* loop_now_ms() of the last owners_tick(), or 0 */
 
 /* The lock prefers writers, so that a stream of changes cannot starve a claim. */
 void disk_owner_init(struct disk_owner *owner)
@@ -92,9 +96,13 @@ static struct shard_owner *find_epoch(const struct disk_owner *owners, const str
     return entry;
 }
 
+/* The owner's silence does not count while this process is stalled. See owners_tick(). */
 static bool is_active(const struct shard_owner *entry)
 {
-    return !owner_has_released(&entry->owner) && loop_now_ms() - entry->seen_ms < ACTIVE_MS;
+    uint64_t tick = tick_ms, now = loop_now_ms();
+    if (tick && now > tick + STALL_MS)
+        now = tick + STALL_MS;
+    return !owner_has_released(&entry->owner) && now < entry->seen_ms + ACTIVE_MS;
 }
 
 /* Sets the shard's owner in the list at *link, or removes it if `owner` has no store. The new owner
@@ -342,6 +350,26 @@ void owners_note_health_check(struct subvolumes *disks, const struct epoch *epoc
     struct epoch copy = *epoch;
     if (epoch->id[0])
         subvolumes_each(disks, note_on_disk, &copy);
+}
+
+/* `arg` points to the length of a stall that has just ended. */
+static void discount_stall(void *arg, struct subvolume *sub)
+{
+    const uint64_t *stall_ms = arg;
+    struct disk_owner *owners = subvolume_owner(sub);
+    (void)pthread_mutex_lock(&owners->lock);
+    uint64_t now = loop_now_ms();
+    for (struct shard_owner *entry = owners->first; entry; entry = entry->next)
+        entry->seen_ms = now - entry->seen_ms > *stall_ms ? entry->seen_ms + *stall_ms : now;
+    (void)pthread_mutex_unlock(&owners->lock);
+}
+
+void owners_tick(struct subvolumes *disks)
+{
+    uint64_t last = tick_ms, now = loop_now_ms();
+    if (last && now > last + STALL_MS)
+        subvolumes_each(disks, discount_stall, &(uint64_t){now - last - STALL_MS});
+    tick_ms = now;
 }
 
 bool owners_report(struct subvolumes *disks, unsigned subvolume, unsigned shard,
