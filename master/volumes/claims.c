@@ -540,7 +540,7 @@ static void released(void *arg, struct http_call *call, enum status st)
  * master owns. `leaves` is set if the volume was removed from the store. */
 static void release(struct claims *claims, const char *owner, bool leaves)
 {
-    plain_owner_end(claims->plain, claims->address, leaves);
+    plain_owner_end(claims->plain, leaves);
     if (claims->ours && !claims->release_call &&
         index_epoch(claims->worker->master->index, &claims->owner.epoch))
         claims->release_call = post(claims, "", owner, NULL, leaves, released, claims);

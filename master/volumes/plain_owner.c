@@ -12,7 +12,7 @@
  * WebDAV servers have no conditional PUT, so if two masters claim a volume at the same time, the
  * last write wins. Each master reads the file again a second later, when both writes have finished,
  * and uses the volume only if it finds its own claim. A master claims a volume or renews its claim
- * only if it has read the file within FRESH_MS. A release has no such limit.
+ * only if it has read the file within FRESH_MS. A release also reads the file first.
  *
  * The file has the usual owner line, followed by 0 to 63 spaces. An owner whose file has not
  * changed for two seconds counts as inactive. Because of step 2, a volume is still recognized if
@@ -87,7 +87,9 @@ struct plain_owner {
     char id[IDENTITY_SIZE + 1];
     struct buf text;     /* The content of the owner file when it was last read. */
     uint64_t changed_ms; /* When `text` last changed (loop_now_ms()). */
-    uint64_t read_ms, due_ms, claimed_ms;
+    uint64_t sent_ms, read_ms, due_ms, claimed_ms;
+    bool slow_read;     /* The last read of the owner file took longer than FRESH_MS. */
+    bool leaves;        /* The release deletes the owner file. */
     struct owner owner; /* The owner that this master writes. */
     unsigned count;
     struct buf body;                /* The body of the PUT in progress. */
@@ -155,6 +157,7 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
     }
     if (!buf_ok(&plain->body))
         return NULL;
+    plain->sent_ms = loop_now_ms();
     return reach_address(plain->worker, address, path, REACH_ANONYMOUS, &spec);
 }
 
@@ -260,19 +263,34 @@ static void read_id(struct plain_owner *plain, const char *text, size_t len)
     plain->step = HEALTH;
 }
 
+/*
+ * Stores the content of the owner file. Returns false if it may be outdated, so that no write may
+ * rely on it.
+ *
+ * A response that arrives late may have waited while this master was frozen. But the server may
+ * also just be slow, so a second late response with the same content is trusted.
+ */
+static bool note_content(struct plain_owner *plain, const char *text, size_t len)
+{
+    bool changed = len != plain->text.len || memcmp(text, buf_text(&plain->text), len) != 0;
+    bool confirms = plain->slow_read && !changed;
+    plain->read_ms = loop_now_ms();
+    plain->slow_read = plain->read_ms - plain->sent_ms > FRESH_MS;
+    if (changed) {
+        plain->changed_ms = plain->read_ms;
+        buf_clear(&plain->text);
+        buf_add(&plain->text, text, len);
+    }
+    return confirms || !plain->slow_read;
+}
+
 /* Handles the response to READ. If a claim was written successfully but cannot be read back, the
  * server does not store the file. */
 static void read_owner(struct plain_owner *plain, int status, const char *text, size_t len)
 {
     struct owner owner;
-    plain->read_ms = loop_now_ms();
-    if (len != plain->text.len || memcmp(text, buf_text(&plain->text), len) != 0) {
-        plain->changed_ms = plain->read_ms;
-        buf_clear(&plain->text);
-        buf_add(&plain->text, text, len);
-    }
     bool claimed = plain->claiming;
-    plain->fresh = true;
+    plain->fresh = note_content(plain, text, len);
     plain->claiming = plain->ours = false;
     bool owned = owner_parse(&owner, buf_text(&plain->text));
     plain->written = plain->written && (!owned || !strcmp(owner.epoch.id, plain->owner.epoch.id) ||
@@ -430,11 +448,45 @@ static void released(void *arg, struct http_call *call, enum status st)
                   st == ST_UNAVAILABLE ? "no response" : status_text(st ? st : ST_PEER));
 }
 
-void plain_owner_end(struct plain_owner *plain, const char *address, bool leaves)
+static void read_for_release(struct plain_owner *plain);
+
+/* Releases the volume, unless another master has claimed it since the previous read. */
+static void release_if_ours(void *arg, struct http_call *call, enum status st)
+{
+    struct plain_owner *plain = arg;
+    char file[OWNER_FILE_SIZE];
+    struct owner found;
+    size_t len = 0;
+    int status = st ? 0 : http_call_status(call);
+    const char *text = status == 200 ? http_call_body(call, &len) : "";
+    plain->release_call = NULL;
+    if (status != 200 && status != 404) {
+        plain->leftovers = 0;
+        released(plain, call, st);
+        return;
+    }
+    if (owner_parse(&found, text) && strcmp(found.epoch.id, plain->owner.epoch.id) != 0 &&
+        strcmp(text, buf_text(&plain->text)) != 0)
+        return;
+    owner_file(plain->shard, file);
+    if (!note_content(plain, text, len))
+        read_for_release(plain);
+    else if (plain->leaves || status == 200)
+        plain->release_call =
+            start(plain, plain->leaves ? "DELETE" : "PUT", plain->address, file, released, plain);
+}
+
+static void read_for_release(struct plain_owner *plain)
 {
     char file[OWNER_FILE_SIZE];
+    owner_file(plain->shard, file);
+    plain->release_call = start(plain, "GET", plain->address, file, release_if_ours, plain);
+}
+
+void plain_owner_end(struct plain_owner *plain, bool leaves)
+{
     bool shared = leaves && shards_active(plain->worker->master->shards);
-    bool ours = plain->ours || (leaves && plain->written);
+    bool ours = plain->ours || (plain->written && (leaves || plain->slow_read));
     const struct owner *first = plain_shards_first(&plain->shards);
     shared = shared && (!first || strcmp(first->store, plain->owner.store) == 0);
     if (!ours || plain->release_call || !may_own(plain->worker->master))
@@ -446,10 +498,10 @@ void plain_owner_end(struct plain_owner *plain, const char *address, bool leaves
         plain->leftovers = 2; /* OWNER_FILE, then OWNER_LIST_FILE. */
     else
         plain->leftovers = 1; /* Only OWNER_LIST_FILE. */
-    owner_file(plain->shard, file);
     plain->step = HEALTH;
+    plain->leaves = leaves;
     (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_RELEASED);
-    plain->release_call = start(plain, leaves ? "DELETE" : "PUT", address, file, released, plain);
+    read_for_release(plain);
 }
 
 bool plain_owner_is_idle(const struct plain_owner *plain)

@@ -52,7 +52,7 @@ bool plain_owner_has_claim(const struct plain_owner *plain) MUST_CHECK;
 /* Starts releasing the volume if this master owns it. If `leaves` is set, the volume was removed
  * from the store, and the owner file is deleted. plain_owner_is_idle() returns true when that has
  * finished. */
-void plain_owner_end(struct plain_owner *plain, const char *address, bool leaves);
+void plain_owner_end(struct plain_owner *plain, bool leaves);
 bool plain_owner_is_idle(const struct plain_owner *plain) MUST_CHECK;
 
 #endif
