@@ -149,6 +149,7 @@ static void write_maintenance(const struct shard_responses *all, struct buf *out
         {"audit", "orphans", STATUS_SUM, false},
         {"audit", "rounds", STATUS_MIN, false},
         {"audit", "finished", STATUS_MIN, false},
+        {"audit", "skipped", STATUS_SUM, false},
     };
     const size_t count = sizeof rows / sizeof rows[0];
     for (size_t i = 0; i < count; i++) {

@@ -66,6 +66,7 @@ struct audit {
      * this. */
     _Atomic bool demanded, running, forced; /* `forced` is true during a requested pass. */
     _Atomic uint64_t keys, suspects, files, orphan_count; /* Counts for the current or last pass. */
+    _Atomic uint64_t skipped; /* The parts of the volumes or the index that it could not read. */
     /* The number of complete passes, and the wall-clock time at which the last pass ended (or
      * 0). */
     _Atomic uint64_t rounds, finished_ms;
@@ -171,6 +172,7 @@ static void orphans_ended(void *arg, const struct orphans_counts *counts)
     struct audit *audit = arg;
     atomic_store(&audit->files, counts->files);
     atomic_store(&audit->orphan_count, counts->orphans);
+    atomic_fetch_add(&audit->skipped, counts->skipped);
     audit->orphans = NULL; /* The scan frees itself when this callback returns. */
     end_pass(audit, counts->complete && !audit->stopped && !audit->st);
 }
@@ -183,6 +185,7 @@ static void start_orphan_scan(void *arg, enum status st)
     audit->st = st;
     if (!audit->stopped)
         audit->orphans = orphans_start(audit->worker, &audit->walk.pause_ms, orphans_ended, audit);
+    atomic_store(&audit->skipped, st || !audit->orphans);
     if (!audit->orphans)
         end_pass(audit, false);
 }
@@ -221,6 +224,7 @@ static void begin_pass(void *arg)
     atomic_store(&audit->suspects, 0);
     atomic_store(&audit->files, 0);
     atomic_store(&audit->orphan_count, 0);
+    atomic_store(&audit->skipped, 0);
     set_pace(audit, demanded);
     key_walk_start(&audit->walk);
 }
@@ -303,6 +307,7 @@ void audit_json(struct audit *audit, struct buf *out)
     json_put_uint(out, "orphans", atomic_load(&audit->orphan_count));
     json_put_uint(out, "rounds", atomic_load(&audit->rounds));
     json_put_uint(out, "finished", atomic_load(&audit->finished_ms));
+    json_put_uint(out, "skipped", atomic_load(&audit->skipped));
     json_close_object(out);
     json_break(out);
 }

@@ -32,7 +32,7 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    /* The maximum size of a listing in bytes. Longer ones are skipped. */
+    /* The maximum size of a listing in bytes. A longer one counts as failed. */
     LISTING_MAX = 64 * 1024 * 1024,
     LISTING_MS = 60000,
     DELETE_MS = 10000,
@@ -72,6 +72,12 @@ static void next_entry(struct orphans *orphans);
 
 /* --- files --- */
 
+/* Returns the length of the "/svXX" at the start of a path, or 0 if there is none. */
+static size_t disk_length(const char *path)
+{
+    return strncmp(path, "/sv", 3) == 0 ? 1 + strcspn(path + 1, "/") : 0;
+}
+
 /* Parses the path of a file in the current directory, such as "/sv01/aa/bb/NAME", into its replica
  * location, key, generation and naming. Returns false if the file is not a replica. */
 static bool find_key(struct orphans *orphans, const char *file)
@@ -79,13 +85,12 @@ static bool find_key(struct orphans *orphans, const char *file)
     struct buf path = BUF_INIT;
     buf_addf(&path, "%s%s", buf_text(&orphans->path), file);
     const char *below = buf_text(&path);
-    size_t sub = strncmp(below, "/sv", 3) == 0 ? 1 + strcspn(below + 1, "/") : 0;
+    size_t sub = disk_length(below);
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&path))
         st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->generation,
                         &orphans->naming);
-    if (st && st != ST_NOT_FOUND)
-        orphans->counts.complete = false;
+    orphans->counts.skipped += st && st != ST_NOT_FOUND;
     (void)snprintf(orphans->place, sizeof orphans->place, "%s%.*s", orphans->name, (int)sub, below);
     buf_free(&path);
     return st == ST_OK;
@@ -221,11 +226,15 @@ static void pause_walk(struct orphans *orphans)
  * and end in '/' so that a name can be appended. */
 static void push_directory(struct orphans *orphans, const char *directory)
 {
+    const char *path = buf_text(&orphans->path);
     size_t depth = 0;
-    for (const char *at = buf_text(&orphans->path); *at; at++)
+    for (const char *at = path; *at; at++)
         depth += *at == '/';
-    if (depth < DEPTH_MAX)
-        buf_addf(&orphans->stack, "%s%s/%c", buf_text(&orphans->path), directory, 0);
+    /* Other directories at the top of a disk, such as lost+found, hold no replicas. */
+    bool wanted = orphans->path.len > disk_length(path) + 1 || strlen(directory) == 2 ||
+                  (depth == 1 && strncmp(directory, "sv", 2) == 0);
+    if (wanted && depth < DEPTH_MAX)
+        buf_addf(&orphans->stack, "%s%s/%c", path, directory, 0);
 }
 
 /* Handles one entry of a listing. Returns true if a DELETE was started. */
@@ -259,22 +268,40 @@ static void next_entry(struct orphans *orphans)
 }
 
 /* Records that a directory was skipped. The scan continues, but does not count as complete. */
-static void log_skipped(struct orphans *orphans)
+static void log_skipped(struct orphans *orphans, const char *why)
 {
-    orphans->counts.complete = false;
-    log_event(LOG_WARN, "audit",
-              "error=\"skipped a directory: out of memory, or its listing is invalid\"");
+    struct buf path = BUF_INIT;
+    key_encode(&path, buf_text(&orphans->path), orphans->path.len);
+    orphans->counts.skipped++;
+    log_event(LOG_WARN, "audit", "event=skipped volume=%s directory=%s error=\"%s\"", orphans->name,
+              buf_text(&path), why);
+    buf_free(&path);
 }
 
-/* A directory that has disappeared or cannot be read is left for the next scan. */
+/* Returns false if the current directory is on a WebDAV volume, which need not support listings, or
+ * on a disk that is known to be offline. */
+static bool should_be_listable(const struct orphans *orphans)
+{
+    struct volumes *volumes = orphans->worker->master->volumes;
+    const char *path = buf_text(&orphans->path);
+    char place[sizeof orphans->place];
+    (void)snprintf(place, sizeof place, "%s%.*s", orphans->name, (int)disk_length(path), path);
+    return volumes_kind(volumes, place) == VOLUME_LARDER &&
+           volume_readable(volumes_state(volumes, place));
+}
+
+/* A 404 means that the directory has disappeared, so nothing was missed. */
 static void listing_arrived(void *arg, struct http_call *call, enum status st)
 {
     struct orphans *orphans = arg;
-    bool listed = !st && http_call_status(call) == 200;
-    if (listed)
+    int status = st ? 0 : http_call_status(call);
+    if (status == 200)
         orphans->listing = json_parse_names(buf_text(&orphans->text), orphans->text.len, NULL);
-    if (!buf_ok(&orphans->text) || (listed && !orphans->listing))
-        log_skipped(orphans);
+    if (!buf_ok(&orphans->text))
+        log_skipped(orphans, "out of memory");
+    else if (!orphans->listing && status != 404 && should_be_listable(orphans))
+        log_skipped(orphans, status ? "the volume could not list it; see the volume's log"
+                                    : "its listing did not arrive, or is too long");
     orphans->next = 0;
     next_entry(orphans);
 }
@@ -323,7 +350,7 @@ static bool pop_directory(struct orphans *orphans)
     struct buf *stack = &orphans->stack;
     buf_clear(&orphans->path);
     if (!buf_ok(stack)) {
-        log_skipped(orphans); /* The rest of this volume is skipped. */
+        log_skipped(orphans, "out of memory"); /* The rest of this volume is skipped. */
         buf_clear(stack);
     }
     if (stack->len) {
@@ -352,7 +379,7 @@ static void next_directory(void *arg)
     struct orphans *orphans = arg;
     orphans->pausing = false;
     if (orphans->stopped || !pop_directory(orphans)) {
-        orphans->counts.complete = orphans->counts.complete && !orphans->stopped;
+        orphans->counts.complete = !orphans->counts.skipped && !orphans->stopped;
         orphans->ended(orphans->arg, &orphans->counts);
         buf_free(&orphans->stack);
         buf_free(&orphans->path);
@@ -360,7 +387,7 @@ static void next_directory(void *arg)
         loop_timer_free(orphans->timer);
         free(orphans);
     } else if (!list_directory(orphans)) {
-        log_skipped(orphans);
+        log_skipped(orphans, "out of memory");
         pause_walk(orphans);
     }
 }
@@ -376,7 +403,6 @@ struct orphans *orphans_start(struct worker *worker, const uint64_t *pause_ms,
     }
     orphans->worker = orphans->file.worker = orphans->version.worker = worker;
     orphans->pause_ms = pause_ms;
-    orphans->counts.complete = true;
     orphans->ended = ended;
     orphans->arg = arg;
     pause_walk(orphans);

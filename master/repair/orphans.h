@@ -19,9 +19,8 @@ struct worker;
 
 struct orphans_counts {
     uint64_t files, orphans;
-    /* False if the scan was stopped, ran out of memory or received an invalid listing. A listing
-     * that fails or is too long does not make it false. */
-    bool complete;
+    bool complete;    /* False if the scan was stopped, or has skipped anything. */
+    uint64_t skipped; /* The directories and files that could not be checked. */
 };
 
 /* Starts a scan, which pauses for `*pause_ms` between listings. The caller may change that value at

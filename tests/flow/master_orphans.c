@@ -65,7 +65,7 @@ static void setup(void)
     calls_forget();
     pause_ms = PAUSE_MS;
     ends = 0;
-    counts = (struct orphans_counts){0, 0, false};
+    counts = (struct orphans_counts){0};
 }
 
 static void teardown(void)
@@ -290,6 +290,29 @@ START_TEST(a_listing_fails)
     ck_assert(call_brings(call, ONE_FILE));
     call_ends(call, _i ? ST_OK : ST_CLOSED, _i ? 500 : 200);
     walk_is_over(0, 0);
+    ck_assert(counts.skipped == 1 && !counts.complete);
+}
+END_TEST
+
+/* The directory has disappeared, or its volume is known to be down. */
+START_TEST(a_failed_listing_may_be_expected)
+{
+    walk_to_directory();
+    fake_volumes[0].state = _i ? VOLUME_DOWN : VOLUME_UP;
+    call_ends(calls.first, ST_OK, _i ? 503 : 404);
+    walk_is_over(0, 0);
+    ck_assert(counts.complete);
+}
+END_TEST
+
+START_TEST(lost_and_found_is_not_listed)
+{
+    walk();
+    listing_is("/?meta", DIRECTORY("sv01"));
+    time_passes(PAUSE_MS);
+    listing_is("/sv01/?meta", DIRECTORY("lost+found"));
+    walk_is_over(0, 0);
+    ck_assert(counts.complete);
 }
 END_TEST
 
@@ -435,6 +458,8 @@ int main(void)
                                    {stray_files_stay, 6},
                                    {a_listing_that_cannot_be_parsed, 5},
                                    {a_listing_fails, 2},
+                                   {a_failed_listing_may_be_expected, 2},
+                                   {lost_and_found_is_not_listed, 1},
                                    {only_volumes_that_are_up, 1},
                                    {the_volume_changes_on_the_way, 3},
                                    {subvolumes_are_places_of_their_own, 1},

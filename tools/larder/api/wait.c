@@ -200,6 +200,7 @@ static enum status poll_status(struct client *client, struct wait_state *state)
         .audit_suspects = json_unsigned(audit, "suspects"),
         .audit_files = json_unsigned(audit, "files"),
         .audit_orphans = json_unsigned(audit, "orphans"),
+        .audit_skipped = json_unsigned(audit, "skipped"),
     };
     if (json_member(json, "shards"))
         update_shard_state(json, &before, state);

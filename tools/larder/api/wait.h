@@ -37,7 +37,7 @@ struct wait_state {
     /* The number of under-replicated keys; see report_under_replicated(). */
     uint64_t under_replicated;
     uint64_t count_age; /* The age of the count in seconds, rounded down. */
-    uint64_t audit_keys, audit_suspects, audit_files, audit_orphans;
+    uint64_t audit_keys, audit_suspects, audit_files, audit_orphans, audit_skipped;
     /* The remaining members are used only if the store has shards. */
     bool moving;    /* Whether keys are moving between shards. */
     bool disturbed; /* Whether keys have moved or a shard has restarted since the wait began. */

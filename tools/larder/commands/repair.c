@@ -487,6 +487,11 @@ static enum wait_result scrub_master(struct repair_task *scrub)
                          state.audit_orphans});
         scrub->corrupt += state.audit_suspects;
     }
+    if (end == WAIT_DONE && state.audit_skipped) {
+        output_error("the master could not read some directories on the volumes, or a part of its "
+                     "index; its log names them. Fix the cause, and run the scrub again");
+        scrub->incomplete = true;
+    }
     return end;
 }
 

@@ -1,0 +1,30 @@
+"""The walks over a volume's directories reach every replica, or say that they did not."""
+import os
+import unittest
+
+from harness import ClusterTest
+
+# Without these capabilities, a file's mode applies to root too.
+OBEY_MODES = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.getuid() == 0 else []
+
+
+class DirectoryWalks(ClusterTest):
+    def test_the_scrub_fails_if_a_directory_cannot_be_listed(self):
+        c = self.new_cluster(volumes=1, subvolumes=1, start=False)
+        volume = c.volumes[0]
+        volume.argv[:0] = OBEY_MODES
+        volume.start()
+        c.start_master()
+        self.expect(c.put("/k", "v"), 201)
+        for name in ("lost+found", "00"):
+            os.mkdir(os.path.join(volume.dir, name), 0)
+            self.addCleanup(os.rmdir, os.path.join(volume.dir, name))
+        done = c.larder("scrub", "--wait")
+        self.assertEqual(done.returncode, 2, done)
+        self.assertIn(b"could not read some directories", done.stderr)
+        os.chmod(volume.dir + "/00", 0o755)
+        self.assertEqual(c.larder("scrub", "--wait", "--master-only").returncode, 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
