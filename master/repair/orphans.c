@@ -36,9 +36,9 @@ enum {
     LISTING_MAX = 64 * 1024 * 1024,
     LISTING_MS = 60000,
     DELETE_MS = 10000,
-    /* The maximum directory depth. It allows for long keys, whose file names are split into
-     * directories (name.h): five of them for a 1,024-byte key. */
-    DEPTH_MAX = 12
+    /* No replica lies deeper. In minikeyvalue's naming (name.h), every second character of a key's
+     * base64 can end a directory. */
+    DEPTH_MAX = KEY_CAPACITY
 };
 
 /* One scan of all volumes. It runs on the worker's event loop, and frees itself when it ends. */

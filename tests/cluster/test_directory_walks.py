@@ -25,6 +25,13 @@ class DirectoryWalks(ClusterTest):
         os.chmod(volume.dir + "/00", 0o755)
         self.assertEqual(c.larder("scrub", "--wait", "--master-only").returncode, 0)
 
+    def test_a_key_with_hundreds_of_directories(self):
+        key = "/ab" + "???" * 330 + "end"  # In base64, each "???" ends in a slash.
+        c = self.new_cluster(volumes=1, subvolumes=2)
+        self.expect(c.put(key, "v"), 201)
+        self.assertGreater(c.files(c.volumes[0])[0].count("/"), 330)
+        self.assertIn(b" 1 files checked", c.larder("scrub", "--wait", "--master-only").stdout)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -373,7 +373,8 @@ END_TEST
 START_TEST(directories_without_end)
 {
     walk();
-    for (unsigned i = 0; i < 11; i++) {
+    for (unsigned i = 0; i < KEY_CAPACITY - 1; i++) {
+        trace[0] = 0;
         call_brings(calls.first, DIRECTORY("54"));
         call_ends(calls.first, ST_OK, 200);
         time_passes(PAUSE_MS);

@@ -27,6 +27,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
+#include "common/format/key.h"
 #include "volume/disk/compact_attribute.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
@@ -434,8 +435,10 @@ static bool may_hold_objects(const char *name, bool inside, bool in_subvolume)
  */
 static bool has_objects(int root, const char *path, unsigned depth, bool inside)
 {
-    enum { DEPTH_MAX = 32 };
-    if (depth > DEPTH_MAX)
+    /* The first limit ends loops of links. The second allows for minikeyvalue's naming
+     * (common/format/name.h), in which a long key has hundreds of directories. */
+    enum { OUTSIDE_MAX = 32, INSIDE_MAX = KEY_CAPACITY };
+    if (depth > (inside ? INSIDE_MAX : OUTSIDE_MAX))
         return true;
     bool subvolume = path_subvolume(path, strlen(path)) != 0;
     DIR *dir = disk_list(root, path, inside && !subvolume ? O_NOFOLLOW : 0);
