@@ -16,7 +16,8 @@ struct buf;
 struct census;
 struct worker;
 
-enum { CENSUS_REPLICAS = 8 }; /* Keys with this many replicas or more are counted together. */
+/* Keys with this many replicas or more are counted together. It is the highest --replicas. */
+enum { CENSUS_REPLICAS = 16 };
 
 struct census_count {
     uint64_t keys;         /* Live keys, which are those that readers can see. */
@@ -74,8 +75,7 @@ void census_invalidate(struct census *census);
 
 /* Copies the latest counts to `report`. May be called from any thread. */
 void census_get_report(struct census *census, struct census_report *report);
-/* Returns the number of keys that have fewer than `wanted` available replicas. Keys with
- * CENSUS_REPLICAS or more are never included, even if `wanted` is higher. */
+/* Returns the number of keys that have fewer than `wanted` available replicas. */
 uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
 
 /* Appends the JSON member "census". */

@@ -33,9 +33,10 @@ struct ls {
     bool sizes;
     bool versions;
     bool json;
-    bool raw;       /* Keys in the output and in PREFIX are not percent-encoded. */
-    bool null;      /* Like `raw`, but each key is followed by a NUL. */
-    uint64_t count; /* The number of keys printed so far. */
+    bool raw;         /* Keys in the output and in PREFIX are not percent-encoded. */
+    bool null;        /* Like `raw`, but each key is followed by a NUL. */
+    uint64_t count;   /* The number of keys printed so far. */
+    bool has_records; /* Whether the keys come from /admin/keys. */
     struct object_list objects;
     enum status objects_st;
     struct listed_object object;
@@ -49,13 +50,19 @@ static void add_json(const struct ls *ls, const struct info *info, struct buf *o
     json_begin(out);
     json_key_put(out, info->key.bytes, info->key.len);
     json_put_text(out, "state", key_state_text(record->state));
-    json_put_uint(out, "generation", record->generation);
+    if (ls->has_records)
+        json_put_uint(out, "generation", record->generation);
+    else
+        json_put_raw(out, "generation", "null");
     json_put_text(out, "md5", record->md5);
     json_open_array(out, "volumes");
     for (size_t i = 0; i < record->place_count; i++)
         json_put_text(out, NULL, record->places[i]);
     json_close_array(out);
-    json_put_bool(out, "few", record->under_replicated || info->under_replicated);
+    if (ls->has_records)
+        json_put_bool(out, "few", record->under_replicated || info->under_replicated);
+    else
+        json_put_raw(out, "few", "null");
     if (ls->sized) {
         json_put_uint(out, "size", ls->object.size);
         json_put_uint(out, "time", ls->object.time_ms);
@@ -232,7 +239,8 @@ static int list_keys(void *arg, char *const *args, int count)
         if (ls->json)
             say("{\"%s\": [", ls->versions ? "versions" : "keys");
         enum status st = ST_UNAVAILABLE;
-        if (!use_records(ls, client))
+        ls->has_records = use_records(ls, client);
+        if (!ls->has_records)
             st = print_objects(ls);
         else if (!is_refused(client))
             st = print_records(ls, client, &prefix);
@@ -269,7 +277,8 @@ static const char summary[] =
     "--json prints {\"keys\": [{\"key\":encoded, \"state\":\"live\"|\"unlinked\", "
     "\"generation\":N,\n"
     "\"md5\":hex or \"\", \"volumes\":[...], \"few\":true|false, \"size\":N, \"time\":ms}, "
-    "...]}\n\n"
+    "...]}\n"
+    "Without the admin permission, generation and few are null, and volumes is empty.\n\n"
     "--versions prints ID STATE BYTES DATE TIME KEY for each version, newest first. STATE is\n"
     "'current' or 'old' for an object, 'deleted' for a delete marker that hides the key, and\n"
     "'marker' for an older one. --long adds the MD5 after STATE. --json prints {\"versions\":\n"
