@@ -119,7 +119,7 @@ static void add_statement(struct buf *out, const struct survival *survival)
     const char *zone = zone_word(survival);
     int64_t parts = survival->disks < 0 ? survival->volumes : survival->disks;
     const char *part = survival->disks < 0 ? "volume" : "disk";
-    if (survival->disks == 0) {
+    if (survival->disks == 0 && survival->zones <= 0) {
         add_any(out, survival->volumes, "volume");
         buf_adds(out, ", but not the loss of a drive: several volumes are on one file system");
     } else if (survival->zones < 0) {
@@ -162,8 +162,18 @@ static void add_notes(struct buf *out, const struct survival *survival, const st
 {
     struct buf note = BUF_INIT;
     json_open_array(out, "notes");
-    if (survival->disks > 0 && survival->disks < survival->volumes)
+    if (survival->disks >= 0 && survival->disks < survival->zones) {
+        buf_addf(&note, "But these %ss share a file system, so they can fail together: objects ",
+                 zone_word(survival));
+        buf_adds(&note, survival->disks ? "survive only the loss of "
+                                        : "do not survive the loss of a drive");
+        if (survival->disks)
+            add_any(&note, survival->disks, "disk");
+        buf_addc(&note, '.');
+        put_composed(out, NULL, &note);
+    } else if (survival->disks > 0 && survival->disks < survival->volumes) {
         json_put_text(out, NULL, "Volumes that share a file system count as one disk.");
+    }
     if (survival->crowded && !survival->unknown) {
         buf_addf(&note, "%" PRIu64 " %s replicas %s too few %ss; repair %s.", survival->crowded,
                  survival->crowded == 1 ? "key has its" : "keys have their",

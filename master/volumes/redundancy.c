@@ -44,9 +44,10 @@ static struct position position_of(const struct volume *volume, const char *disk
     return (struct position){volume, zoned ? volume->zone : 0, report ? report->device : 0};
 }
 
+/* A device number includes the machine's boot ID, so it also identifies a disk across zones. */
 static bool on_same_disk(const struct position *a, const struct position *b)
 {
-    return a->device == b->device && a->zone == b->zone;
+    return a->device == b->device && (a->device || a->zone == b->zone);
 }
 
 /* --- Stored objects --- */
@@ -125,7 +126,7 @@ static bool zone_accepts(const struct volumes *volumes, size_t zone, enum accept
 static bool uses_disk(const struct volumes *volumes, const struct volume *other,
                       const struct position *position, bool zoned)
 {
-    if (zoned && other->zone != position->zone)
+    if (zoned && !position->device && other->zone != position->zone)
         return false;
     for (size_t i = 0; i < other->subvolume_count; i++)
         if (other->subvolumes[i].device == position->device && disk_accepts(volumes, other, i))
@@ -151,6 +152,22 @@ static unsigned most_on_one_disk(const struct volumes *volumes, bool zoned)
     return most;
 }
 
+/* Returns true if volumes in different zones can put new replicas on the same disk. */
+static bool zones_share_disk(const struct volumes *volumes)
+{
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        for (size_t n = 0; n < volume->subvolume_count; n++) {
+            struct position position = position_of(volume, volume->subvolumes[n].name, true);
+            for (size_t j = i + 1; j < volumes->count && disk_accepts(volumes, volume, n); j++)
+                if (volumes->list[j]->zone != volume->zone &&
+                    uses_disk(volumes, volumes->list[j], &position, true))
+                    return true;
+        }
+    }
+    return false;
+}
+
 /* Placement uses as many zones as it can, but does not know which volumes share a disk. In the
  * worst case, it therefore picks those that do. */
 static struct redundancy redundancy_of_new_objects(const struct volumes *volumes, bool zoned,
@@ -170,7 +187,7 @@ static struct redundancy redundancy_of_new_objects(const struct volumes *volumes
     unsigned most = most_on_one_disk(volumes, zoned);
     found.zones = zones ? lower(zones, found.volumes) : 1;
     found.disks = (found.volumes + most - 1) / most;
-    if (found.disks < found.zones)
+    if (found.disks < found.zones && !zones_share_disk(volumes))
         found.disks = found.zones;
     return found;
 }

@@ -85,9 +85,16 @@ class SurvivesTest(ShardsTest):
         self.assertIn("Volumes that share a file system count as one disk.", survives["notes"])
 
     def test_two_machines_with_the_same_host_name(self):
-        store = self.store([HOST, HOST, HOST + "-10.0.0.2"], own_disks=(0,))
+        store = self.store([HOST, HOST, HOST + "-10.0.0.2"], own_disks=(0, 2))
         self.fill(store)
         self.wait_text(store, "any one machine, or any two disks")
+
+    def test_zones_that_share_a_drive(self):
+        store = self.store(["a", "b", "c"])
+        survives = self.wait_text(store, "any two zones")
+        self.assertEqual(survives["disks"], 0)
+        self.assertIn("any two zones\n  But these zones share a file system, so they can fail together: "
+                      "objects do not survive the loss of a drive.\n", store.larder("status").stdout.decode())
 
     def test_only_available_replicas_count(self):
         store = self.store(["a", "b", "c"])

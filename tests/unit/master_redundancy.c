@@ -50,25 +50,28 @@ static struct redundancy weakest_placement(struct volumes *volumes, unsigned rep
     return weakest;
 }
 
-/* The promise is exact for up to three replicas. With more, it may understate the disks. */
+/* The promise is exact for up to three replicas. With more, or if zones share a disk, it may
+ * understate the disks. */
 START_TEST(placement_keeps_the_promise)
 {
     static const char *const zones[] = {"a", "b", "c"};
     unsigned seed = 1;
-    for (int store = 0; store < STORES; store++) {
+    for (int store = 0; store < 2 * STORES; store++) {
+        bool zones_share = store >= STORES;
         struct volumes *volumes = volumes_new(1, 600000);
         unsigned replicas = 1 + (unsigned)rand_r(&seed) % REPLICAS_MAX;
         int zone_count = rand_r(&seed) % 4;
         for (int left = 1 + rand_r(&seed) % VOLUMES_MAX; left > 0; left--) {
             const char *zone = zone_count ? zones[rand_r(&seed) % zone_count] : "";
-            add(volumes, zone, 1 + (uint64_t)rand_r(&seed) % 3);
+            uint64_t machine = zones_share ? 0 : (uint64_t)zone[0];
+            add(volumes, zone, 10 * machine + 1 + (uint64_t)rand_r(&seed) % 3);
         }
         struct redundancy promised = redundancy_get_outlook(volumes, replicas, 1).new_objects;
         struct redundancy placed = weakest_placement(volumes, replicas);
         ck_assert_uint_eq(promised.volumes, placed.volumes);
         ck_assert_uint_eq(promised.zones, placed.zones);
         ck_assert_uint_le(promised.disks, placed.disks);
-        ck_assert(replicas > 3 || promised.disks == placed.disks);
+        ck_assert(replicas > 3 || zones_share || promised.disks == placed.disks);
         volumes_free(volumes);
     }
 }
