@@ -117,7 +117,10 @@ static void serve_or_forward(struct s3 *s3)
     const struct master *master = s3->worker->master;
     struct cluster *cluster = master->cluster;
     unsigned shard = other_shard(s3);
-    if (shard || (cluster && !s3_reads(s3) && !cluster_may_write(cluster))) {
+    char why[SHARDS_WHY];
+    if (!s3->hops && shards_refuse_clients(master->shards)) {
+        s3_fail(s3, ST_SHARD_UNAVAILABLE, shards_why(master->shards, 0, why));
+    } else if (shard || (cluster && !s3_reads(s3) && !cluster_may_write(cluster))) {
         s3_forward(s3, shard);
     } else if (cluster && cluster_why_no_index(cluster)) {
         s3_fail(s3, ST_LAGGING, cluster_why_no_index(cluster));

@@ -52,7 +52,7 @@ class RemovedShard(S3Test, ShardsTest):
         poll("it is not ready", 30 * SLOW, lambda: curl(second.url + "/admin/ready").status == 503)
         self.assertEqual(self.expect(curl("-L", store.url + self.key), 200).body, b"v")
         self.expect(self.s3.delete(self.b, policy=""), 204)
-        self.expect(door_of(second).put(self.key, b"w"), 403, 503)
+        self.expect(door_of(second).put(self.key, b"w"), 503)
         store.master.stop()
         second.stop()
         second.start()
