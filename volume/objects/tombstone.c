@@ -100,7 +100,12 @@ static enum status write_temp(struct tombstone *tomb)
 static enum status replace(struct tombstone *tomb, int dir)
 {
     uint64_t current;
-    enum status st = read_generation(tomb->root, tomb->path, &current);
+    struct stat info;
+    /* Unlike the read, this compares names exactly on a disk that ignores letter case. */
+    bool exists = !subvolume_disk(tomb->sub)->stat_at(dir, parents_name(tomb->path), &info);
+    if (!exists && errno != ENOENT)
+        return failed(tomb, "stat", errno);
+    enum status st = exists ? read_generation(tomb->root, tomb->path, &current) : ST_NOT_FOUND;
     if (!st && current >= tomb->generation)
         return ST_OK;
     if (st && st != ST_NOT_FOUND && st != ST_CORRUPT) {

@@ -62,7 +62,7 @@ enum {
      * not fit is dropped. The next round or the next scan of the quarantine finds the replica
      * again. */
     FINDINGS = 1024,
-    DEPTH = 16,                   /* The limit on directory nesting. The longest keys need 8. */
+    DEPTH = KEY_CAPACITY,         /* minikeyvalue's names can need hundreds of directory levels. */
     REFRESH_EVERY_MS = 60 * 1000, /* How often the quarantine is scanned for unreported replicas. */
     /* How often the position is saved. A crash loses this much progress. */
     SAVE_EVERY_MS = 10 * 60 * 1000,
