@@ -189,12 +189,12 @@ static bool read_response(struct http_call *call, struct http_batch_frame *frame
 }
 
 /* Finishes a call with the response in `frame`. An empty frame means that the response did not fit
- * into the batch, so the call is sent again alone. */
+ * into the batch, so the call is sent again alone if it may be repeated. */
 static void respond(struct http_call *call, struct http_batch_frame *frame)
 {
-    if (!frame->len)
+    if (!frame->len && call->repeatable)
         send_alone(call);
-    else if (!read_response(call, frame))
+    else if (!frame->len || !read_response(call, frame))
         http_call_finish(call, ST_PEER);
     else
         http_call_finish(call, http_call_deliver(call, frame->data, frame->len));
@@ -247,6 +247,7 @@ static void carrier_done(void *arg, struct http_call *carrier, enum status st)
 static bool start_carrier(struct http_batch *batch)
 {
     unsigned count = 0;
+    bool repeatable = true;
     batch->departed_ms = loop_now_ms();
     buf_reserve(&batch->body, batch->bytes);
     for (unsigned i = 0; i < batch->count; i++) {
@@ -255,6 +256,7 @@ static bool start_carrier(struct http_batch *batch)
             continue;
         batch->calls[i] = NULL;
         batch->calls[count] = call;
+        repeatable &= call->repeatable;
         if (call->spec.timeout_ms)
             call->deadline_ms = batch->departed_ms + call->spec.timeout_ms;
         http_batch_begin_frame(&batch->body, count++, call->request.len + body_length(call));
@@ -263,6 +265,7 @@ static bool start_carrier(struct http_batch *batch)
     }
     const struct http_call_spec spec = {.method = "POST",
                                         .url = batch->url,
+                                        .repeatable = repeatable,
                                         .has_body = true,
                                         .body = batch->body.data,
                                         .body_length = (int64_t)batch->body.len,
@@ -273,7 +276,6 @@ static bool start_carrier(struct http_batch *batch)
     if (!batch->timer || !buf_ok(&batch->body) ||
         !(batch->carrier = http_call_start(batch->client, &spec)))
         return false;
-    batch->carrier->repeatable = true; /* Every request in a batch is repeatable. */
     set_timer(batch);
     return true;
 }
@@ -316,7 +318,7 @@ static struct http_batch *batch_for(struct http_client *client, const char *url,
 
 bool http_batch_add(struct http_call *call, const char *url)
 {
-    if (!call->repeatable || call->request.len + body_length(call) > HTTP_BATCH_FRAME_MAX)
+    if (streams_body(&call->spec) || call->request.len + body_length(call) > HTTP_BATCH_FRAME_MAX)
         return false;
     size_t bytes = HTTP_BATCH_LINE_MAX + call->request.len + body_length(call);
     struct http_batch *batch = batch_for(call->client, url, bytes);

@@ -47,6 +47,12 @@ struct http_client {
     LIST_HEAD(, http_batch) filling, closed;
 };
 
+/* Returns whether the body comes from `read`, so that it can be sent only once. */
+static inline bool streams_body(const struct http_call_spec *spec)
+{
+    return spec->has_body && !spec->body && spec->body_length;
+}
+
 /* Returns the earlier of two deadlines. A value of 0 means no deadline. */
 static inline uint64_t earlier_deadline(uint64_t a_ms, uint64_t b_ms)
 {

@@ -173,6 +173,10 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
     int status = status_http(st);
     if (status == 503 && !has_header(req, "Retry-After: "))
         http_reply_header(req, "Retry-After", "1");
+    /* A DELETE that fails for lack of volumes may already have removed the key from the index. */
+    if (st == ST_OUTCOME_UNKNOWN ||
+        (st == ST_UNAVAILABLE && http_request_head(req)->method == HTTP_DELETE))
+        http_reply_header(req, "Larder-Outcome", "unknown");
     if (status == 405 && !has_header(req, "Allow: "))
         http_reply_header(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK");
     if (st == ST_NOT_FOUND || is_bodiless(status)) {

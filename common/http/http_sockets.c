@@ -5,6 +5,8 @@
 #include "common/http/http_sockets.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -17,6 +19,7 @@ struct http_socket {
      * http_sockets_forget() removes the watch when the socket is closed. */
     bool ours;
     bool released; /* libcurl does not need the socket's events at the moment. */
+    int port;      /* The local port, or 0 if it has not been looked up yet. */
     const void *user;
     struct loop_watch *watch;
     bool readable, writable; /* The events that `watch` waits for. */
@@ -61,6 +64,7 @@ int http_sockets_open(struct http_sockets *sockets, int family, int type, int pr
     /* libcurl may have closed an earlier socket with this descriptor without its close callback. */
     http_sockets_forget(sockets, fd);
     entry->ours = true;
+    entry->port = 0;
     sockets->open_count++;
     return fd;
 }
@@ -109,6 +113,31 @@ bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const v
 {
     const struct http_socket *entry = (size_t)fd < sockets->table_size ? sockets->table[fd] : NULL;
     return entry && entry->ours && entry->user == user;
+}
+
+static int port_of(struct http_socket *entry)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } local = {.v6 = {0}};
+    socklen_t len = sizeof local;
+    if (!entry->port && getsockname(entry->fd, &local.any, &len) == 0)
+        entry->port =
+            ntohs(local.any.sa_family == AF_INET ? local.v4.sin_port : local.v6.sin6_port);
+    return entry->port;
+}
+
+bool http_sockets_is_stale(struct http_sockets *sockets, int local_port)
+{
+    for (size_t fd = 0; fd < sockets->table_size; fd++) {
+        struct http_socket *entry = sockets->table[fd];
+        struct pollfd closed = {.fd = (int)fd, .events = POLLRDHUP};
+        if (entry && entry->ours && port_of(entry) == local_port && poll(&closed, 1, 0) > 0)
+            return true;
+    }
+    return false;
 }
 
 void http_sockets_free(struct http_sockets *sockets)

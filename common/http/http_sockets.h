@@ -39,6 +39,9 @@ bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, boo
 /* Returns true if the socket is open and was last watched for `user`. */
 bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const void *user);
 
+/* Returns true if the server has closed the idle connection that has this local port. */
+bool http_sockets_is_stale(struct http_sockets *sockets, int local_port) MUST_CHECK;
+
 /* Frees the table, after libcurl has closed its sockets. */
 void http_sockets_free(struct http_sockets *sockets);
 

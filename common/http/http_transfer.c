@@ -83,6 +83,7 @@ struct progress {
     int fd;                             /* The socket that libcurl last used, or -1. */
     int socket_error;                   /* The errno, if no socket could be created. */
     bool evicted;                       /* An idle connection was already closed for this call. */
+    bool stale;                         /* libcurl chose a connection that is already closed. */
     unsigned attempts;                  /* How often libcurl has begun to send the request. */
     unsigned extensions;                /* How often a timeout was postponed. */
     uint64_t unread;                    /* The bytes that `read` has yet to provide. */
@@ -311,7 +312,7 @@ static void handle_result(struct http_transfer *transfer, CURLcode code)
     struct http_call *call = transfer->call;
     if (now->failure || code == CURLE_OUT_OF_MEMORY) {
         finish(transfer, now->failure ? now->failure : ST_NO_MEMORY);
-    } else if (now->socket_error && evict_idle_connection(transfer)) {
+    } else if (now->stale || (now->socket_error && evict_idle_connection(transfer))) {
         now->next_address = now->address;
         try_next_address(transfer);
     } else if (now->socket_error) { /* The failure is local, not the server's. */
@@ -460,12 +461,23 @@ static CURLcode on_tls_setup(CURL *easy UNUSED, void *context, void *arg)
     return CURLE_OK;
 }
 
+/* Returns whether a request that cannot be repeated is about to be lost on a reused connection.
+ * libcurl checks for that too, but version 7 mistakes the TLS alert of a closing server for a sign
+ * of life. */
+static bool is_stale(struct http_transfer *transfer, int local_port)
+{
+    return transfer->now.stage == QUEUED && !transfer->call->repeatable &&
+           strncmp(transfer->origin, "https:", 6) == 0 &&
+           http_sockets_is_stale(&transfer->all->sockets, local_port);
+}
+
 static int on_connected(void *arg, char *address, char *local_address UNUSED, int port UNUSED,
-                        int local_port UNUSED)
+                        int local_port)
 {
     struct http_transfer *transfer = arg;
     struct progress *now = &transfer->now;
-    if (!may_send(transfer))
+    now->stale = is_stale(transfer, local_port);
+    if (now->stale || !may_send(transfer))
         return CURL_PREREQFUNC_ABORT;
     if (now->address && now->connect_deadline_ms)
         http_names_prefer(transfer->host, address);
@@ -699,6 +711,7 @@ static void try_next_address(struct http_transfer *transfer)
     struct http_call *call = transfer->call;
     leave_libcurl(transfer);
     transfer->now.socket_error = 0;
+    transfer->now.stale = false;
     transfer->error[0] = '\0';
     if (!select_address(transfer) || curl_multi_add_handle(all->multi, transfer->easy)) {
         fail_later(transfer, ST_NO_MEMORY);

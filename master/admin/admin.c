@@ -80,8 +80,7 @@ static void broadcast_done(void *req, const struct shard_responses *responses)
 }
 
 /* Starts a job of this master's janitor. If the request is meant for all shards, this sends
- * `local_path` to each shard instead. Those requests use PUT, which the routes also accept, because
- * the HTTP client retries a PUT but not a POST if a reused connection turns out to be closed. */
+ * `local_path` to each shard instead. Those requests use PUT, which the routes also accept. */
 static void start_janitor_job(struct worker *worker, struct http_request *req,
                               const char *local_path, void (*begin)(struct janitor *janitor))
 {

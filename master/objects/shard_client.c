@@ -83,7 +83,9 @@ static void responded(void *arg, struct http_call *call, enum status st)
             return;
         }
     request->spec.url = from_shard ? http_call_header(call, "Location") : NULL;
-    if (!request->spec.url || ++request->hops == SHARD_RPC_HOPS)
+    if (http_may_have_arrived(st) && !http_is_harmless_to_repeat(&request->spec))
+        finish(request, ST_OUTCOME_UNKNOWN, NULL);
+    else if (!request->spec.url || ++request->hops == SHARD_RPC_HOPS)
         finish(request, ST_SHARD_UNAVAILABLE, NULL);
     else if (!http_call_start(request->worker->client, &request->spec))
         finish(request, ST_NO_MEMORY, NULL);
@@ -147,8 +149,11 @@ void shard_client_mark_suspect(struct worker *worker, unsigned shard, const stru
 {
     struct buf path = BUF_INIT;
     enum status st;
-    const struct http_call_spec spec = {
-        .method = "POST", .url = write_path(&path, key), .done = ignore, .timeout_ms = READ_MS};
+    const struct http_call_spec spec = {.method = "POST",
+                                        .url = write_path(&path, key),
+                                        .repeatable = true,
+                                        .done = ignore,
+                                        .timeout_ms = READ_MS};
     if (buf_ok(&path))
         (void)!shards_call(worker, shard, &spec, &st);
     buf_free(&path);

@@ -122,14 +122,24 @@ static bool response_received(void *arg, const char *data, size_t len)
     return buf_ok(&forward->response) && forward->response.len < RESPONSE_MAX;
 }
 
-static void give_up(struct forward *forward, const char *what)
+/* Fails the request with a message that says `what` the destination did, and gives `advice`. */
+static void give_up(struct forward *forward, const char *what, const char *advice)
 {
     char why[HEALTH_TEXT];
     if (forward->shard)
-        (void)snprintf(why, sizeof why, "shard %u (%s) %s", forward->shard, forward->address, what);
+        (void)snprintf(why, sizeof why, "shard %u (%s) %s; %s", forward->shard, forward->address,
+                       what, advice);
     else
-        (void)snprintf(why, sizeof why, "the leader (%s) %s", forward->address, what);
+        (void)snprintf(why, sizeof why, "the leader (%s) %s; %s", forward->address, what, advice);
     s3_fail(forward->s3, ST_NOT_LEADER, why);
+}
+
+/* Returns the advice for a request that got no response, although it may have arrived. */
+static const char *advice_after_loss(const struct forward *forward)
+{
+    enum http_method method = forward->s3->sent->method;
+    return method == HTTP_GET || method == HTTP_HEAD ? "try again"
+                                                     : status_text(ST_OUTCOME_UNKNOWN);
 }
 
 static void call_done(void *arg, struct http_call *call, enum status st)
@@ -140,9 +150,12 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     forward->call = NULL;
     loop_timer_clear(forward->watch);
     if (st || !http_call_header(call, "x-amz-request-id")) {
-        give_up(forward, st || forward->shard || http_call_status(call) >= 500
-                             ? "did not respond; try again"
-                             : "did not accept the request; make sure that it runs with --s3");
+        if (http_may_have_arrived(st) || (!st && http_call_status(call) >= 500))
+            give_up(forward, "did not respond", advice_after_loss(forward));
+        else if (st || forward->shard)
+            give_up(forward, "did not respond", "try again");
+        else
+            give_up(forward, "did not accept the request", "make sure that it runs with --s3");
         return;
     }
     if (!strncmp(text, S3_DECLARATION, strlen(S3_DECLARATION)))
@@ -182,10 +195,9 @@ static void check_destination(void *arg)
     struct forward *forward = arg;
     if (!is_lost(forward))
         loop_timer_set(forward->watch, WATCH_MS);
-    else if (forward->shard)
-        give_up(forward, "did not respond; try again");
     else
-        give_up(forward, "was replaced before it responded; try again");
+        give_up(forward, forward->shard ? "did not respond" : "was replaced before it responded",
+                advice_after_loss(forward));
 }
 
 static struct http_call *start_call(struct forward *forward)

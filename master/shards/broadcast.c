@@ -126,7 +126,10 @@ void shards_broadcast(struct worker *worker, const char *method, const char *pat
     const struct shard_map *map = shards_hold(worker->master->shards);
     *broadcast = (struct broadcast){
         .worker = worker,
-        .spec = {.method = method, .done = on_response, .timeout_ms = timeout_ms},
+        .spec = {.method = method,
+                 .repeatable = true,
+                 .done = on_response,
+                 .timeout_ms = timeout_ms},
         .start = {.fn = advance, .arg = broadcast},
         .done = done,
         .arg = arg,

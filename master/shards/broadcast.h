@@ -30,8 +30,8 @@ typedef void shards_broadcast_done(void *arg, const struct shard_responses *resp
  * `done` once. While keys are moving, the shards that receive keys are asked only after the others
  * have responded. A moving key may therefore be seen twice, but is never missed.
  *
- * `path` is copied, but `method` must remain valid. If the broadcast cannot even be allocated,
- * `done` is called at once.
+ * The request must be harmless to repeat. `path` is copied, but `method` must remain valid. If the
+ * broadcast cannot even be allocated, `done` is called at once.
  */
 void shards_broadcast(struct worker *worker, const char *method, const char *path,
                       unsigned timeout_ms, shards_broadcast_done *done, void *arg);

@@ -167,18 +167,8 @@ class VersionWorker(Worker):
         route = self.random.choice((lambda: self.s3("DELETE", key, None, bypassing(True)),
                                     lambda: self.native("DELETE", key),
                                     lambda: self.native("UNLINK", key),
-                                    lambda: self.remove(key)))
+                                    lambda: self.cli("rm", key)))
         return self.create(Version(key, None, expires=key.startswith(EXPIRING)), *route())
-
-    def remove(self, key):
-        """Runs `larder rm`. If a master is killed, the command may repeat a request that has already taken
-        effect, and thus add a second marker."""
-        second = Version(key, None, expires=key.startswith(EXPIRING))
-        processes = [master.process for master in self.store.masters]
-        result = self.cli("rm", key)
-        if processes != [master.process for master in self.store.masters]:
-            self.create(second, UNKNOWN, None)
-        return result
 
     # These work on the null versions, which all clients share.
 

@@ -351,18 +351,19 @@ START_TEST(a_write_that_was_given_up_is_not_delivered_later)
 END_TEST
 
 /* The server closes a reused connection without responding. The batch is repeated, unless (with
- * `_i` 1) a write in it has been cancelled since it was sent. */
+ * `_i` 1) a write in it has been cancelled since it was sent, or (with 2) must not be repeated. */
 START_TEST(a_batch_is_repeated_only_if_all_its_writes_are_wanted)
 {
     start_many(1, get);
     run_until(&calls_done, 1);
-    start_many(3, delete);
+    start_many(1, (struct http_call_spec){.method = "DELETE", .repeatable = _i != 2});
+    start_many(2, (struct http_call_spec){.method = "DELETE", .repeatable = true});
     run_until(&batches_complete, 1);
-    if (_i)
+    if (_i == 1)
         http_call_cancel(results[1].call);
     http_reply_start(batches[0].req, 200);
     http_reply_end(batches[0].req, false);
-    run_until(_i ? &calls_done : &batches_complete, _i ? 3 : 2);
+    run_until(_i ? &calls_done : &batches_complete, 2 + (unsigned)_i);
     ck_assert_uint_eq(batches_begun, _i ? 1 : 2);
     ck_assert_int_eq(results[2].st, _i ? ST_PEER : ST_OK);
 }
@@ -396,7 +397,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_error_for_the_whole_batch, 0,
                         sizeof batch_errors / sizeof *batch_errors);
     tcase_add_loop_test(tcase, a_write_that_was_given_up_is_not_delivered_later, 0, 2);
-    tcase_add_loop_test(tcase, a_batch_is_repeated_only_if_all_its_writes_are_wanted, 0, 2);
+    tcase_add_loop_test(tcase, a_batch_is_repeated_only_if_all_its_writes_are_wanted, 0, 3);
     tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

@@ -536,6 +536,7 @@ START_TEST(a_stale_connection_is_no_failure)
     struct outcome of = {.to_send = 1};
     run(&of, (struct http_call_spec){.method = methods[_i % 5],
                                      .url = url("/hello"),
+                                     .repeatable = _i < 5 && _i != 3,
                                      .has_body = _i % 5 == 1 || streams,
                                      .read = streams ? give : NULL,
                                      .body = streams ? NULL : "v",
@@ -588,13 +589,20 @@ START_TEST(many_stale_connections_in_a_row)
 END_TEST
 
 /* The server has read the request, so it may have acted on it. */
-START_TEST(a_post_is_never_repeated)
+START_TEST(a_change_is_repeated_only_if_the_caller_allows_it)
 {
-    struct outcome first = {0}, post = {0};
+    static const char *const methods[] = {"POST", "PUT", "DELETE", "UNLINK"};
+    bool repeatable = _i & 4, has_body = _i & 8;
+    struct outcome first = {0}, change = {0};
     run(&first, (struct http_call_spec){.method = "GET", .url = url("/once")});
-    run(&post, (struct http_call_spec){.method = "POST", .url = url("/once")});
-    ck_assert_int_eq(post.st, ST_PEER);
-    ck_assert_int_eq(atomic_load(&connections), 1);
+    run(&change, (struct http_call_spec){.method = methods[_i % 4],
+                                         .url = url("/once"),
+                                         .repeatable = repeatable,
+                                         .has_body = has_body,
+                                         .body = "v",
+                                         .body_length = 1});
+    ck_assert_int_eq(change.st, repeatable ? ST_OK : ST_PEER);
+    ck_assert_int_eq(atomic_load(&connections), repeatable ? 2 : 1);
 }
 END_TEST
 
@@ -712,7 +720,6 @@ int main(void)
                                   connections_are_kept,
                                   kept_connections_give_way,
                                   many_stale_connections_in_a_row,
-                                  a_post_is_never_repeated,
                                   proxy_variables_are_ignored,
                                   a_loop_that_stood_still,
                                   a_slow_connection_after_one_that_timed_out,
@@ -723,6 +730,7 @@ int main(void)
     Suite *suite = suite_create("http_client");
     TCase *tcase = suite_case(suite, "http_client", tests);
     tcase_add_loop_test(tcase, a_stale_connection_is_no_failure, 0, 15);
+    tcase_add_loop_test(tcase, a_change_is_repeated_only_if_the_caller_allows_it, 0, 16);
     tcase_add_loop_test(tcase, server_gives_up_while_the_body_is_paused, 0, 3);
     tcase_add_checked_fixture(tcase, start, end);
     return suite_run(suite);

@@ -29,6 +29,7 @@ static int send_to(const struct master_request *request, const struct buf *url)
         .method = request->method,
         .url = buf_text(url),
         .headers = headers,
+        .repeatable = true,
         .has_body = true,
         .body_length = (int64_t)request->body->len,
         .body = request->body->data,

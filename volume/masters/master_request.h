@@ -14,7 +14,7 @@ struct buf;
 struct http_call_spec;
 struct http_fetcher;
 
-/* A blocking request with a JSON body. */
+/* A blocking request with a JSON body. It must be harmless to repeat. */
 struct master_request {
     struct http_fetcher *fetcher;
     const char *method;

@@ -79,6 +79,8 @@ struct client {
     uint64_t down_until; /* All masters are assumed to be down until this time. */
     uint64_t down_since; /* The time since which all probes have failed, or 0. */
     const char *post_headers[2];
+    /* The last request failed, but may have been carried out, and is not harmless to repeat. */
+    bool outcome_unknown;
     bool sharded; /* Whether the current master's last response showed that the store has shards. */
     /* The URL of the other shard's master that got the last request, or "" if the current master
      * got it. */
@@ -164,6 +166,15 @@ void client_raise_fd_limit(void)
     }
 }
 
+/* Returns whether the last response is an error that leaves open if the change was made. A master
+ * says so in a header. A proxy returns 502 or 504 if it has lost the master's response. */
+static bool response_leaves_outcome_open(const struct client *client)
+{
+    int http = client_status(client);
+    return client_header(client, "Larder-Outcome") ||
+           ((http == 502 || http == 504) && !client_header(client, "Larder-Request-Id"));
+}
+
 /* Sends one request to the master with the URL `master`, without following redirects. */
 static enum status send_to(struct client *client, const char *master, struct http_call_spec spec,
                            const char *path)
@@ -175,6 +186,9 @@ static enum status send_to(struct client *client, const char *master, struct htt
         spec.connect_timeout_ms = CONNECT_MS;
     enum status st = buf_ok(&url) ? http_fetch(client->fetcher, &spec) : ST_NO_MEMORY;
     buf_free(&url);
+    client->outcome_unknown =
+        !http_is_harmless_to_repeat(&spec) &&
+        (st ? http_may_have_arrived(st) : response_leaves_outcome_open(client));
     return st;
 }
 
@@ -423,8 +437,8 @@ static enum status follow_shards(struct client *client, const struct http_call_s
     return ST_SHARD_UNAVAILABLE;
 }
 
-/* Returns whether the request can be sent again, which is not so if its body is streamed. */
-static bool is_repeatable(const struct http_call_spec *spec)
+/* Returns whether the request can follow a redirect, which is not so if its body is streamed. */
+static bool can_follow(const struct http_call_spec *spec)
 {
     return !spec->has_body || spec->body;
 }
@@ -444,7 +458,7 @@ static enum status send_following(struct client *client, const struct http_call_
         /* No connection was made, so none of the body has been consumed. */
         if (st == ST_UNAVAILABLE && failovers++ < client->count) {
             st = ST_OK;
-        } else if (st || client_status(client) != 307 || !is_repeatable(spec)) {
+        } else if (st || client_status(client) != 307 || !can_follow(spec)) {
             break;
         } else if (!client->sharded) {
             st = follow_redirect(client, redirected, until);
@@ -462,20 +476,28 @@ static enum status send_following(struct client *client, const struct http_call_
     return st;
 }
 
+static const struct http_call_spec harmless_post = {
+    .method = "POST", .repeatable = true, .timeout_ms = RESPONSE_MS};
+
 /* A streamed body can be sent only once, so its request cannot follow a redirect. In a store with
  * shards, this function therefore first finds the key's shard by sending a POST without a body. The
  * POST needs the same permission as the real request, and is redirected in the same way. The key's
  * shard rejects it with 405 and changes nothing. */
 enum status client_send(struct client *client, const struct http_call_spec *spec, const char *path)
 {
-    const struct http_call_spec probe = {.method = "POST", .timeout_ms = RESPONSE_MS};
-    if (!client->sharded || is_repeatable(spec))
+    client->outcome_unknown = false;
+    if (!client->sharded || can_follow(spec))
         return send_following(client, spec, path);
-    enum status st = send_following(client, &probe, path);
+    enum status st = send_following(client, &harmless_post, path);
     if (st || client_status(client) != 405)
         return st;
     st = send_to(client, client_responder(client), *spec, path);
     return st == ST_UNAVAILABLE ? ST_SHARD_UNAVAILABLE : st;
+}
+
+void client_note_incomplete(struct client *client)
+{
+    client->outcome_unknown = false;
 }
 
 bool client_should_retry(const struct client *client, enum status st, unsigned *tries)
@@ -486,7 +508,7 @@ bool client_should_retry(const struct client *client, enum status st, unsigned *
     bool misconfigured = st == ST_UNAVAILABLE;
     for (size_t i = 0; i < client->count; i++)
         misconfigured = misconfigured && failure_is_misconfiguration(client->why[i]);
-    if (!transient || expired || misconfigured || *tries == RETRIES)
+    if (!transient || client->outcome_unknown || expired || misconfigured || *tries == RETRIES)
         return false;
     interrupt_sleep((unsigned)RETRY_PAUSE_MS << (*tries)++);
     return !interrupt_seen();
@@ -530,7 +552,7 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
      * redirects any POST to the leader, and following that redirect makes the leader the current
      * master. `url` then stays empty. This POST has no effect on the leader. */
     if (!st && (client_status(client) == 401 || client_status(client) == 403))
-        st = client_request(client, "POST", "/admin/health");
+        st = client_send(client, &harmless_post, "/admin/health");
     struct json *json = st ? NULL : client_json(client);
     const char *leader = json_text(json_member(json_member(json, "cluster"), "writer"));
     buf_clear(url);
@@ -697,7 +719,8 @@ void client_why(const struct client *client, enum status st, struct buf *out)
     } else if (st == ST_PEER_TIMEOUT) {
         buf_addf(out, ": %s did not respond in time", master);
     } else if (st == ST_PEER) {
-        buf_addf(out, ": the connection to %s was lost; try again", master);
+        buf_addf(out, ": the connection to %s was lost%s", master,
+                 client->outcome_unknown ? "" : "; try again");
     } else if (st == ST_SHARD_UNAVAILABLE &&
                (proxy_is_at_fault(client->other_why) || failure_is_rejection(client->other_why))) {
         buf_addf(out, ": the request was redirected to the master at %s: %s%s", master,
@@ -721,6 +744,9 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         else if (http == 503 && !strstr(buf_text(&reason), "shard"))
             buf_adds(out, "; check the volumes with 'larder status'");
     }
+    const char *unknown = status_text(ST_OUTCOME_UNKNOWN);
+    if (client->outcome_unknown && !strstr(buf_text(&reason), unknown))
+        buf_addf(out, "; %s", unknown);
     buf_free(&reason);
 }
 

@@ -61,9 +61,13 @@ void client_set_post_header(struct client *client, const char *header);
 enum status client_send(struct client *client, const struct http_call_spec *spec,
                         const char *path) MUST_CHECK;
 
+/* Records that the last request cannot have been carried out, because part of its body was never
+ * sent. */
+void client_note_incomplete(struct client *client);
 /* Decides whether to retry the last request, which ended with `st`. If the failure may be temporary
  * (such as 409, 503 or a lost connection), it pauses and returns true. The pauses double, and add
- * up to about 25 seconds. Set *tries to 0 before the first call. */
+ * up to about 25 seconds. Set *tries to 0 before the first call. A change that may have been
+ * carried out is not retried, unless its spec is `repeatable`. */
 bool client_should_retry(const struct client *client, enum status st, unsigned *tries) MUST_CHECK;
 /* Calls client_send() for `key` and `query`, and retries as long as client_should_retry() allows.
  */

@@ -128,6 +128,8 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&path) && buf_ok(&type_header))
         st = client_send(client, &spec, buf_text(&path));
+    if (upload->sent < upload->length)
+        client_note_incomplete(client);
     buf_free(&type_header);
     buf_free(&path);
     return st;

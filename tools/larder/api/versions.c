@@ -118,17 +118,17 @@ static enum status read_versions(const struct undo *undo, struct plan *plan)
 
 /* Removes the markers from the oldest to the newest, so that the key stays deleted until the last
  * request. A null marker may have been replaced by an object with the same ID. The condition keeps
- * that object from being deleted. */
+ * that object from being deleted. Any other ID is never reused, so its DELETE may be repeated. */
 static enum undo_result remove_markers(struct undo *undo, const struct plan *plan)
 {
     const char *headers[] = {"If-None-Match: *", NULL};
-    const struct http_call_spec spec = {
-        .method = "DELETE", .headers = headers, .timeout_ms = TIMEOUT_MS};
+    struct http_call_spec spec = {.method = "DELETE", .headers = headers, .timeout_ms = TIMEOUT_MS};
     char query[VERSIONS_QUERY], id[VERSION_ID_TEXT];
     struct version_id marker;
     for (size_t end = plan->markers.len; end; end -= sizeof marker) {
         memcpy(&marker, plan->markers.data + end - sizeof marker, sizeof marker);
         (void)snprintf(query, sizeof query, "?versionId=%s", version_id_text(marker, id));
+        spec.repeatable = marker.kind != VERSION_NULL;
         enum status st = client_send_retrying(undo->client, &spec, undo->key, query);
         if (st || (client_status(undo->client) != 204 && client_status(undo->client) != 404))
             return fail(undo, st);

@@ -207,7 +207,7 @@ static enum batch_result check_present(struct batch_job *job, const struct key *
 
 /* Deletes the source if it still matches `condition`, an If-Match header. A 412 response means
  * either that the source was replaced or that it no longer exists, so the key is looked up to tell
- * which. The source may be gone because an earlier attempt deleted it and the response was lost. */
+ * which. */
 static enum batch_result delete_source(struct batch_job *job, const char *condition,
                                        const char *md5)
 {

@@ -143,7 +143,8 @@ static uint64_t header_number(struct client *client, const char *name)
 static enum outcome request_move(struct mover *mover, const struct key *key, bool is_last,
                                  uint64_t *bytes)
 {
-    const struct http_call_spec spec = {.method = "REBALANCE", .timeout_ms = TIMEOUT_MS};
+    const struct http_call_spec spec = {
+        .method = "REBALANCE", .repeatable = true, .timeout_ms = TIMEOUT_MS};
     struct buf path = BUF_INIT;
     key_encode(&path, key->bytes, key->len);
     enum status st =

@@ -100,8 +100,8 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
     return result;
 }
 
-/* Deletes one key of a folder. A 404 counts as success: either another client deleted the key, or
- * an earlier attempt did and its response was lost. */
+/* Deletes one key of a folder. A 404 counts as success, because another client has deleted the key.
+ */
 static enum batch_result delete_item(void *arg, struct batch_job *job)
 {
     const struct deletion *deletion = arg;
