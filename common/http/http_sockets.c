@@ -94,12 +94,13 @@ bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, boo
     if (!entry)
         return false;
     entry->released = !readable && !writable;
+    if (user || !entry->released)
+        entry->user = user;
     if (entry->released) {
         if (!entry->ours)
             unwatch(entry);
         return true;
     }
-    entry->user = user;
     if (entry->watch && entry->readable == readable && entry->writable == writable)
         return true;
     unwatch(entry);

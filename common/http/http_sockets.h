@@ -32,8 +32,9 @@ int http_sockets_open(struct http_sockets *sockets, int family, int type, int pr
  * because libcurl 7.88 skips that callback for a socket that is still connecting. */
 void http_sockets_forget(struct http_sockets *sockets, int fd);
 
-/* Sets the events for which `ready` is called; with neither, the socket is released. `fd` may also
- * be a descriptor that libcurl opened itself. Returns false if memory runs out. */
+/* Sets the events for which `ready` is called; with neither, the socket is released, and keeps
+ * its user if `user` is NULL. `fd` may also be a descriptor that libcurl opened itself. Returns
+ * false if memory runs out. */
 bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, bool writable,
                         const void *user) MUST_CHECK;
 /* Returns true if the socket is open and was last watched for `user`. */

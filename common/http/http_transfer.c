@@ -81,6 +81,7 @@ struct progress {
     char addresses[HTTP_NAMES_ADDRESSES];
     const char *address, *next_address; /* These point into `addresses`, or are NULL. */
     int fd;                             /* The socket that libcurl last used, or -1. */
+    int events;                         /* The CURL_POLL_* events that libcurl awaits on `fd`. */
     int socket_error;                   /* The errno, if no socket could be created. */
     bool evicted;                       /* An idle connection was already closed for this call. */
     bool stale;                         /* libcurl chose a connection that is already closed. */
@@ -131,6 +132,9 @@ struct http_transfers {
 };
 
 static const char *proxy;
+/* libcurl 8.9 to 8.14 keeps a zero timeout pending for a download that curl_easy_pause() has
+ * paused, so the event loop would spin. A pause by CURL_WRITEFUNC_PAUSE is not affected. */
+static bool pausing_spins;
 
 void http_client_use_proxy(const char *url)
 {
@@ -178,6 +182,7 @@ static void leave_libcurl(struct http_transfer *transfer)
     set_running(transfer->all, transfer->all->running - 1);
     transfer->now.stage = RESOLVING;
     transfer->now.fd = -1;
+    transfer->now.events = 0;
 }
 
 /* Makes the connection end with a TCP reset, which discards unsent data. After a normal close, the
@@ -522,9 +527,11 @@ static size_t on_header(char *line, size_t size, size_t count, void *arg)
     return http_response_add_line(&transfer->call->response, line, size * count) ? size * count : 0;
 }
 
+/* Pauses before libcurl has read data that it would have to copy into a buffer of its own. This
+ * only saves time; on_write() pauses in any case when it has no space. */
 static void pause_transfer(struct http_transfer *transfer)
 {
-    if (curl_easy_pause(transfer->easy, CURLPAUSE_ALL) == CURLE_OK)
+    if (!pausing_spins && curl_easy_pause(transfer->easy, CURLPAUSE_ALL) == CURLE_OK)
         transfer->now.paused = true;
 }
 
@@ -574,6 +581,18 @@ static struct http_transfer *transfer_of(CURL *easy)
     return transfer;
 }
 
+/* Watches the socket for the events that libcurl awaits, except for input while the caller accepts
+ * no data. libcurl 8.5.0 asks for input even during a pause, and would buffer the whole response.
+ */
+static void watch_socket(struct http_transfer *transfer)
+{
+    const struct progress *now = &transfer->now;
+    if (now->events && !http_sockets_watch(&transfer->all->sockets, now->fd,
+                                           now->events & CURL_POLL_IN && !now->held,
+                                           now->events & CURL_POLL_OUT, transfer))
+        fail_later(transfer, ST_NO_MEMORY);
+}
+
 static void deliver(struct http_transfer *transfer)
 {
     struct http_call *call = transfer->call;
@@ -584,12 +603,15 @@ static void deliver(struct http_transfer *transfer)
         st = http_call_deliver(call, transfer->received.data, transfer->received.len);
     }
     drop_received(transfer);
-    if (st)
+    if (st) {
         fail_later(transfer, st);
-    else if (transfer->now.held)
-        pause_transfer(transfer); /* Otherwise libcurl would read ahead into a buffer of its own. */
-    else
+    } else if (transfer->now.held) {
+        pause_transfer(transfer);
+        if (has_socket(transfer))
+            watch_socket(transfer);
+    } else {
         http_transfer_resume(transfer);
+    }
 }
 
 /* Delivers the received data and the results after libcurl has returned. The callbacks may start
@@ -644,13 +666,18 @@ static int on_watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, vo
     struct http_transfers *all = arg;
     int events = what == CURL_POLL_REMOVE ? 0 : what;
     struct http_transfer *transfer = transfer_of(easy);
-    bool watched = http_sockets_watch(&all->sockets, fd, events & CURL_POLL_IN,
-                                      events & CURL_POLL_OUT, transfer);
     if (transfer && events) {
         transfer->now.fd = fd;
-        if (!watched)
-            fail_later(transfer, ST_NO_MEMORY);
-    } else if (transfer && transfer->now.fd == fd && transfer->now.starved && !transfer->now.held) {
+        transfer->now.events = events;
+        watch_socket(transfer);
+        return 0;
+    }
+    (void)!http_sockets_watch(&all->sockets, fd, events & CURL_POLL_IN, events & CURL_POLL_OUT,
+                              NULL);
+    if (!transfer || transfer->now.fd != fd)
+        return 0;
+    transfer->now.events = 0;
+    if (transfer->now.starved && !transfer->now.held) {
         /* libcurl has released the socket while the upload is paused, so it will receive nothing
          * more. libcurl 7 does not end a paused transfer, so unpause it. */
         transfer->now.receive_ended = true;
@@ -676,7 +703,10 @@ static void run_later(void *arg)
 
 void http_transfer_resume(struct http_transfer *transfer)
 {
+    bool was_held = transfer->now.held;
     transfer->now.held = false;
+    if (was_held && has_socket(transfer))
+        watch_socket(transfer);
     transfer->now.active_ms = loop_coarse_ms();
     if (transfer->now.paused)
         loop_later(transfer->all->loop, &transfer->later);
@@ -923,6 +953,8 @@ static void init_libcurl(void)
 {
     http_tls_init();
     (void)curl_global_init(CURL_GLOBAL_DEFAULT);
+    unsigned version = curl_version_info(CURLVERSION_NOW)->version_num;
+    pausing_spins = version >= 0x080900 && version < 0x081000; /* 8.15 is included to be safe. */
 }
 
 struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle)
