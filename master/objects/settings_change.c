@@ -227,10 +227,11 @@ static void passed_on(void *arg, struct http_call *call, enum status st)
     (void)setting_refuse(&changing->error, string_member(json, "code"), "%s",
                          string_member(json, "message"));
     json_free(json);
-    finish(changing, status == 204             ? ST_OK
-                     : changing->error.code[0] ? ST_BAD_REQUEST
-                     : status == 507           ? ST_NO_SPACE
-                                               : ST_SHARD_UNAVAILABLE);
+    finish(changing, status == 204               ? ST_OK
+                     : changing->error.code[0]   ? ST_BAD_REQUEST
+                     : status == 507             ? ST_NO_SPACE
+                     : http_may_have_arrived(st) ? ST_OUTCOME_UNKNOWN
+                                                 : ST_SHARD_UNAVAILABLE);
 }
 
 static enum status pass_on(struct changing *changing, unsigned shard)

@@ -114,9 +114,9 @@ static void send_to(struct exchange *exchange, const char *address)
                  master_may_write(heartbeat->worker->master);
     (void)snprintf(url, sizeof url, "%s%.*s/admin/shards%s", url_scheme(),
                    (int)strcspn(address, "/"), address, joins ? "?join" : "");
-    /* PUT is used because it is retried if a reused connection turns out to be closed. */
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = url,
+                                        .repeatable = true,
                                         .has_body = true,
                                         .body = exchange->body.data,
                                         .body_length = (int64_t)exchange->body.len,

@@ -104,6 +104,7 @@ static enum status send_lines(struct transfer *transfer, unsigned shard,
     enum status st = ST_NO_MEMORY;
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = SETTINGS_COPIES_PATH,
+                                        .repeatable = true,
                                         .has_body = true,
                                         .body = buf_text(&transfer->lines),
                                         .body_length = (int64_t)transfer->lines.len,

@@ -77,6 +77,9 @@ struct http_call *reach_call(struct worker *worker, const char *place, const cha
     add_all(&headers, master, spec->headers, identity, REACH_AS_OWNER);
     full.url = buf_text(&url);
     full.headers = headers.lines;
+    /* A PUT, DELETE or UNLINK may be repeated, because the master holds the key's lock until the
+     * call ends, and a member list carries its version. */
+    full.repeatable = strcmp(spec->method, "POST") != 0;
     if (batch_base && buf_ok(&url)) {
         (void)stpcpy(mempcpy(batch_url, url.data, batch_base), HTTP_BATCH_PATH);
         full.batch_url = batch_url;
