@@ -27,8 +27,9 @@ void record_move(struct record *rec, enum key_state to)
 {
     static const bool moves[5][5] = {
         [KEY_ABSENT] = {[KEY_PENDING] = true},
-        /* The write succeeded, or it failed and its files have been removed. */
-        [KEY_PENDING] = {[KEY_PENDING] = true, [KEY_LIVE] = true, [KEY_ABSENT] = true},
+        /* The write succeeded, or it failed and its files got a tombstone or have been removed. */
+        [KEY_PENDING] =
+            {[KEY_PENDING] = true, [KEY_LIVE] = true, [KEY_DELETED] = true, [KEY_ABSENT] = true},
         /* The object was overwritten, unlinked or deleted. */
         [KEY_LIVE] = {[KEY_LIVE] = true, [KEY_UNLINKED] = true, [KEY_DELETED] = true},
         [KEY_UNLINKED] = {[KEY_UNLINKED] = true, [KEY_LIVE] = true, [KEY_DELETED] = true},
@@ -128,13 +129,14 @@ enum status record_add_place(struct record *rec, const char *place)
     return add_string(&rec->places, &rec->place_count, place);
 }
 
-/* Returns the garbage entry for a generation at a location, or NULL. The list has at most one. */
+/* Returns the garbage entry for a file, or NULL. The list has at most one. */
 static struct garbage_entry *find_garbage(const struct record *rec, uint64_t generation,
-                                          const char *place)
+                                          enum naming naming, const char *place)
 {
     for (size_t i = 0; i < rec->garbage.count; i++) {
         struct garbage_entry *copy = &rec->garbage.list[i];
-        if (copy->generation == generation && strcmp(copy->place, place) == 0)
+        if (copy->generation == generation && copy->naming == naming &&
+            strcmp(copy->place, place) == 0)
             return copy;
     }
     return NULL;
@@ -150,7 +152,7 @@ enum status record_add_late_garbage(struct record *rec, uint64_t generation, enu
                                     const char *place, uint64_t due)
 {
     struct garbage_list *garbage = &rec->garbage;
-    struct garbage_entry *listed = find_garbage(rec, generation, place);
+    struct garbage_entry *listed = find_garbage(rec, generation, naming, place);
     if (listed) {
         listed->due = due > listed->due ? due : listed->due;
         return ST_OK;
@@ -167,10 +169,16 @@ enum status record_add_late_garbage(struct record *rec, uint64_t generation, enu
     return ST_OK;
 }
 
+bool garbage_is_due(const struct garbage_entry *file, uint64_t now)
+{
+    enum { KEPT_MAX_MS = 25 * 3600 * 1000 }; /* --grace and --upload-pause are at most a day. */
+    return file->due <= now || (file->due - now > KEPT_MAX_MS && file->due != UINT64_MAX);
+}
+
 bool record_has_due(const struct record *rec, uint64_t now)
 {
     for (size_t i = 0; i < rec->garbage.count; i++)
-        if (rec->garbage.list[i].due <= now)
+        if (garbage_is_due(&rec->garbage.list[i], now))
             return true;
     bool only_repair =
         !rec->has_tombstone && !rec->holder_count && !rec->maybe_count &&
@@ -213,15 +221,31 @@ static enum status demote_holders(struct record *rec)
     return ST_OK;
 }
 
-void record_drop_garbage(struct record *rec, uint64_t generation, const char *place)
+void record_drop_file(struct record *rec, const struct garbage_entry *file)
 {
     struct garbage_list *garbage = &rec->garbage;
-    struct garbage_entry *copy = find_garbage(rec, generation, place);
+    struct garbage_entry *copy = find_garbage(rec, file->generation, file->naming, file->place);
     if (!copy)
         return;
     free(copy->place);
     garbage->count--;
     memmove(copy, copy + 1, (size_t)(garbage->list + garbage->count - copy) * sizeof *copy);
+}
+
+/* Nothing is freed until all entries have been compared, because `place` may belong to one. */
+void record_drop_garbage(struct record *rec, uint64_t generation, const char *place)
+{
+    struct garbage_entry *list = rec->garbage.list;
+    size_t kept = 0;
+    for (size_t i = 0; i < rec->garbage.count; i++) {
+        struct garbage_entry file = list[i];
+        if (file.generation == generation && strcmp(file.place, place) == 0)
+            continue;
+        list[i] = list[kept];
+        list[kept++] = file;
+    }
+    while (rec->garbage.count > kept)
+        free(list[--rec->garbage.count].place);
 }
 
 void record_drop_holder(struct record *rec, const char *place)
@@ -326,9 +350,9 @@ uint64_t record_next_generation(const struct record *rec, uint64_t now_ms)
 
 static bool lists_current_replica_as_garbage(const struct record *rec, const struct key *key)
 {
-    for (size_t i = 0; i < rec->place_count; i++) {
-        const struct garbage_entry *copy = find_garbage(rec, rec->generation, rec->places[i]);
-        if (copy &&
+    for (size_t i = 0; i < rec->garbage.count; i++) {
+        const struct garbage_entry *copy = &rec->garbage.list[i];
+        if (copy->generation == rec->generation && record_has_place(rec, copy->place) &&
             (copy->naming == rec->naming || (!rec->generation && name_is_same_in_both(key))))
             return true;
     }

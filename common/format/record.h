@@ -203,13 +203,17 @@ enum status record_set_places(struct record *rec, const char *const *places,
  * ST_NO_MEMORY the list is unchanged. */
 enum status record_add_place(struct record *rec, const char *place) MUST_CHECK;
 /* Adds a file to the garbage list, for immediate removal. Does nothing if the list already has this
- * generation at this location, even with a different naming. */
+ * file. One location can have generation 0 under two namings. */
 enum status record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
                                const char *place) MUST_CHECK;
-/* Adds a file to the garbage list, to be kept until `due`. If the list already has this generation
- * at this location, the later of the two times applies. */
+/* Adds a file to the garbage list, to be kept until `due`. If the list already has this file, the
+ * later of the two times applies. */
 enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
                                     const char *place, uint64_t due) MUST_CHECK;
+/* Returns true if the file may be removed at `now`, in Unix milliseconds. No file has to be kept
+ * for more than a day or so. A time that is further away was set by a clock that was ahead, and
+ * counts as past. The exception is UINT64_MAX, which is never due. */
+bool garbage_is_due(const struct garbage_entry *file, uint64_t now) MUST_CHECK;
 /*
  * Returns true if the janitor has something to remove at `now`, in Unix milliseconds. Only the work
  * entry needs to have been decoded.
@@ -223,8 +227,10 @@ bool record_has_due(const struct record *rec, uint64_t now) MUST_CHECK;
 /* Records that a location has an up-to-date tombstone file, and removes it from the maybes. */
 enum status record_add_holder(struct record *rec, const char *place) MUST_CHECK;
 
-/* Removes a file from the garbage list, if it is listed. */
+/* Removes a generation at a location from the garbage list, whatever its naming. */
 void record_drop_garbage(struct record *rec, uint64_t generation, const char *place);
+/* Removes one file from the garbage list, if it is listed. `file` may be an entry of that list. */
+void record_drop_file(struct record *rec, const struct garbage_entry *file);
 /* Removes a location from both the holders and the maybes. */
 void record_drop_holder(struct record *rec, const char *place);
 /* Records a location that is about to be sent a tombstone, unless it is already a holder or a

@@ -127,7 +127,7 @@ static void forget_removed(struct purge *purge)
     for (size_t i = rec->garbage.count; i-- > 0;) {
         const struct garbage_entry *copy = &rec->garbage.list[i];
         if (volumes_is_removed(volumes, copy->place))
-            record_drop_garbage(rec, copy->generation, copy->place);
+            record_drop_file(rec, copy);
     }
     for (size_t i = rec->holder_count; i-- > 0;)
         if (volumes_is_removed(volumes, rec->holders[i]))
@@ -149,7 +149,7 @@ static enum status erase(struct purge *purge)
     enum status st = ST_OK;
     for (size_t i = 0; i < garbage->count && purge->count < limit && !st; i++) {
         const struct garbage_entry *copy = &garbage->list[i];
-        if (copy->due > now || !volume_erasable(volumes_state(volumes, copy->place)))
+        if (!garbage_is_due(copy, now) || !volume_erasable(volumes_state(volumes, copy->place)))
             continue;
         bool must_wait = purge->careful && !volumes_settled(volumes, copy->place);
         if (!must_wait)
@@ -219,11 +219,12 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
     struct purge *purge = arg;
     struct record *rec = purge->rec;
     for (size_t i = 0; i < count; i++) {
-        const struct target *target = &purge->targets[i];
+        struct target *target = &purge->targets[i];
+        const struct garbage_entry file = {target->generation, target->naming, target->place, 0};
         if (is_gone(&responses[i]) &&
             (responses[i].http != 404 ||
              volumes_settled(purge->worker->master->volumes, target->place)))
-            record_drop_garbage(rec, target->generation, target->place);
+            record_drop_file(rec, &file);
     }
     enum status st = ST_OK;
     if (rec->garbage.count && rec->has_tombstone && rec->holder_count == 0)

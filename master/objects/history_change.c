@@ -188,7 +188,7 @@ static enum status move_garbage(struct record *to, struct record *from, uint64_t
         if (file->generation == generation &&
             !(st = record_add_late_garbage(to, file->generation, file->naming, file->place,
                                            file->due)))
-            record_drop_garbage(from, file->generation, file->place);
+            record_drop_file(from, file);
     }
     return st;
 }

@@ -119,7 +119,7 @@ static enum status move_version(struct record *to, struct record *from)
         const struct garbage_entry *file = &from->garbage.list[i];
         if (file->generation == to->generation &&
             !(st = record_add_garbage(to, file->generation, file->naming, file->place)))
-            record_drop_garbage(from, file->generation, file->place);
+            record_drop_file(from, file);
     }
     from->under_replicated = from->suspect = false;
     from->md5_pending = 0;

@@ -462,9 +462,8 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
             continue;
         st = record_add_garbage(record, record->tombstone, naming, place);
         /* The volume may also have a file with a minikeyvalue name, which only generation 0 can
-         * have. If the tombstone's generation is 0, that file cannot be added as well, because the
-         * garbage list allows only one entry per location and generation. */
-        if (!st && !is_history && record->tombstone > 0 && !name_is_same_in_both(key))
+         * have. */
+        if (!st && !is_history && !name_is_same_in_both(key))
             st = record_add_garbage(record, 0, NAMING_MKV, place);
     }
     return st;
