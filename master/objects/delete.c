@@ -11,7 +11,8 @@
  *
  * If the first commit fails, nothing has changed. If replicas remain and no volume can store the
  * tombstone, the edit fails with ST_UNAVAILABLE, but the key stays deleted and the janitor
- * continues the work.
+ * continues the work. A DELETE that finds no object stores any tombstone that is still needed
+ * (failed_write.h), so a retry fails in the same way until a volume has one.
  */
 #include "master/objects/delete.h"
 
@@ -19,8 +20,8 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/purge.h"
+#include "master/objects/failed_write.h"
 #include "master/objects/history_change.h"
-#include "master/volumes/volumes.h"
 
 static void delete_purged(struct edit *edit);
 static void delete_finished(void *arg, enum status st);
@@ -52,8 +53,10 @@ static void delete_begin(void *arg)
     history_lock_for_delete_eager(arg, delete_locked);
 }
 
-const struct edit_flow delete_flow = {
-    .size = sizeof(struct deletion), .check = delete_check, .begin = delete_begin};
+const struct edit_flow delete_flow = {.size = sizeof(struct deletion),
+                                      .check = delete_check,
+                                      .begin = delete_begin,
+                                      .missing = failed_write_settle_and_end};
 
 /* Returns record number `i` of the edit, or NULL if there are not that many. The first is that of
  * the edit's own key, and the others are those of the history keys that it has changed. */
@@ -111,28 +114,16 @@ static void delete_purged(struct edit *edit)
     edit_commit(edit, holders == 0, delete_finished);
 }
 
-/* Returns whether losing the index would undo the deletion, because replicas remain and no volume
- * stores the tombstone. Replicas on WebDAV volumes do not count, since those volumes cannot store
- * tombstones. */
-static bool at_risk(const struct edit *edit, const struct record *rec)
-{
-    struct volumes *volumes = edit->worker->master->volumes;
-    for (size_t i = 0; i < rec->garbage.count && rec->has_tombstone && !rec->holder_count; i++)
-        if (volumes_kind(volumes, rec->garbage.list[i].place) == VOLUME_LARDER)
-            return true;
-    return false;
-}
-
 /* Ignores a failure of the second commit, because the deletion has been durable since the first. */
 static void delete_finished(void *arg, enum status st UNUSED)
 {
     struct edit *edit = arg;
     const struct key *key;
     const struct record *rec = &edit->rec;
-    for (size_t i = 1; rec && !at_risk(edit, rec); i++)
+    for (size_t i = 1; rec && !failed_write_lacks_tombstone(edit, rec); i++)
         rec = record_at(edit, i, &key);
     if (rec)
         log_event(LOG_WARN, "delete", "request=%s event=no-tombstone copies=%zu",
                   edit->op.request_id, rec->garbage.count);
-    edit_end(edit, rec ? ST_UNAVAILABLE : ST_OK, NULL);
+    edit_end(edit, rec ? ST_UNAVAILABLE : ST_OK, rec ? NO_TOMBSTONE : NULL);
 }

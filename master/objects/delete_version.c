@@ -4,13 +4,15 @@
  * the version, it has these steps:
  *
  * 1. may_destroy() checks the version's object lock.
- * 2. destroy() commits the version's tombstone. If the version was the newest, the same commit
+ * 2. permitted() makes sure that no failed write takes the version's place in a rebuild.
+ * 3. destroy() commits the version's tombstone. If the version was the newest, the same commit
  *    makes the next one current (history_change.h).
- * 3. delete_recorded() removes the files, as for any other delete.
+ * 4. delete_recorded() removes the files, as for any other delete.
  */
 #include "master/config.h"
 #include "master/context.h"
 #include "master/objects/delete.h"
+#include "master/objects/failed_write.h"
 #include "master/objects/history_change.h"
 #include "master/objects/sidecar.h"
 
@@ -44,13 +46,23 @@ static void destroy(void *arg, enum status st)
         edit_commit(edit, false, delete_recorded);
 }
 
-/* Continues once it is known whether the version may be destroyed. */
-static void permitted(void *arg, enum status st, const char *why)
+static void settled(void *arg, enum status st, const char *why)
 {
     if (st)
         edit_end(arg, st, why);
     else
         history_lock_for_delete_eager(arg, destroy);
+}
+
+/* Continues once it is known whether the version may be destroyed. The tombstone of the null
+ * version covers failed writes of that version too. */
+static void permitted(void *arg, enum status st, const char *why)
+{
+    struct edit *edit = arg;
+    if (st || edit->op.version.kind == VERSION_NULL)
+        settled(edit, st, why);
+    else
+        failed_write_settle_eager(edit, settled);
 }
 
 static void may_destroy(void *arg)

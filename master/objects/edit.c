@@ -21,10 +21,12 @@
  */
 #include "master/objects/edit.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/loop.h"
+#include "common/base/table.h"
 #include "common/http/conditions.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -177,6 +179,7 @@ static struct edit *change_flow(struct edit *edit, const struct edit_flow *flow)
 static void edit_check(struct edit *edit, enum status st)
 {
     const struct edit_flow *flow = edit->flow;
+    void (*missing)(void *edit) = flow->missing;
     if (!st)
         st = history_prepare(edit, &flow);
     if (!st && flow != edit->flow) {
@@ -188,7 +191,9 @@ static void edit_check(struct edit *edit, enum status st)
         st = flow->check(edit);
     if (st == ST_NOT_FOUND)
         st = trust_miss(edit->worker->master);
-    if (st)
+    if (st == ST_NOT_FOUND && missing)
+        missing(edit);
+    else if (st)
         edit_end(edit, st, NULL);
     else
         edit_check_conditions(edit);
@@ -425,8 +430,24 @@ static void forget_named(struct edit *edit)
     edit->named = NULL;
 }
 
+/* Returns the number of unfinished edits that have yielded, among those whose keys hash alike. */
+static atomic_uint *yield_count(const struct key *key)
+{
+    enum { SLOTS = 4096 };
+    static atomic_uint counts[SLOTS];
+    return &counts[hash_bytes(0, key->bytes, key->len) % SLOTS];
+}
+
+bool edit_may_have_yielded(const struct key *key)
+{
+    return atomic_load(yield_count(key)) > 0;
+}
+
 void edit_yield(struct edit *edit)
 {
+    if (!edit->has_yielded)
+        atomic_fetch_add(yield_count(&edit->key), 1);
+    edit->has_yielded = true;
     unlock(edit);
     forget_named(edit);
     buf_clear(&edit->conditions);
@@ -439,6 +460,8 @@ void edit_end(struct edit *edit, enum status st, const char *why)
 {
     struct master *master = edit->worker->master;
     char text[HEALTH_TEXT];
+    if (edit->has_yielded)
+        atomic_fetch_sub(yield_count(&edit->key), 1);
     unlock(edit);
     if (!st)
         trust_note_write(master);

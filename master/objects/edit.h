@@ -24,6 +24,7 @@ struct edit_flow;
 struct history_change;
 struct loop_timer;
 struct put_operation;
+struct settling;
 struct sidecar_operation;
 struct worker;
 
@@ -113,14 +114,17 @@ struct edit {
      * Only the object's own key is locked, so the version's replicas may still change. */
     struct edit_version *named;
     struct history_change *history; /* the history keys that the edit changes, or NULL */
+    struct settling *settling;      /* private to failed_write.c */
     struct version_result result;   /* what `op.result` receives */
     const char *why;                /* explains an error if edit_end() is given no explanation */
     /* The flow stores an object, so it is refused on a full store. Other edits free space or
      * protect data, and may use the reserves of the index and the volumes. */
     bool adds_data;
+    bool repeats; /* An earlier request has already made the change in the index. */
     /* The remaining members are private to edit.c. */
     const struct edit_flow *flow;
     bool locked;      /* This edit holds the key's lock. */
+    bool has_yielded; /* This edit counts for edit_may_have_yielded(). */
     bool awaited_md5; /* The edit has already waited for a pending MD5. */
     struct loop_message message;
     struct loop_timer *timer;
@@ -138,6 +142,10 @@ struct edit_flow {
     enum status (*check)(void *edit);
     /* Starts the work, once the conditions hold. The flow must eventually call edit_end(). */
     void (*begin)(void *edit);
+    /* Is called instead of `begin` if the key or version does not exist, and must eventually call
+     * edit_end(). It still applies if versioning replaces the flow. If it is NULL, the edit fails
+     * with ST_NOT_FOUND. */
+    void (*missing)(void *edit);
     void (*free)(void *edit); /* Frees what the flow has allocated. May be NULL. */
     /* Adds operations to the commit of edit_publish(). May be NULL. */
     void (*publish)(void *edit, struct index_change *change);
@@ -172,6 +180,9 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
  * until its `begin` has been called again. */
 void edit_yield(struct edit *edit);
 void edit_restart(struct edit *edit);
+/* Returns false if no unfinished edit of this key has yielded it. It may rarely return true
+ * although none has. */
+bool edit_may_have_yielded(const struct key *key) MUST_CHECK;
 
 /* Unlocks the key, calls the operation's `done`, and frees the edit. `why` explains an error to the
  * client. If `why` is NULL and the store's health explains the error (health.h), the client gets

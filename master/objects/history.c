@@ -47,6 +47,18 @@ static enum status generation_before(const struct edit *edit, uint64_t generatio
     return st;
 }
 
+enum status history_null_generation(const struct edit *edit, uint64_t *generation)
+{
+    struct edit_version null;
+    *generation = edit->rec.generation;
+    if (edit->rec.place_count && naming_is_null(edit->rec.naming))
+        return ST_OK;
+    enum status st = read_version(edit, (struct version_id){VERSION_NULL, 0}, &null);
+    *generation = null.rec.generation;
+    record_free(&null.rec);
+    return st;
+}
+
 enum status history_mode(struct edit *edit, struct history_mode *mode)
 {
     *mode = (struct history_mode){.versioning = VERSIONING_NEVER};

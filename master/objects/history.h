@@ -35,6 +35,8 @@ enum status history_properties_stamp(struct index *index, const struct key *key,
  * The caller must free found->rec. Returns ST_NOT_FOUND if there is none. */
 enum status history_before(const struct edit *edit, uint64_t generation,
                            struct edit_version *found) MUST_CHECK;
+/* Gets the generation of the key's null version. Returns ST_NOT_FOUND if there is none. */
+enum status history_null_generation(const struct edit *edit, uint64_t *generation) MUST_CHECK;
 /* Finds out whether edit->named is the key's newest version. */
 enum status history_is_newest(const struct edit *edit, bool *newest) MUST_CHECK;
 

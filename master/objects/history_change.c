@@ -341,6 +341,11 @@ enum status history_want_abandoned(struct edit *edit, struct version_id id)
     return want(edit, id);
 }
 
+void history_lock_version_eager(struct edit *edit, struct version_id id, history_locked *locked)
+{
+    lock_wanted_eager(edit, want(edit, id), locked);
+}
+
 enum status history_entomb_abandoned(struct edit *edit, struct version_id id,
                                      struct edit_version **version)
 {

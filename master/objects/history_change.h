@@ -27,6 +27,8 @@ enum status history_file_marker(struct edit *edit, const struct meta *meta) MUST
 
 /* Makes history_lock_for_put_eager() also lock a version that the write has abandoned. */
 enum status history_want_abandoned(struct edit *edit, struct version_id id) MUST_CHECK;
+/* Locks only that version. */
+void history_lock_version_eager(struct edit *edit, struct version_id id, history_locked *locked);
 /* Moves that version's files from the garbage of edit->rec to its version key, and gives it a
  * tombstone. Sets *version to its record, or to NULL if it has no files. Call this after
  * history_displace(). */
@@ -42,8 +44,9 @@ enum status history_destroy(struct edit *edit, const struct meta **promoted) MUS
 /* Returns the locked record number `i`, or NULL if there are not that many. */
 struct edit_version *history_record(const struct edit *edit, size_t i);
 
-/* These two are for edit.c. The first adds the locked records to a commit. */
+/* Adds the locked records to a commit. This is for edit.c. */
 void history_add_changes(const struct edit *edit, struct index_change *change);
+/* Unlocks and forgets the history keys. The edit must have some. */
 void history_release(struct edit *edit);
 
 #endif

@@ -22,6 +22,7 @@
 #include "master/context.h"
 #include "master/index/clock.h"
 #include "master/objects/edit.h"
+#include "master/objects/failed_write.h"
 #include "master/objects/put.h"
 #include "master/objects/shard_client.h"
 #include "master/objects/text_source.h"
@@ -133,9 +134,10 @@ static const struct bucket_settings *current(const struct changing *changing)
     return bucket_settings_of(changing->worker->master, path, (size_t)len);
 }
 
-/* Builds `value`, and makes it the source of the PUT. Returns ST_EXISTS if nothing would change.
- * The number is at least the time, because a rebuilt index may not know all earlier numbers. */
-static enum status merge(struct changing *changing)
+/* Builds `value`, and makes it the source of the PUT. Returns ST_EXISTS if nothing would change,
+ * unless the PUT is needed to outrank a failed one. The number is at least the time, because a
+ * rebuilt index may not know all earlier numbers. */
+static enum status merge(struct changing *changing, const struct record *rec)
 {
     const struct bucket_settings *before = current(changing);
     const char *text[SETTING_COUNT];
@@ -145,7 +147,8 @@ static enum status merge(struct changing *changing)
     }
     if (changing->value.len) /* The PUT has unlocked the key for a while. */
         return before->number == changing->base ? ST_OK : ST_CONFLICT;
-    if (settings_change_is_void(&changing->change, before))
+    bool is_void = settings_change_is_void(&changing->change, before);
+    if (is_void && !failed_write_outranks(rec))
         return ST_EXISTS;
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         text[i] = text_after(&changing->change, before, i);
@@ -154,14 +157,15 @@ static enum status merge(struct changing *changing)
     settings_encode(&changing->value, now > before->number ? now : before->number + 1, text);
     changing->put.source =
         text_source_new(changing->worker->loop, changing->value.data, changing->value.len);
-    return buf_ok(&changing->value) && changing->put.source ? validate(changing, before)
-                                                            : ST_NO_MEMORY;
+    if (!buf_ok(&changing->value) || !changing->put.source)
+        return ST_NO_MEMORY;
+    return is_void ? ST_OK : validate(changing, before);
 }
 
 static enum status check(void *arg)
 {
     const struct edit *edit = arg;
-    enum status st = merge(edit->op.arg);
+    enum status st = merge(edit->op.arg, &edit->rec);
     return st ? st : put_flow.check(arg);
 }
 
@@ -259,7 +263,27 @@ static enum status pass_on(struct changing *changing, unsigned shard)
     return st;
 }
 
-/* Removing settings from a bucket that has none succeeds even while a shard is down. */
+static bool has_failed_write(const struct changing *changing)
+{
+    struct record rec;
+    bool failed = index_get_all(changing->worker->master->index, &changing->key, &rec) ||
+                  failed_write_outranks(&rec);
+    record_free(&rec);
+    return failed;
+}
+
+/* Returns true if the change has no effect, and cannot be the repetition of one that had. */
+static bool is_trivial(const struct settings_change *change, const struct bucket_settings *known)
+{
+    bool sets_nothing = true;
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        sets_nothing &= !change->text[i];
+    return (!known->number || change->clear || sets_nothing) &&
+           settings_change_is_void(change, known);
+}
+
+/* Removing settings from a bucket that has none succeeds even while a shard is down. Otherwise the
+ * shard that stores the settings decides, because only it knows about failed writes. */
 static void route(struct changing *changing)
 {
     struct shards *shards = changing->worker->master->shards;
@@ -269,12 +293,13 @@ static void route(struct changing *changing)
     enum status st = ST_SHARD_UNAVAILABLE;
     changing->error = (struct setting_error){0};
     buf_clear(&changing->value);
-    if ((!known->number || changing->change.clear) &&
-        settings_change_is_void(&changing->change, known)) {
+    bool can_spread = settings_can_spread(shards, why);
+    if (is_trivial(&changing->change, known) &&
+        (other ? !can_spread : !has_failed_write(changing))) {
         finish(changing, ST_OK);
         return;
     }
-    if (!settings_can_spread(shards, why))
+    if (!can_spread)
         explain(changing, why);
     else if (!other)
         st = store(changing);

@@ -6,6 +6,7 @@
 #include "common/format/properties.h"
 #include "master/context.h"
 #include "master/index/record_cache.h"
+#include "master/objects/failed_write.h"
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
 #include "master/shards/map/shards.h"
@@ -84,6 +85,17 @@ bool sidecar_occupies_generation_0(const struct master *master, const struct key
     bool occupied = index_get_all(master->index, &sidecar, &rec) || rec.state != KEY_ABSENT;
     record_free(&rec);
     return occupied;
+}
+
+bool sidecar_has_failed_write(const struct master *master, const struct stored *object)
+{
+    struct key key;
+    struct record rec;
+    if (version_sidecar_key(&key, &object->key, object->rec.generation))
+        return false;
+    bool failed = index_get_all(master->index, &key, &rec) || failed_write_outranks(&rec);
+    record_free(&rec);
+    return failed;
 }
 
 /* --- Asking the volumes --- */

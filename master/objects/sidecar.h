@@ -30,6 +30,10 @@ void sidecar_apply_eager(struct worker *worker, struct stored *object,
  * object would inherit it. Other generations are never used twice. */
 bool sidecar_occupies_generation_0(const struct master *master, const struct key *key) MUST_CHECK;
 
+/* Returns true if a failed write may have left a sidecar for this version on the volumes. A change
+ * of its properties must then be stored even if it has no effect, so that it outranks that one. */
+bool sidecar_has_failed_write(const struct master *master, const struct stored *object) MUST_CHECK;
+
 /* --- Changing and enforcing (sidecar_edit.c) --- */
 
 /* The change that sidecar_flow makes. A change of the retention follows the rules of object lock,

@@ -4,9 +4,10 @@
  *
  * The edit has these steps:
  *
- * 1. sidecar_begin() looks up the version with its present properties.
- * 2. version_found() checks the change.
- * 3. store_and_end() stores the new sidecar, and reports the result.
+ * 1. sidecar_begin() deals with failed writes, which a rebuild would prefer to the version.
+ * 2. find_version() looks up the version with its present properties.
+ * 3. version_found() checks the change.
+ * 4. store_and_end() stores the new sidecar, and reports the result.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,7 @@
 #include "master/buckets/object_lock.h"
 #include "master/context.h"
 #include "master/index/clock.h"
+#include "master/objects/failed_write.h"
 #include "master/objects/put.h"
 #include "master/objects/sidecar.h"
 #include "master/objects/stored.h"
@@ -145,7 +147,8 @@ static void version_found(void *arg, enum status st)
     if (!st && !strcmp(op->name, PROPERTY_RETENTION))
         st = check_retention(sidecar, buf_text(&lines), &why);
     sidecar->edit.result.id = stored_version(&sidecar->object);
-    if (!st && changes) {
+    if (!st &&
+        (changes || sidecar_has_failed_write(sidecar->edit.worker->master, &sidecar->object))) {
         store_and_end(&sidecar->edit, sidecar->object.rec.generation, &lines);
         return;
     }
@@ -153,12 +156,21 @@ static void version_found(void *arg, enum status st)
     edit_end(&sidecar->edit, st, why);
 }
 
-static void sidecar_begin(void *arg)
+static void find_version(void *arg, enum status st, const char *why)
 {
     struct sidecar_edit *sidecar = arg;
+    if (st) {
+        edit_end(&sidecar->edit, st, why);
+        return;
+    }
     sidecar->object.key = sidecar->edit.key;
     sidecar->object.version = sidecar->edit.op.version;
     stored_find_eager(sidecar->edit.worker, &sidecar->object, version_found, sidecar);
+}
+
+static void sidecar_begin(void *edit)
+{
+    failed_write_settle_eager(edit, find_version);
 }
 
 static void sidecar_free(void *arg)

@@ -87,6 +87,18 @@ enum status history_want_abandoned(struct edit *edit UNUSED, struct version_id i
     return ST_INTERNAL;
 }
 
+enum status history_null_generation(const struct edit *edit, uint64_t *generation)
+{
+    *generation = edit->rec.generation;
+    return edit->rec.place_count ? ST_OK : ST_NOT_FOUND;
+}
+
+void history_lock_version_eager(struct edit *edit, struct version_id id UNUSED,
+                                history_locked *locked)
+{
+    locked(edit, ST_INTERNAL);
+}
+
 enum status history_entomb_abandoned(struct edit *edit UNUSED, struct version_id id UNUSED,
                                      struct edit_version **version UNUSED)
 {

@@ -138,11 +138,9 @@ START_TEST(refuses_by_the_record)
     ck_index(VALUE, "");
     index_holds("", "");
     is_refused(404);
-    index_holds("", "W1;garbage 0 larder v1:1;"); /* pending */
+    index_holds("", TOMBSTONE "holder v4:1;");
     is_refused(404);
-    index_holds("", TOMBSTONE);
-    is_refused(404);
-    ck_index("", TOMBSTONE);
+    ck_index("", TOMBSTONE "holder v4:1;");
     index_holds("L1 garbled", "");
     is_refused(500);
     fake_index.read_fails = ST_IO;
@@ -193,6 +191,34 @@ START_TEST(nobody_can_keep_the_tombstone)
     index_commits();
     ck_trace("lock commit bury commit-lazy unlock reply:503 ");
     ck_index("", "W1;tombstone 0;garbage 0 mkv v2:1;");
+}
+END_TEST
+
+START_TEST(a_retry_fails_until_a_volume_has_the_tombstone)
+{
+    index_holds("", TOMBSTONE);
+    start();
+    index_commits();
+    burial_ends("v2:1", _i ? "v1:1" : NULL);
+    index_commits();
+    ck_assert_int_eq(client.status, _i ? 404 : 503);
+}
+END_TEST
+
+START_TEST(a_failed_put_is_removed_or_gets_a_tombstone)
+{
+    index_holds("", "W1;garbage 0 mkv v1:1;garbage 0 mkv v2:1;");
+    start();
+    index_commits();
+    burial_ends(_i ? "v2:1" : NULL, NULL);
+    if (_i) {
+        index_commits();
+        burial_ends("v2:1", "v1:1");
+        index_commits();
+    }
+    ck_index("", _i ? "W1;tombstone 0;garbage 0 mkv v2:1;holder v1:1;"
+                    : "W1;garbage 0 mkv v1:1;garbage 0 mkv v2:1;");
+    ck_assert_int_eq(client.status, 404);
 }
 END_TEST
 
@@ -260,6 +286,8 @@ int main(void)
                                    {burying_cannot_be_started, 1},
                                    {a_volume_is_away, 1},
                                    {nobody_can_keep_the_tombstone, 1},
+                                   {a_retry_fails_until_a_volume_has_the_tombstone, 2},
+                                   {a_failed_put_is_removed_or_gets_a_tombstone, 2},
                                    {plain_volumes_cannot_keep_tombstones, 1},
                                    {the_end_cannot_be_saved, 1},
                                    {memory_may_run_out_anywhere, 1},

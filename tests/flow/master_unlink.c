@@ -73,17 +73,31 @@ START_TEST(only_volumes_that_can_note_it_are_asked)
     index_commits();
     ck_trace("lock commit ask:UNLINK(v3:1@0mkv) ");
     volumes_answer("-");
-    ck_trace("unlock reply:204 "); /* it is hidden, noted or not */
+    ck_trace("unlock reply:503 ");
+    ck_index(HIDDEN, "");
+}
+END_TEST
+
+START_TEST(a_retry_fails_until_a_replica_is_marked_or_none_can_be)
+{
+    static const char *const answers[] = {"- 404 -", "- 204 -", "501 404 501"};
+    index_holds(HIDDEN, "");
+    start();
+    ck_trace("lock ask:UNLINK(v1:1@0mkv,v2:1@0mkv,v3:1@0mkv) ");
+    volumes_answer(answers[_i]);
+    ck_trace(_i ? "unlock reply:404 " : "unlock reply:503 ");
+    ck_index(HIDDEN, "");
 }
 END_TEST
 
 START_TEST(refuses_what_is_not_there)
 {
-    static const char *const values[] = {"", "", HIDDEN, "L1 garbled"};
-    static const char *const works[] = {"", "W1;garbage 0 larder v1:1;", "", ""};
+    static const char *const values[] = {"", "", "L1 garbled"};
+    static const char *const works[] = {"", "W1;tombstone 0;garbage 0 larder v1:1;holder v2:1;",
+                                        ""};
     index_holds(values[_i], works[_i]);
     start();
-    ck_trace(_i < 3 ? "lock unlock reply:404 " : "lock unlock reply:500 ");
+    ck_trace(_i < 2 ? "lock unlock reply:404 " : "lock unlock reply:500 ");
     ck_index(values[_i], works[_i]);
 }
 END_TEST
@@ -135,7 +149,8 @@ int main(void)
     const struct played tests[] = {{hides_a_key, 1},
                                    {keeps_what_is_to_do, 1},
                                    {only_volumes_that_can_note_it_are_asked, 1},
-                                   {refuses_what_is_not_there, 4},
+                                   {a_retry_fails_until_a_replica_is_marked_or_none_can_be, 3},
+                                   {refuses_what_is_not_there, 3},
                                    {it_cannot_be_saved, 2},
                                    {volumes_cannot_be_asked, 1},
                                    {memory_may_run_out_anywhere, 1},

@@ -1,0 +1,276 @@
+/*
+ * Settles the failed writes of a key (failed_write.h), in these steps:
+ *
+ * 1. find_files() copies their files from the key's garbage. Usually there are none.
+ * 2. remove_files() purges that copy. The janitor removes the entries from the key's record later.
+ * 3. next_version() gives a tombstone to each version whose files remain.
+ * 4. settle_null() does that for the null version. A tombstone covers all earlier generations too,
+ *    so there can be none while the key has a null version. The edit must then be refused.
+ */
+#include "master/objects/failed_write.h"
+
+#include <stdlib.h>
+
+#include "master/context.h"
+#include "master/copies/purge.h"
+#include "master/objects/history.h"
+#include "master/objects/history_change.h"
+#include "master/volumes/volumes.h"
+
+#define OUTRANKED                                                                                  \
+    "a failed upload to this key may have left a file on a volume that is offline, and a rebuild " \
+    "of the index would prefer that file. Start that volume, or store the object again"
+
+struct settling {
+    struct edit *edit;
+    struct record failed; /* Its garbage lists the files that have not been dealt with yet. */
+    bool has_null;        /* The key has a null version, with the following generation. */
+    uint64_t null_generation;
+    struct version_id id; /* The version to give a tombstone next, or VERSION_NONE. */
+    /* The record that is getting its tombstone. */
+    const struct key *key;
+    struct record *rec;
+    void (*done)(void *edit, enum status st, const char *why);
+};
+
+static bool is_on_larder_volume(const struct edit *edit, const struct garbage_entry *file)
+{
+    return volumes_kind(edit->worker->master->volumes, file->place) == VOLUME_LARDER;
+}
+
+bool failed_write_lacks_tombstone(const struct edit *edit, const struct record *rec)
+{
+    for (size_t i = 0; i < rec->garbage.count && rec->has_tombstone && !rec->holder_count; i++)
+        if (is_on_larder_volume(edit, &rec->garbage.list[i]))
+            return true;
+    return false;
+}
+
+static bool is_entombed(const struct record *rec, const struct garbage_entry *file)
+{
+    return rec->has_tombstone && file->generation <= rec->tombstone;
+}
+
+bool failed_write_outranks(const struct record *rec)
+{
+    for (size_t i = 0; i < rec->garbage.count; i++) {
+        const struct garbage_entry *file = &rec->garbage.list[i];
+        if (rec->place_count ? file->generation > rec->generation
+                             : !is_entombed(rec, file) || !rec->holder_count)
+            return true;
+    }
+    return false;
+}
+
+/* --- The steps --- */
+
+/* The state of the steps is found through the edit, which is what commits and locks call back. */
+static struct settling *settling_of(void *edit)
+{
+    return ((struct edit *)edit)->settling;
+}
+
+static void finish(struct settling *settling, enum status st, const char *why)
+{
+    struct edit *edit = settling->edit;
+    void (*done)(void *edit, enum status st, const char *why) = settling->done;
+    record_free(&settling->failed);
+    free(settling);
+    edit->settling = NULL;
+    done(edit, st, why);
+}
+
+static void next_version(struct settling *settling);
+
+/* Ignores a failure of the commit, because the volumes already have what matters. */
+static void purge_recorded(void *edit, enum status st UNUSED)
+{
+    struct settling *settling = settling_of(edit);
+    bool at_risk = failed_write_lacks_tombstone(edit, settling->rec);
+    bool is_last = settling->rec == &settling->edit->rec;
+    if (!is_last)
+        history_release(edit);
+    if (at_risk)
+        finish(settling, ST_UNAVAILABLE, NO_TOMBSTONE);
+    else if (is_last)
+        finish(settling, ST_OK, NULL);
+    else
+        next_version(settling);
+}
+
+static void purged(void *edit)
+{
+    struct record *rec = settling_of(edit)->rec;
+    if (rec->state == KEY_DELETED && !rec->has_tombstone)
+        record_move(rec, KEY_ABSENT);
+    edit_commit(edit, !rec->holder_count, purge_recorded);
+}
+
+static void tombstone_recorded(void *arg, enum status st)
+{
+    struct edit *edit = arg;
+    struct settling *settling = settling_of(edit);
+    if (st || (st = purge_start(edit->worker, edit->op.request_id, settling->key, settling->rec,
+                                false, purged, edit)))
+        finish(settling, st, NULL);
+}
+
+static void store_tombstone(struct settling *settling, const struct key *key, struct record *rec)
+{
+    settling->key = key;
+    settling->rec = rec;
+    edit_commit(settling->edit, false, tombstone_recorded);
+}
+
+static void settle_null(struct settling *settling)
+{
+    struct edit *edit = settling->edit;
+    struct record *rec = &edit->rec;
+    enum status st = ST_OK;
+    for (size_t i = 0; i < settling->failed.garbage.count && !st; i++) {
+        const struct garbage_entry *file = &settling->failed.garbage.list[i];
+        if (is_on_larder_volume(edit, file))
+            st = settling->has_null ? ST_UNAVAILABLE : record_entomb(rec, file->generation);
+    }
+    if (rec->has_tombstone && rec->state == KEY_PENDING)
+        record_move(rec, KEY_DELETED);
+    if (st || !failed_write_lacks_tombstone(edit, rec))
+        finish(settling, st, st == ST_UNAVAILABLE ? OUTRANKED : NULL);
+    else
+        store_tombstone(settling, &edit->key, rec);
+}
+
+static void version_locked(void *arg, enum status st)
+{
+    struct edit *edit = arg;
+    struct settling *settling = settling_of(edit);
+    struct edit_version *version;
+    if (st || (st = history_entomb_abandoned(edit, settling->id, &version))) {
+        finish(settling, st, NULL);
+        return;
+    }
+    settling->id.kind = VERSION_NONE;
+    if (edit->rec.state == KEY_PENDING && !edit->rec.garbage.count)
+        record_move(&edit->rec, KEY_ABSENT);
+    if (version) {
+        store_tombstone(settling, &version->key, &version->rec);
+        return;
+    }
+    history_release(edit);
+    next_version(settling);
+}
+
+static void next_version(struct settling *settling)
+{
+    struct record *failed = &settling->failed;
+    for (size_t i = failed->garbage.count; i-- > 0;) {
+        const struct garbage_entry *file = &failed->garbage.list[i];
+        if (naming_is_null(file->naming))
+            continue;
+        struct version_id id = version_id_of(file->generation, file->naming);
+        if (settling->id.kind == VERSION_NONE)
+            settling->id = id;
+        if (version_id_equal(id, settling->id))
+            record_drop_file(failed, file);
+    }
+    if (settling->id.kind == VERSION_NONE)
+        settle_null(settling);
+    else
+        history_lock_version_eager(settling->edit, settling->id, version_locked);
+}
+
+static void files_removed(void *settling)
+{
+    next_version(settling);
+}
+
+/* Continues after a commit of the unchanged record. If an earlier commit has failed, its write may
+ * still take effect, so the files may be removed only once a later one has succeeded. */
+static void remove_files(void *arg, enum status st)
+{
+    struct edit *edit = arg;
+    struct settling *settling = settling_of(edit);
+    if (st || (st = purge_start(edit->worker, edit->op.request_id, &edit->key, &settling->failed,
+                                false, files_removed, settling)))
+        finish(settling, st, NULL);
+}
+
+/* Returns whether the file comes from a failed write that matters to the edit. */
+static bool is_failed(const struct settling *settling, const struct garbage_entry *file)
+{
+    const struct edit *edit = settling->edit;
+    enum version_kind named = edit->op.version.kind;
+    if (file->due && edit_may_have_yielded(&edit->key)) /* The upload is still in progress. */
+        return false;
+    /* A version takes its garbage along when it leaves the key. */
+    if (!naming_is_null(file->naming))
+        return file->generation != edit->rec.generation;
+    if (!settling->has_null)
+        return !is_entombed(&edit->rec, file);
+    return file->generation > settling->null_generation &&
+           (named == VERSION_NULL ||
+            (named == VERSION_NONE && file->generation > edit->rec.generation));
+}
+
+static enum status find_files(struct settling *settling)
+{
+    const struct garbage_list *garbage = &settling->edit->rec.garbage;
+    enum status st = history_null_generation(settling->edit, &settling->null_generation);
+    settling->has_null = !st;
+    if (st == ST_NOT_FOUND)
+        st = ST_OK;
+    for (size_t i = 0; i < garbage->count && !st; i++) {
+        const struct garbage_entry *file = &garbage->list[i];
+        if (is_failed(settling, file))
+            st = record_add_garbage(&settling->failed, file->generation, file->naming, file->place);
+    }
+    return st;
+}
+
+/* Sets *id if the edit names a deleted version that still needs its tombstone on the volumes. */
+static enum status find_unfinished_deletion(const struct edit *edit, struct version_id *id)
+{
+    struct edit_version deleted;
+    if (!edit->named || edit->named->rec.place_count || edit->op.version.kind == VERSION_NULL ||
+        version_key(&deleted.key, &edit->key, edit->op.version))
+        return ST_OK;
+    record_init(&deleted.rec);
+    enum status st = index_get_all(edit->worker->master->index, &deleted.key, &deleted.rec);
+    if (!st && failed_write_lacks_tombstone(edit, &deleted.rec))
+        *id = edit->op.version;
+    record_free(&deleted.rec);
+    return st;
+}
+
+void failed_write_settle_eager(struct edit *edit,
+                               void (*done)(void *edit, enum status st, const char *why))
+{
+    struct version_id id = {VERSION_NONE, 0};
+    enum status st = find_unfinished_deletion(edit, &id);
+    if (st || (id.kind == VERSION_NONE && !edit->rec.garbage.count)) {
+        done(edit, st, NULL);
+        return;
+    }
+    struct settling *settling = edit->settling = malloc(sizeof *settling);
+    if (!settling) {
+        done(edit, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *settling = (struct settling){.edit = edit, .id = id, .done = done};
+    if ((st = find_files(settling)))
+        finish(settling, st, NULL);
+    else if (settling->failed.garbage.count)
+        edit_commit(edit, false, remove_files);
+    else
+        next_version(settling);
+}
+
+static void end_missing(void *edit, enum status st, const char *why)
+{
+    edit_end(edit, st ? st : ST_NOT_FOUND, why);
+}
+
+void failed_write_settle_and_end(void *edit)
+{
+    failed_write_settle_eager(edit, end_missing);
+}
