@@ -281,6 +281,14 @@ uint64_t record_bad_bits(const struct record *rec)
     return rec->bad.missing | rec->bad.corrupt;
 }
 
+bool record_is_lost(const struct record *rec)
+{
+    for (size_t i = 0; i < rec->place_count; i++)
+        if (!(record_bad_bits(rec) >> i & 1))
+            return false;
+    return rec->place_count > 0;
+}
+
 uint64_t record_suspect_since(const struct record *rec)
 {
     if (!rec->suspect)

@@ -242,6 +242,8 @@ enum status record_add_maybe(struct record *rec, const char *place) MUST_CHECK;
 uint64_t record_place_bit(const struct record *rec, const char *place);
 /* Returns the bits of all replicas that are missing or corrupt. */
 uint64_t record_bad_bits(const struct record *rec);
+/* Returns true if the record has a version, and all its replicas are missing or corrupt. */
+bool record_is_lost(const struct record *rec) MUST_CHECK;
 /* Returns when the key became suspect, in Unix milliseconds. Returns 0 if it is not suspect, and 1
  * if it is suspect but the time is unknown. */
 uint64_t record_suspect_since(const struct record *rec);

@@ -141,7 +141,8 @@ static enum status merge(struct changing *changing, const struct record *rec)
 {
     const struct bucket_settings *before = current(changing);
     const char *text[SETTING_COUNT];
-    if (before->unknown) {
+    /* Lost settings stay unknown until they are set again. */
+    if (before->unknown && !(before->outdated && record_is_lost(rec))) {
         explain(changing, SETTINGS_UNKNOWN);
         return ST_LAGGING;
     }

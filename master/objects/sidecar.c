@@ -2,8 +2,11 @@
 #include "master/objects/sidecar.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/format/properties.h"
+#include "common/format/stored_headers.h"
+#include "master/buckets/settings.h"
 #include "master/context.h"
 #include "master/index/record_cache.h"
 #include "master/objects/failed_write.h"
@@ -40,6 +43,39 @@ static enum status override_from_headers(struct stored *object, const struct met
                      : properties.len != sidecar->size ? ST_NO_METADATA
                                                        : override(object, buf_text(&properties));
     buf_free(&properties);
+    return st;
+}
+
+bool sidecar_lock_is_lost(const struct stored *object)
+{
+    size_t len;
+    const char *hold = stored_headers_find(object->meta.headers, PROPERTY_LEGAL_HOLD, &len);
+    return hold && len == strlen(SIDECAR_LOST) && !memcmp(hold, SIDECAR_LOST, len);
+}
+
+/* Returns ST_NO_METADATA unless the sidecar is lost. The retention with which the version was
+ * stored is kept, because only a bypass can have shortened it. Without its tags, the version
+ * could escape a Deny that depends on them, so it is then unavailable. */
+static enum status override_if_lost(const struct master *master, struct stored *object,
+                                    const struct key *sidecar)
+{
+    struct record rec;
+    bool is_lost = !index_get_all(master->index, sidecar, &rec) && record_is_lost(&rec);
+    record_free(&rec);
+    if (!is_lost)
+        return ST_NO_METADATA;
+    const char *policy =
+        bucket_settings_of(master, object->key.bytes, object->key.len)->text[SETTING_POLICY];
+    if (policy && strcasestr(policy, "ExistingObjectTag"))
+        return ST_UNAVAILABLE;
+    struct buf lines = BUF_INIT;
+    size_t len;
+    const char *retention = stored_headers_find(object->meta.headers, PROPERTY_RETENTION, &len);
+    if (retention)
+        buf_addf(&lines, PROPERTY_RETENTION ": %.*s\n", (int)len, retention);
+    buf_adds(&lines, PROPERTY_LEGAL_HOLD ": " SIDECAR_LOST "\n");
+    enum status st = buf_ok(&lines) ? override(object, buf_text(&lines)) : ST_NO_MEMORY;
+    buf_free(&lines);
     return st;
 }
 
@@ -153,16 +189,17 @@ static void sidecar_found(void *arg, enum status st)
 void sidecar_apply_eager(struct worker *worker, struct stored *object,
                          void (*done)(void *arg, enum status st), void *arg)
 {
+    struct key key;
     enum status st = apply_from_index(worker->master, object);
+    if (st == ST_NO_METADATA &&
+        !(st = version_sidecar_key(&key, &object->key, object->rec.generation)))
+        st = override_if_lost(worker->master, object, &key);
     struct loading *loading = st == ST_NO_METADATA ? malloc(sizeof *loading) : NULL;
     if (!loading) {
         done(arg, st);
         return;
     }
     *loading = (struct loading){.worker = worker, .object = object, .done = done, .arg = arg};
-    st = version_sidecar_key(&loading->sidecar.key, &object->key, object->rec.generation);
-    if (st)
-        finish(loading, st);
-    else
-        stored_find_eager(worker, &loading->sidecar, sidecar_found, loading);
+    loading->sidecar.key = key;
+    stored_find_eager(worker, &loading->sidecar, sidecar_found, loading);
 }

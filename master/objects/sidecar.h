@@ -7,6 +7,10 @@
  * The lines of the properties are the sidecar's body. They are also its stored headers if they fit,
  * and the index always has them as such. The body is therefore read only for a large tag set, and
  * only if the index has been rebuilt since it was written.
+ *
+ * A sidecar is *lost* if neither the index nor a volume has its content. The version then has no
+ * tags and no ACL, and its legal hold reads as SIDECAR_LOST, which makes the lock unreadable. That
+ * lasts until its hold or its retention is set again.
  */
 #ifndef LARDER_MASTER_SIDECAR_H
 #define LARDER_MASTER_SIDECAR_H
@@ -14,6 +18,8 @@
 #include <stdbool.h>
 
 #include "master/objects/edit.h"
+
+#define SIDECAR_LOST "LOST"
 
 struct master;
 struct stored;
@@ -30,6 +36,8 @@ void sidecar_apply_eager(struct worker *worker, struct stored *object,
  * object would inherit it. Other generations are never used twice. */
 bool sidecar_occupies_generation_0(const struct master *master, const struct key *key) MUST_CHECK;
 
+/* Returns true if the version's lock was lost with its sidecar, and has not been set again. */
+bool sidecar_lock_is_lost(const struct stored *object) MUST_CHECK;
 /* Returns true if a failed write may have left a sidecar for this version on the volumes. A change
  * of its properties must then be stored even if it has no effect, so that it outranks that one. */
 bool sidecar_has_failed_write(const struct master *master, const struct stored *object) MUST_CHECK;

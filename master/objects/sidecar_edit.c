@@ -28,6 +28,21 @@
     "the version's object lock cannot be read, so nothing was changed. Try again later; 'larder "  \
     "status' shows which volumes are down"
 
+#define LOCK_LOST                                                                                  \
+    "the version's object lock was lost with all replicas of its sidecar, so nothing was "         \
+    "changed. Set its legal hold or its retention again; see larder-recovery(7)"
+
+/* Only a bucket with object lock can have locked versions. In any other bucket, a version can
+ * therefore be deleted even if its replicas are lost. A version with an ID in a bucket without
+ * versioning shows that the bucket's settings are missing. */
+static bool may_have_locks(const struct edit *edit, struct version_id version)
+{
+    const struct bucket_settings *settings =
+        bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len);
+    return settings->unknown || object_lock_is_enabled(settings) ||
+           (!settings->versioning && version.kind != VERSION_NULL);
+}
+
 /* --- Storing a sidecar --- */
 
 struct storing {
@@ -111,11 +126,11 @@ static enum status sidecar_check(void *arg)
     return edit->named || edit->rec.state == KEY_LIVE ? ST_OK : ST_NOT_FOUND;
 }
 
-static enum status check_retention(const struct sidecar_edit *sidecar, const char *lines,
-                                   const char **why)
+static enum status check_retention(const struct sidecar_edit *sidecar, const char *before,
+                                   const char *lines, const char **why)
 {
     struct object_lock old, next;
-    if (!object_lock_read(&old, sidecar->object.meta.headers) || !object_lock_read(&next, lines)) {
+    if (!object_lock_read(&old, before) || !object_lock_read(&next, lines)) {
         *why = LOCK_UNREADABLE;
         return ST_UNAVAILABLE;
     }
@@ -137,15 +152,21 @@ static void version_found(void *arg, enum status st)
     const struct sidecar_operation *op = sidecar->edit.op.sidecar;
     const char *why = NULL;
     struct buf old = BUF_INIT, lines = BUF_INIT;
+    bool was_lost = !st && sidecar_lock_is_lost(&sidecar->object);
+    bool sets_retention = !strcmp(op->name, PROPERTY_RETENTION);
     if (!st) {
-        properties_select(&old, sidecar->object.meta.headers);
+        if (was_lost &&
+            (sets_retention || !may_have_locks(&sidecar->edit, stored_version(&sidecar->object))))
+            properties_replace(&old, sidecar->object.meta.headers, PROPERTY_LEGAL_HOLD, NULL);
+        else
+            properties_select(&old, sidecar->object.meta.headers);
         properties_replace(&lines, buf_text(&old), op->name, op->value);
         st = buf_ok(&old) && buf_ok(&lines) ? ST_OK : ST_NO_MEMORY;
     }
-    bool changes = !buf_equal(&old, &lines);
+    bool changes = was_lost || !buf_equal(&old, &lines);
+    if (!st && sets_retention)
+        st = check_retention(sidecar, buf_text(&old), buf_text(&lines), &why);
     buf_free(&old);
-    if (!st && !strcmp(op->name, PROPERTY_RETENTION))
-        st = check_retention(sidecar, buf_text(&lines), &why);
     sidecar->edit.result.id = stored_version(&sidecar->object);
     if (!st &&
         (changes || sidecar_has_failed_write(sidecar->edit.worker->master, &sidecar->object))) {
@@ -192,17 +213,6 @@ struct lock_check {
     void (*done)(void *edit, enum status st, const char *why);
 };
 
-/* Only a bucket with object lock can have locked versions. In any other bucket, a version can
- * therefore be deleted even if its replicas are lost. A version with an ID in a bucket without
- * versioning shows that the bucket's settings are missing. */
-static bool may_have_locks(const struct edit *edit)
-{
-    const struct bucket_settings *settings =
-        bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len);
-    return settings->unknown || object_lock_is_enabled(settings) ||
-           (!settings->versioning && edit->op.version.kind != VERSION_NULL);
-}
-
 static void lock_found(void *arg, enum status st)
 {
     struct lock_check *check = arg;
@@ -212,8 +222,8 @@ static void lock_found(void *arg, enum status st)
         why = object_lock_refusal(&lock, clock_earliest_ms(check->edit->worker->master),
                                   check->edit->op.bypass_governance);
         st = why ? ST_OBJECT_LOCKED : ST_OK;
-    } else if (may_have_locks(check->edit)) {
-        why = LOCK_UNREADABLE;
+    } else if (may_have_locks(check->edit, check->edit->op.version)) {
+        why = !st && sidecar_lock_is_lost(&check->object) ? LOCK_LOST : LOCK_UNREADABLE;
         st = ST_UNAVAILABLE;
     } else {
         st = ST_OK;

@@ -3,7 +3,8 @@
  *
  * 1. repair_key_start() moves from the janitor's event loop to the worker's.
  * 2. try_lock() locks the key, reads its record and starts removing the garbage that is due.
- * 3. cleared() starts creating the missing replicas.
+ * 3. cleared() starts creating the missing replicas. If there is none to copy, copy_ended() tries
+ * to write them from the index (rewrite.h).
  * 4. placed() commits the record.
  * 5. finish() unlocks the key and sends the result back to the janitor's loop.
  *
@@ -23,6 +24,7 @@
 #include "master/index/index.h"
 #include "master/repair/census.h"
 #include "master/repair/locked_record.h"
+#include "master/repair/rewrite.h"
 
 /* A locked key is normally left for the next round. But a key that clients overwrite constantly is
  * unlocked only briefly, and its garbage would keep growing. Above MUCH_GARBAGE entries, its lock
@@ -137,6 +139,21 @@ bool repair_key_start(struct worker *worker, struct loop *home, const struct key
     return true;
 }
 
+/* The key stays suspect, so a later round checks the new replicas and adds any others. */
+static void rewritten(void *arg, bool stored)
+{
+    placed(arg, stored ? ST_OK : ST_UNAVAILABLE, stored, 0);
+}
+
+static void copy_ended(void *arg, enum status st, size_t copied, uint64_t bytes)
+{
+    struct repair *repair = arg;
+    struct locked_record *entry = &repair->entry;
+    if ((st != ST_NOT_FOUND && st != ST_CORRUPT) ||
+        !rewrite_start(entry->worker, request, &entry->key, &entry->rec, rewritten, repair))
+        placed(repair, st, copied, bytes);
+}
+
 static void cleared(void *arg)
 {
     struct repair *repair = arg;
@@ -152,7 +169,7 @@ static void cleared(void *arg)
         (rec->suspect ||
          (rec->under_replicated && place_copies_would_help(worker, &repair->entry.key, rec)));
     if (repair->checked_replicas)
-        st = place_copies_start(worker, request, &repair->entry.key, rec, placed, repair);
+        st = place_copies_start(worker, request, &repair->entry.key, rec, copy_ended, repair);
     if (!repair->checked_replicas || st)
         placed(repair, st, 0, 0);
 }

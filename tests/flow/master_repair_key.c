@@ -2,6 +2,7 @@
 #include "master/copies/place_copies.h"
 #include "master/repair/census.h"
 #include "master/repair/repair_key.h"
+#include "master/repair/rewrite.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_keylock.h"
 #include "tests/flow/fake_loop.h"
@@ -15,6 +16,13 @@ void census_invalidate(struct census *census UNUSED)
 }
 
 bool place_copies_is_hopeless(struct worker *worker UNUSED, const struct record *rec UNUSED)
+{
+    return false;
+}
+
+bool rewrite_start(struct worker *worker UNUSED, const char *request UNUSED,
+                   const struct key *key UNUSED, struct record *rec UNUSED,
+                   void (*done)(void *arg, bool stored) UNUSED, void *arg UNUSED)
 {
     return false;
 }

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/format/guard_keys.h"
 #include "common/format/shard_map.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/resolve.h"
@@ -171,14 +172,43 @@ static enum status store_held(struct history *history)
     return st;
 }
 
+static bool has_generation(const struct record *record, uint64_t generation)
+{
+    return info_is_visible(record) && record->generation == generation;
+}
+
+/* Stores the lost sidecar that was held back, if there is one. It is deleted unless its version
+ * exists. `next` is the version that follows it in the scan, or NULL. */
+static enum status store_lost(struct history *history, const struct record *next)
+{
+    struct record *record = &history->lost.record;
+    struct version_parts parts;
+    enum status st = ST_OK;
+    if (!history->lost_key.len)
+        return ST_OK;
+    (void)version_key_split(history->lost_key.bytes, history->lost_key.len, &parts);
+    if (has_generation(next, parts.id.generation) ||
+        has_generation(&history->own.record, parts.id.generation) ||
+        has_generation(&history->null.record, parts.id.generation))
+        history->lost_count++;
+    else
+        st = record_mark_deleted(record);
+    if (!st)
+        st = store(history, (struct history_entry){.key = &history->lost_key, .record = record});
+    record_free(record);
+    history->lost_key.len = 0;
+    return st;
+}
+
 enum status history_finish(struct history *history, enum status st)
 {
-    if (!st)
+    if (!st && !(st = store_lost(history, NULL)))
         st = store_held(history);
     record_free(&history->own.record);
     record_free(&history->null.record);
+    record_free(&history->lost.record);
     history->own = history->null = (struct held_record){0};
-    history->object.len = history->vacated.len = 0;
+    history->object.len = history->vacated.len = history->lost_key.len = 0;
     history->had_null = history->found_newest = false;
     return st;
 }
@@ -233,6 +263,15 @@ enum status history_add(struct history *history, struct scan_group *group,
         st = history_finish(history, ST_OK);
         (void)version_key_object(&history->object, &group->key);
     }
+    bool is_sidecar = key_is_sidecar(&group->key);
+    if (!st)
+        st = store_lost(history, is_sidecar ? NULL : &version.record);
+    if (!st && resolution->lost && is_sidecar) {
+        history->lost_key = group->key;
+        history->lost = version;
+        return ST_OK;
+    }
+    history->lost_count += resolution->lost;
     if (!st && !is_history) {
         history->own = version;
         history->had_null = stored.alternate;

@@ -73,6 +73,10 @@ struct history {
     bool found_newest;
     /* The version key that must be removed because its record has moved, or an empty key. */
     struct key vacated;
+    /* A lost sidecar, or an empty key. Whether it matters depends on its version, which follows. */
+    struct key lost_key;
+    struct held_record lost;
+    uint64_t lost_count; /* The number of lost sidecars and settings that matter. */
 };
 
 /* Resolves the version in `group`. Groups must arrive in the order of a scan. `earlier` holds the

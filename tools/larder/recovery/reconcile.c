@@ -70,7 +70,7 @@ struct reconciler {
 
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
     uint64_t counts[RESOLVE_CHANGES];
-    uint64_t corrupt, conflicts, quarantined;
+    uint64_t corrupt, conflicts, quarantined, lost;
 };
 
 /* --- Requests to the master --- */
@@ -387,7 +387,7 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     bool exists = resolution.change != RESOLVE_SAME || history_find(&group->key, records);
     if (!st && resolution.quarantined)
         count_quarantined(reconciler, group);
-    else if (!st && exists)
+    else if (!st && exists && !resolution.lost)
         reconciler->counts[resolution.change]++;
     reconciler->corrupt += resolution.corrupt;
     reconciler->conflicts += resolution.conflict;
@@ -428,6 +428,8 @@ static void report(const struct reconciler *reconciler, bool writes)
                  "keys without a file, kept because a volume in --without may have one");
     progress_row(12, "quarantined", reconciler->quarantined,
                  "keys whose last replicas are corrupt and in quarantine; records kept");
+    progress_row(12, "lost", reconciler->lost,
+                 "bucket settings, or tags and locks, without a replica; see larder-recovery(7)");
     progress_row(12, "corrupt", reconciler->corrupt, "replicas with the wrong size or MD5");
     progress_row(12, "conflicts", reconciler->conflicts, "keys whose replicas differ");
 }
@@ -462,6 +464,7 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
     if (!st)
         st = merge_run(reconciler->client, true, scan, visit, reconciler);
     st = history_finish(&reconciler->history, st);
+    reconciler->lost += reconciler->history.lost_count;
     if (!st)
         st = send_batch(reconciler);
     if (!st)
@@ -481,7 +484,7 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
     for (size_t i = 0; i < reconciler->count && !st; i++)
         st = repair(reconciler, &reconciler->targets[i], scan);
     progress_free(reconciler->progress);
-    *healthy = reconciler->quarantined == 0;
+    *healthy = !reconciler->quarantined && !reconciler->lost;
     for (size_t i = 0; i < reconciler->count && !st && writes; i++)
         writes = wait_for_writes(reconciler->targets[i].client);
     if (!st)

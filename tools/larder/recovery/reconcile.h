@@ -45,8 +45,9 @@ enum status reconcile_begin(struct reconciler **created,
                             const struct reconcile_options *options) MUST_CHECK;
 /* Reconciles the indexes with `scan`, lets the masters accept writes again, and prints a summary.
  * The scan must have been made after reconcile_begin(), and `files` is its number of files. Sets
- * `*healthy` to false if the last replicas of some key are in quarantine. After a failure or an
- * interruption, unfinished indexes stay marked as restored, and the command can be run again. */
+ * `*healthy` to false if the last replicas of some key are in quarantine, or are lost. After a
+ * failure or an interruption, unfinished indexes stay marked as restored, and the command can be
+ * run again. */
 enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint64_t files,
                           bool *healthy) MUST_CHECK;
 /* Releases the lease and frees the reconciler, which may be NULL. */

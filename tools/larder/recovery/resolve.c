@@ -15,9 +15,11 @@
  */
 #include "tools/larder/recovery/resolve.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/format/guard_keys.h"
 #include "common/format/placement.h"
 #include "common/format/shares.h"
 #include "common/format/version.h"
@@ -577,6 +579,71 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
     return st;
 }
 
+/* --- Lost sidecars and settings --- */
+
+/* Returns whether the quarantine has the newest version of a sidecar or of settings. A generation
+ * is the time of its write. A version with a later creation time is therefore newer, whatever its
+ * own generation, and the key has been deleted in between. */
+static bool quarantine_has_newest(const struct scan_group *group,
+                                  const struct resolution *resolution,
+                                  const struct scan_file *chosen)
+{
+    const struct scan_list *list = &group->quarantined;
+    return resolution->quarantined && !(chosen && chosen->generation == 0 &&
+                                        chosen->created > list->items[list->count - 1].generation);
+}
+
+/* Returns whether a sidecar or settings have vanished since the earlier index. Settings are never
+ * deleted, and a sidecar only together with its version. If that version had generation 0, another
+ * object may have taken its place. */
+static bool has_vanished(const struct resolver *resolver, const struct scan_group *group,
+                         const struct record *record)
+{
+    struct version_parts parts;
+    bool is_sidecar = version_key_split(group->key.bytes, group->key.len, &parts);
+    return info_is_visible(resolver->known) && !info_is_visible(record) &&
+           !is_deleted(group, resolver->known->generation) &&
+           !inventory_has_exclusions(resolver->options.inventory) &&
+           (!is_sidecar || parts.id.generation);
+}
+
+/* Gives the record a version whose replicas are all missing. If the earlier index has that very
+ * version, it keeps its MD5, so that the master can write it again from that index. */
+static enum status record_loss(const struct resolver *resolver, const struct scan_group *group,
+                               struct resolution *resolution)
+{
+    const struct scan_list *list = &group->quarantined;
+    const struct record *known = resolver->known;
+    struct record *record = &resolution->record;
+    enum status st = ST_OK;
+    for (size_t i = 0; i < record->place_count && !st; i++)
+        st = record_add_garbage(record, record->generation, record->naming, record->places[i]);
+    if (st || (st = record_set_places(record, NULL, 0)))
+        return st;
+    if (resolution->quarantined) {
+        record->generation = list->items[list->count - 1].generation;
+        record->naming = list->items[list->count - 1].naming;
+        for (size_t i = 0; i < list->count && record->place_count < RECORD_REPLICAS_MAX && !st; i++)
+            if (list->items[i].generation == record->generation)
+                st = record_add_place(record, list->items[i].place);
+    } else { /* It may have been changed before it vanished. */
+        record->generation = known->generation + 1;
+        record->naming = NAMING_LARDER;
+        st = record_set_places(record, (const char *const *)known->places, known->place_count);
+    }
+    for (size_t i = 0; i < record->place_count; i++) {
+        record_drop_garbage(record, record->generation, record->places[i]);
+        record->bad.missing |= UINT64_C(1) << i;
+    }
+    bool is_same = info_is_visible(known) && known->generation == record->generation;
+    (void)snprintf(record->md5, sizeof record->md5, "%s", is_same ? known->md5 : "");
+    record->state = KEY_LIVE;
+    record->suspect = true;
+    resolution->lost = true;
+    resolution->reread = false;
+    return st;
+}
+
 enum status resolve(struct resolver *resolver, struct scan_group *group, const struct record *known,
                     struct resolution *resolution)
 {
@@ -607,5 +674,10 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     if (!st && !chosen)
         set_absent(resolver, record);
     resolution->quarantined = is_quarantined(group, known, record);
+    if (!st && (key_is_sidecar(&group->key) || key_is_settings(&group->key))) {
+        resolution->quarantined = quarantine_has_newest(group, resolution, chosen);
+        if (resolution->quarantined || has_vanished(resolver, group, record))
+            st = record_loss(resolver, group, resolution);
+    }
     return st || !known ? st : merge_known(resolver, group, known, resolution);
 }

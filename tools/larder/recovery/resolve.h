@@ -27,6 +27,10 @@
  * If no version has an intact replica, the record keeps the newest version with its corrupt
  * replicas, so that nothing recoverable is removed.
  *
+ * A sidecar or a bucket's settings must not silently disappear, because they protect other objects.
+ * If their newest version is in quarantine, the record lists its replicas as missing. The master
+ * then refuses what they might have forbidden.
+ *
  * A reconciliation also has the key's record from an earlier index, which is the restored backup.
  * That adds the following rules:
  *
@@ -100,6 +104,9 @@ struct resolution {
     /* Whether the key's newest version is in quarantine. The key may have been deleted since, but
      * there is no evidence of that. */
     bool quarantined;
+    /* Whether the key is a sidecar or a bucket's settings, and the record describes a version of
+     * which no replica is left. */
+    bool lost;
 };
 
 /* Creates a resolver for use by one thread. Returns NULL if memory runs out. */
