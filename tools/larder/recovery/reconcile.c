@@ -43,10 +43,10 @@ enum {
     /* The size of a batch of records. The master commits each batch as a whole. */
     BATCH_BYTES = 128 * 1024,
     POLL_MS = 100,
-    IDLE_TRIES = 600,      /* The number of polls while waiting for writes in progress. */
-    READY_MS = 5000,       /* The longest wait for the master to claim its disks. */
-    POSITIONS_MS = 30000,  /* The longest wait for shards to determine which keys they own. */
-    QUARANTINED_SHOWN = 20 /* The maximum number of quarantined keys to print. */
+    IDLE_TRIES = 600,     /* The number of polls while waiting for writes in progress. */
+    READY_MS = 5000,      /* The longest wait for the master to claim its disks. */
+    POSITIONS_MS = 30000, /* The longest wait for shards to determine which keys they own. */
+    KEYS_SHOWN = 20       /* The maximum number of keys to print for each kind of problem. */
 };
 
 /* An index to reconcile. */
@@ -70,7 +70,7 @@ struct reconciler {
 
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
     uint64_t counts[RESOLVE_CHANGES];
-    uint64_t corrupt, conflicts, quarantined, lost;
+    uint64_t corrupt, conflicts, quarantined, lost, may_be_old;
 };
 
 /* --- Requests to the master --- */
@@ -362,7 +362,7 @@ static enum status add_record(void *arg, const struct history_entry *entry)
 static void count_quarantined(struct reconciler *reconciler, const struct scan_group *group)
 {
     struct buf key = BUF_INIT;
-    if (++reconciler->quarantined > QUARANTINED_SHOWN)
+    if (++reconciler->quarantined > KEYS_SHOWN)
         return;
     char id[VERSION_ID_TEXT];
     history_name(&key, &group->key, id);
@@ -370,6 +370,18 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
         buf_addf(&key, ", version %s", id);
     output_error("%s: its last replicas are corrupt; one is in quarantine on %s", buf_text(&key),
                  group->quarantined.items[group->quarantined.count - 1].place);
+    buf_free(&key);
+}
+
+static void count_uncertain(struct reconciler *reconciler, const struct scan_group *group)
+{
+    struct buf key = BUF_INIT;
+    if (++reconciler->may_be_old > KEYS_SHOWN)
+        return;
+    key_encode(&key, group->key.bytes, group->key.len);
+    output_error("%s: kept, but it may be an object that was deleted or overwritten before the "
+                 "backup. Check it",
+                 buf_text(&key));
     buf_free(&key);
 }
 
@@ -389,6 +401,8 @@ static enum status visit(void *arg, struct version_records records, struct scan_
         count_quarantined(reconciler, group);
     else if (!st && exists && !resolution.lost)
         reconciler->counts[resolution.change]++;
+    if (!st && resolution.may_be_old)
+        count_uncertain(reconciler, group);
     reconciler->corrupt += resolution.corrupt;
     reconciler->conflicts += resolution.conflict;
     if (st)
@@ -430,6 +444,8 @@ static void report(const struct reconciler *reconciler, bool writes)
                  "keys whose last replicas are corrupt and in quarantine; records kept");
     progress_row(12, "lost", reconciler->lost,
                  "bucket settings, or tags and locks, without a replica; see larder-recovery(7)");
+    progress_row(12, "uncertain", reconciler->may_be_old,
+                 "keys that were kept, but may be outdated");
     progress_row(12, "corrupt", reconciler->corrupt, "replicas with the wrong size or MD5");
     progress_row(12, "conflicts", reconciler->conflicts, "keys whose replicas differ");
 }
@@ -484,7 +500,7 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
     for (size_t i = 0; i < reconciler->count && !st; i++)
         st = repair(reconciler, &reconciler->targets[i], scan);
     progress_free(reconciler->progress);
-    *healthy = !reconciler->quarantined && !reconciler->lost;
+    *healthy = !reconciler->quarantined && !reconciler->lost && !reconciler->may_be_old;
     for (size_t i = 0; i < reconciler->count && !st && writes; i++)
         writes = wait_for_writes(reconciler->targets[i].client);
     if (!st)

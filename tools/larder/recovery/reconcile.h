@@ -45,7 +45,7 @@ enum status reconcile_begin(struct reconciler **created,
                             const struct reconcile_options *options) MUST_CHECK;
 /* Reconciles the indexes with `scan`, lets the masters accept writes again, and prints a summary.
  * The scan must have been made after reconcile_begin(), and `files` is its number of files. Sets
- * `*healthy` to false if the last replicas of some key are in quarantine, or are lost. After a
+ * `*healthy` to false if some key is in quarantine, is lost, or may be outdated. After a
  * failure or an interruption, unfinished indexes stay marked as restored, and the command can be
  * run again. */
 enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint64_t files,

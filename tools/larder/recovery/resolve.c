@@ -37,6 +37,7 @@ struct resolver {
     size_t *ranks;        /* Each volume's position in `ranked`. */
     /* The record in the earlier index, or NULL if there is no such index. */
     const struct record *known;
+    const struct scan_group *group;
     bool recreated; /* Whether generation 0 was written after the earlier index was saved. */
 };
 
@@ -198,14 +199,14 @@ static bool contradicts(const struct scan_file *file, const struct scan_file *ch
     return is_intact(file) && !matches(file, chosen) && (file->md5[0] || !chosen->md5[0]);
 }
 
-/* --- Reuse of generation 0 --- */
+/* --- Keys that have started again --- */
 
 /*
  * The amount by which a volume's clock may lag behind the master's. Synchronized clocks differ by
  * much less than this.
  *
- * If the value is too small, a new object can be mistaken for an old one, and an acknowledged write
- * can be lost. If it is too large, a file written just before the backup can be mistaken for a new
+ * If the value is too small, a new object on WebDAV volumes can be mistaken for an old one, and be
+ * lost. If it is too large, a file written just before the backup can be mistaken for a new
  * object. A deleted object without a tombstone could then reappear.
  */
 enum { CLOCK_SKEW_MS = 10 * 1000 };
@@ -232,6 +233,15 @@ static bool was_recreated(const struct resolver *resolver, const struct scan_gro
     return false;
 }
 
+/* Returns whether every replica has an MD5 that differs from `md5`. */
+static bool has_other_content(const struct version *version, const char *md5)
+{
+    for (size_t i = 0; i < version->count; i++)
+        if (!md5[0] || !version->files[i].md5[0] || strcmp(version->files[i].md5, md5) == 0)
+            return false;
+    return true;
+}
+
 /* Returns whether this is the version in the earlier index, and not a later object with the same
  * generation. It is the same version if even one replica predates that index. Any newer replicas
  * are then just later copies. */
@@ -240,23 +250,80 @@ static bool is_known(const struct resolver *resolver, const struct version *vers
     uint64_t generation = version->files[0].generation;
     if (!info_is_visible(resolver->known) || resolver->known->generation != generation)
         return false;
+    if (generation == 0 && has_other_content(version, resolver->known->md5))
+        return false;
     for (size_t i = 0; i < version->count && resolver->recreated && generation == 0; i++)
         if (!is_newer(&version->files[i], resolver->options.index_ms))
             return true;
     return !resolver->recreated || generation > 0;
 }
 
+/* Returns whether a tombstone on a volume covers this generation. */
+static bool is_deleted(const struct scan_group *group, uint64_t generation)
+{
+    for (size_t i = 0; i < group->tombstones.count; i++)
+        if (group->tombstones.items[i].generation >= generation)
+            return true;
+    return false;
+}
+
+static const struct scan_file *find_generation(const struct scan_list *list, uint64_t generation)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i].generation == generation)
+            return &list->items[i];
+    return NULL;
+}
+
+/* Returns whether the earlier index had deleted or overwritten a generation with this number. */
+static bool was_passed(const struct record *known, uint64_t generation)
+{
+    return known && ((known->has_tombstone && generation <= known->tombstone) ||
+                     (info_is_visible(known) && generation < known->generation));
+}
+
+static bool was_garbage(const struct record *known, uint64_t generation)
+{
+    for (size_t i = 0; i < known->garbage.count; i++)
+        if (known->garbage.list[i].generation == generation)
+            return true;
+    return false;
+}
+
+/*
+ * Returns whether a generation that the earlier index had passed may have been written after it,
+ * because the key has started again. This does not depend on any clock:
+ *
+ * - A key starts again only after all its files are gone.
+ * - An index knows of every file before it exists. A generation that it does not list is thus new.
+ * - Generation 0 may be new even if it is listed. If it were old, an acknowledged deletion would
+ *   have left a tombstone, provided that the volumes can store one and all were scanned.
+ */
+static bool may_be_later(const struct resolver *resolver, uint64_t generation)
+{
+    const struct record *known = resolver->known;
+    const struct scan_group *group = resolver->group;
+    const struct inventory *inventory = resolver->options.inventory;
+    bool has_version = info_is_visible(known);
+    if (!resolver->options.index_ms ||
+        (has_version && find_generation(&group->files, known->generation)))
+        return false;
+    if (!was_garbage(known, generation))
+        return true;
+    return generation == 0 && !inventory_has_exclusions(inventory) &&
+           !(has_version && find_generation(&group->quarantined, known->generation)) &&
+           inventory_volume(inventory, find_generation(&group->files, 0)->volume)->is_larder;
+}
+
 /* --- Choosing the version --- */
 
-/* Returns whether a generation is known to have been deleted or overwritten. */
-static bool is_obsolete(const struct resolver *resolver, const struct record *record,
-                        uint64_t generation)
+/* Returns whether the files of a generation are known to have been deleted or overwritten. */
+static bool is_obsolete(const struct resolver *resolver, uint64_t generation)
 {
     if (resolver->recreated && generation == 0)
         return false;
-    if (record->has_tombstone && generation <= record->tombstone)
-        return true;
-    return info_is_visible(resolver->known) && generation < resolver->known->generation;
+    return is_deleted(resolver->group, generation) ||
+           (was_passed(resolver->known, generation) && !may_be_later(resolver, generation));
 }
 
 /*
@@ -278,7 +345,7 @@ static struct version choose_version(const struct resolver *resolver, const stru
         while (start + version.count < files->count &&
                version.files[version.count].generation == version.files[0].generation)
             any_intact = is_intact(&version.files[version.count++]) || any_intact;
-        if (is_obsolete(resolver, &resolution->record, version.files[0].generation))
+        if (is_obsolete(resolver, version.files[0].generation))
             continue;
         if (any_intact) {
             resolution->fell_back = newest.count > 0;
@@ -371,7 +438,7 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
         }
         if (is_place && record->place_count < RECORD_REPLICAS_MAX)
             st = record_add_place(record, file->place);
-        else if (!none_is_sound || is_obsolete(resolver, record, file->generation))
+        else if (!none_is_sound || is_obsolete(resolver, file->generation))
             st = record_add_garbage(record, file->generation, file->naming, file->place);
     }
     record->under_replicated = chosen && (none_is_sound || volumes < resolver->options.replicas);
@@ -397,6 +464,13 @@ static enum status apply_tombstones(const struct resolver *resolver, const struc
     return st;
 }
 
+/* Keeps only the tombstones on the volumes, because the key has started again. */
+static void forget_earlier_tombstone(const struct scan_list *list, struct record *record)
+{
+    record->has_tombstone = list->count > 0;
+    record->tombstone = list->count ? list->items[list->count - 1].generation : 0;
+}
+
 /* Sets the state of a key that has no visible version. If the earlier index had a version and the
  * key still has garbage, the record gets a tombstone, which keeps those files from counting as a
  * version until they are removed. The record needs no tombstone if there is no garbage and no
@@ -410,15 +484,6 @@ static void set_absent(const struct resolver *resolver, struct record *record)
     if (record->garbage.count + record->holder_count == 0)
         record->has_tombstone = false;
     record->state = record->has_tombstone ? KEY_DELETED : KEY_ABSENT;
-}
-
-/* Returns whether a tombstone on a volume covers this generation. */
-static bool is_deleted(const struct scan_group *group, uint64_t generation)
-{
-    for (size_t i = 0; i < group->tombstones.count; i++)
-        if (group->tombstones.items[i].generation >= generation)
-            return true;
-    return false;
 }
 
 /* Returns whether the key's newest version is in quarantine and is not known to have been deleted.
@@ -652,6 +717,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     memset(resolution, 0, sizeof *resolution);
     record_init(record);
     resolver->known = known;
+    resolver->group = group;
     resolver->recreated = was_recreated(resolver, group);
     enum status st = rank_volumes(resolver, &group->key);
     if (!st)
@@ -665,10 +731,10 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     if (version.count)
         chosen = apply_version(resolver, &version, resolution);
     st = assign_files(resolver, &group->files, chosen, resolution);
-    if (chosen && chosen->generation == 0)
-        /* Every tombstone covers generation 0. If that generation was chosen anyway, it is a new
-         * object, and a tombstone from the earlier index does not apply to it. */
-        record->has_tombstone = false;
+    if (chosen && was_passed(known, chosen->generation)) {
+        forget_earlier_tombstone(&group->tombstones, record);
+        resolution->may_be_old = was_garbage(known, chosen->generation) && !resolver->recreated;
+    }
     if (!st)
         st = add_excluded_garbage(resolver, &group->key, record);
     if (!st && !chosen)

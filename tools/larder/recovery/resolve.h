@@ -34,7 +34,7 @@
  * A reconciliation also has the key's record from an earlier index, which is the restored backup.
  * That adds the following rules:
  *
- * - A version that the earlier index had already overwritten or deleted cannot come back.
+ * - A version that the earlier index lists as overwritten or deleted cannot come back.
  * - The earlier index supplies the MD5 and the unlinked state of its version, if the files lack
  *   them. If the replicas differ, that MD5 outweighs the majority.
  * - A key that is in the earlier index but has no files was deleted, because a completed deletion
@@ -43,9 +43,12 @@
  *   was deleted.
  * - The earlier garbage list is discarded and recomputed from the files. A file that was being
  *   written at the time of the backup is on that list, but may be the only replica by now.
- * - A key that was completely removed starts again at generation 0. If the key has no tombstone on
- *   any volume, a generation 0 file that is newer than the earlier index is therefore a new object,
- *   and the earlier record does not apply to it.
+ * - A key that was completely removed starts again at generation 0, and then continues with the
+ *   time, which may be lower than before. A generation that the earlier record does not list is
+ *   therefore a new object, whatever its number.
+ * - If the key has no tombstone on any volume, a generation 0 file that is newer than the earlier
+ *   index is a new object too, and the earlier record does not apply to it. If the file seems
+ * older, a clock may be wrong. On a larder-volume, it is then kept, and reported.
  *
  * The last rule has a limitation. Moving a replica creates a new file. If all replicas of a
  * generation 0 object were moved after the backup, the object is mistaken for a new one, and its
@@ -71,8 +74,8 @@ struct resolve_options {
     const struct inventory *inventory; /* The inventory, which must outlive the resolver. */
     unsigned subvolumes;
     unsigned replicas; /* The number of replicas that each object should have. */
-    /* The Unix time at which the earlier index was saved. If it is 0, the rule above that treats a
-     * newer generation 0 file as a new object does not apply. */
+    /* The Unix time at which the earlier index was saved. If it is 0, the rules above for a key
+     * that starts again do not apply. */
     uint64_t index_ms;
 };
 
@@ -100,6 +103,8 @@ struct resolution {
      * because those in the earlier index may belong to a different object. */
     bool reread;
     bool fell_back; /* Whether a newer version was skipped because all its replicas are corrupt. */
+    /* Whether the version may be one that the earlier index had overwritten or deleted. */
+    bool may_be_old;
     bool none_intact; /* Whether even the chosen version has no intact replica. */
     /* Whether the key's newest version is in quarantine. The key may have been deleted since, but
      * there is no evidence of that. */
