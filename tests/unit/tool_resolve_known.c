@@ -308,6 +308,28 @@ START_TEST(an_older_version_beside_the_one_put_again)
 }
 END_TEST
 
+START_TEST(started_again_below_a_generation_from_a_clock_that_was_ahead)
+{
+    index_says(_i ? "L1 live 900 larder " MD5_A " a:1,b:1" : "",
+               _i ? "" : "W1;tombstone 900;garbage 900 larder c:1;");
+    made = MADE;
+    add_copy(0, 7, MD5_B);
+    add_mark(&group.tombstones, 1, 3);
+    reconciles_to(_i ? RESOLVE_OVERWRITTEN : RESOLVE_NEW, KEY_LIVE, 7, 1, 0);
+    ck_assert_uint_eq(got.record.tombstone, 3);
+    ck_assert(!got.may_be_old);
+}
+END_TEST
+
+START_TEST(a_generation_that_the_index_lists_as_garbage_stays_obsolete)
+{
+    index_says("L1 live 900 larder " MD5_A " a:1,b:1", "W1;garbage 7 larder a:1;");
+    made = MADE;
+    add_copy(0, 7, MD5_B)->created = AFTER;
+    reconciles_to(RESOLVE_DELETED, KEY_DELETED, 0, 0, 1);
+}
+END_TEST
+
 /* --- a volume was left out --- */
 
 START_TEST(in_doubt_it_stays)
@@ -370,6 +392,7 @@ int main(void)
                                   a_file_of_then_is_past,
                                   a_tombstone_on_a_volume_counts_always,
                                   an_older_version_beside_the_one_put_again,
+                                  a_generation_that_the_index_lists_as_garbage_stays_obsolete,
                                   in_doubt_it_stays,
                                   a_tombstone_leaves_no_doubt,
                                   unseen_copies_count,
@@ -379,5 +402,6 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, its_last_copies_are_in_quarantine, 0, 3);
     tcase_add_loop_test(tcase, a_quarantine_that_does_not_count, 0, 4);
+    tcase_add_loop_test(tcase, started_again_below_a_generation_from_a_clock_that_was_ahead, 0, 2);
     return suite_run(suite);
 }

@@ -1,0 +1,143 @@
+"""Whatever is acknowledged after a failed write still holds after a rebuild."""
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, fetch, poll
+from healing import wait_state
+from locks import EARLY, LATE, versioning
+from rebuilds import RebuildTest, tagging
+from s3 import delete_document, text, texts
+from timing import no_stalls
+
+
+class FailedWrites(RebuildTest):
+    def fail_on_first_volume(self, c, *requests):
+        """Each request stores one file on the first volume, and fails. That volume then stays offline."""
+        first, *others = c.volumes
+        c.settle()
+        before = len(c.files(first))
+        with ThreadPoolExecutor(len(requests)) as pool:
+            for volume in others:
+                volume.pause()
+            responses = [pool.submit(request) for request in requests]
+            try:
+                poll("the first volume has the files", 30 * SLOW,
+                     lambda: len(c.files(first)) == before + len(requests))
+            finally:
+                for volume in c.volumes:
+                    volume.kill()
+        for response in responses:
+            self.expect(response.result(), 503)
+        for volume in c.volumes:
+            wait_state(c, volume, "down")
+        self.start_volumes(c, others)
+
+    def set_hold(self, key, status):
+        body = "<LegalHold><Status>%s</Status></LegalHold>" % status
+        return self.s3.put(key, body.encode(), legal_hold="")
+
+    @no_stalls
+    def test_changes_without_effect(self):
+        c = self.store()
+        held, tagged = self.b + "/held", self.b + "/tagged"
+        versioned, plain = self.plain_bucket("/versioned"), self.plain_bucket("/plain")
+        self.ok(self.s3.put(versioned, versioning("Enabled"), versioning=""))
+        self.ok(self.s3.put(held, b"value", {"x-amz-object-lock-legal-hold": "ON"}))
+        self.ok(self.s3.put(tagged, b"value", {"x-amz-tagging": "t=kept"}))
+        self.put()
+        self.ok(self.retain("COMPLIANCE", EARLY))
+        self.fail_on_first_volume(
+            c, lambda: self.set_hold(held, "OFF"), lambda: self.retain("COMPLIANCE", LATE),
+            lambda: self.s3.put(tagged, tagging("failed"), tagging=""),
+            lambda: self.s3.put(versioned, versioning("Suspended"), versioning=""),
+            lambda: self.s3.put(plain, tagging("failed"), tagging=""))
+
+        self.ok(self.set_hold(held, "ON"))
+        self.ok(self.retain("COMPLIANCE", EARLY))
+        self.ok(self.s3.put(tagged, tagging("kept"), tagging=""))
+        self.ok(self.s3.put(versioned, versioning("Enabled"), versioning=""))
+        self.expect(self.s3.delete(plain, tagging=""), 204)
+        self.rebuild(c)
+        self.assertEqual(self.tags(tagged), ["kept"])
+        self.assertEqual(self.lock_of(held)[2], "ON")
+        self.assertEqual(self.lock_of(self.k)[1], EARLY)
+        self.assertEqual(text(self.read_back(versioned, versioning=""), "Status"), "Enabled")
+        self.patiently(lambda: self.s3.get(plain, tagging=""), 404)
+
+    @no_stalls
+    def test_deletes_and_changes_after_failed_puts(self):
+        c = self.store()
+        plain = self.plain_bucket("/plain")
+        missing = [plain + "/s3", plain + "/batch", "/native", "/unlinked", self.b + "/native"]
+        deleted, held, overwritten = self.b + "/deleted", self.b + "/held", plain + "/overwritten"
+        version = self.ok(self.s3.put(deleted, b"value")).headers["x-amz-version-id"]
+        for key in (held, overwritten):
+            self.ok(self.s3.put(key, b"value"))
+        self.fail_on_first_volume(
+            c, *(lambda key=key: fetch("PUT", c.url + key, b"failed") for key in missing),
+            *(lambda key=key: self.s3.put(key, b"failed") for key in (deleted, held, overwritten)))
+
+        self.expect(self.s3.delete(plain + "/s3"), 204)
+        self.assertEqual(texts(self.s3.post(plain, delete_document(["batch"]), delete=""), "Deleted/Key"),
+                         ["batch"])
+        self.soon(lambda: c.delete("/native"), 404)
+        self.soon(lambda: c.delete(self.b + "/native"), 404)
+        self.soon(lambda: c.request("UNLINK", "/unlinked"), 404)
+        self.expect(self.s3.delete(deleted, versionId=version), 204)
+        self.ok(self.set_hold(held, "ON"))
+        # No tombstone can cover the failed overwrite without covering the object too.
+        self.assertIn(b"failed upload", self.soon(lambda: c.request("UNLINK", overwritten), 503).body)
+        self.expect(self.s3.put(overwritten, tagging("new"), tagging=""), 503)
+        self.has(overwritten, b"value")
+        self.ok(self.s3.put(overwritten, b"again"))
+        self.ok(self.s3.put(overwritten, tagging("new"), tagging=""))
+
+        self.rebuild(c)
+        self.assertEqual(texts(self.read_back(self.b, versions=""), "Version/Key"), ["held"])
+        self.assertEqual(self.lock_of(held)[2], "ON")
+        self.assertEqual(self.tags(overwritten), ["new"])
+        for key in missing:
+            self.patiently(lambda key=key: c.get(key), 404)
+        self.verify(c)
+        self.assertEqual(c.work_left(), [])
+
+    def test_a_stalled_upload_is_not_taken_for_a_failed_one(self):
+        c = self.store()
+        old, new = self.plain_bucket("/plain") + "/old", "/plain/new"
+        self.ok(self.s3.put(old, b"value"))
+        uploads = [self.held(key, b"later") for key in (old, new)]
+        c.volumes[0].kill()
+        self.ok(self.s3.put(old, tagging("t"), tagging=""))
+        self.expect(self.s3.delete(new), 204)
+        for key, upload in zip((old, new), uploads):
+            self.ok(upload.send(b"r").answer())
+            self.has(key, b"later")
+
+    def test_retried_deletes_fail_until_a_volume_has_recorded_them(self):
+        c = self.store(volumes=2, replicas=2)
+        plain, version = self.plain_bucket("/plain"), self.put()
+        keys = [plain + "/s3", plain + "/null", plain + "/batch", "/native", "/unlinked"]
+        for key in keys:
+            self.expect(c.put(key, b"value"), 201)
+        c.settle()
+        for volume in c.volumes:
+            volume.kill()
+            wait_state(c, volume, "down")
+        requests = [(lambda: self.s3.delete(plain + "/s3"), 204),
+                    (lambda: self.s3.delete(plain + "/null", versionId="null"), 204),
+                    (lambda: self.s3.delete(self.k, versionId=version), 204),
+                    (lambda: c.delete("/native"), 404), (lambda: c.request("UNLINK", "/unlinked"), 404)]
+
+        def batch():
+            return texts(self.ok(self.s3.post(plain, delete_document(["batch"]), delete="")), "Deleted/Key")
+
+        for _ in range(2):
+            for request, _ in requests:
+                self.soon(request, 503)
+            self.assertEqual(batch(), [])
+        self.start_volumes(c, c.volumes[:1])
+        for request, status in requests:
+            poll("a volume records the deletion", 30 * SLOW, lambda r=request, s=status: r().status == s)
+        poll("a volume records the deletion", 30 * SLOW, batch)
+        self.rebuild(c)
+        for key in (*keys, self.k):
+            self.patiently(lambda key=key: c.get(key), 404)

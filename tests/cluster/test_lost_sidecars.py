@@ -1,0 +1,88 @@
+"""A lock or a bucket's settings do not vanish with the last replica of the object that stores them."""
+import os
+
+from harness import SLOW, poll
+from locks import versioning
+from rebuilds import RebuildTest, tagging
+from s3 import damage, files_of, text
+
+SETTINGS, SIDECARS = "/admin/s3/c/", "/admin/s3/h"
+
+
+class LostSidecars(RebuildTest):
+    def setUp(self):
+        self.c = self.store(volumes=1)
+        self.version = self.put()
+        self.ok(self.hold("ON"))
+        self.other = self.plain_bucket("/other")
+        self.ok(self.s3.put(self.other, versioning("Enabled"), versioning=""))
+        self.ok(self.s3.put(self.other + "/k", b"value"))
+        self.c.settle()
+        self.files = files_of(self.c, SIDECARS) + files_of(self.c, SETTINGS + "other")
+        self.assertEqual(len(self.files), 2)
+
+    def quarantine(self, paths):
+        """The volume server finds the corruption when it reads a file."""
+        volume = self.c.volumes[0]
+        for path in paths:
+            damage(path)
+            self.c.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
+
+    def wait_gone(self, paths):
+        poll("the files are in quarantine", 30 * SLOW, lambda: not any(map(os.path.exists, paths)))
+
+    def test_the_scrub_rewrites_them_from_the_index(self):
+        contents = list(map(self.read, self.files))
+        for path in self.files:
+            damage(path)
+        self.c.larder("scrub", "--wait")
+        poll("the files are intact", 30 * SLOW,
+             lambda: all(map(os.path.exists, self.files)) and list(map(self.read, self.files)) == contents)
+        self.verify(self.c)
+        self.rebuild(self.c)
+        self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
+        self.read_back(self.k)
+        self.is_locked(self.version)
+
+    def check_protected_until_set_again(self):
+        c = self.c
+        self.assertEqual(self.read_back(self.k).body, b"value")
+        self.ok(self.s3.put(self.k, tagging("t"), tagging=""))
+        self.assertIn(b"lock was lost", self.expect(self.s3.delete(self.k, versionId=self.version), 503).body)
+        self.expect(self.s3.put(self.other + "/k", b"overwritten"), 503)
+        self.expect(c.delete(self.other + "/k"), 503)
+        self.run_tool(c, 1, "verify")
+
+        self.ok(self.hold("ON"))
+        self.is_locked(self.version)
+        self.soon(lambda: c.delete("/admin/stored" + SETTINGS + "other"), 200)
+        self.patiently(lambda: self.s3.put(self.other, versioning("Enabled"), versioning=""), 200)
+        self.has(self.other + "/k", b"value")
+        self.verify(c)
+
+    def test_a_rebuild_finds_them_only_in_the_quarantine(self):
+        self.c.master.stop()
+        self.quarantine(self.files)
+        self.wait_gone(self.files)
+        self.assertIn("in quarantine", self.rebuild(self.c, 0))
+        self.check_protected_until_set_again()
+        self.rebuild(self.c)
+        self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
+
+    def test_a_restore_finds_that_they_have_vanished(self):
+        backup, _ = self.backup(self.c)
+        self.lose_index(self.c)
+        for path in self.files:
+            os.remove(path)
+        self.start_restored(self.c, backup)
+        self.assertRegex(self.repair(self.c, status=1), r"lost +2 ")
+        self.check_protected_until_set_again()
+
+    def test_the_sidecar_of_a_deleted_version_is_not_missed(self):
+        self.quarantine(files_of(self.c, SIDECARS))
+        poll("the sidecar is rewritten", 30 * SLOW, lambda: "rewrite-from-index" in self.c.master.log_text())
+        self.ok(self.hold("OFF"))
+        self.expect(self.s3.delete(self.k, versionId=self.version), 204)
+        self.c.wait_idle()
+        self.rebuild(self.c)
+        self.verify(self.c)
