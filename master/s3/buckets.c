@@ -281,14 +281,12 @@ static void mark_created(struct s3 *s3)
     change_marker(s3, true, created);
 }
 
-/* The settings are written first, so that the bucket never exists without them. */
+/* The settings are written first, so that the bucket never exists without them. Even an empty
+ * change is passed on, because it may have to outrank a failed one. */
 static void create(struct s3 *s3)
 {
     const struct creation *creation = s3->state;
-    if (settings_change_is_void(&creation->settings, s3_settings(s3)))
-        mark_created(s3);
-    else
-        s3_change_settings_then(s3, &creation->settings, mark_created);
+    s3_change_settings_then(s3, &creation->settings, mark_created);
 }
 
 static void create_unless_in_host(struct s3 *s3, enum status st)

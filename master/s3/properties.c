@@ -96,8 +96,12 @@ static void submit_change(struct s3 *s3, const struct stored *object)
                                       .arg = request};
     size_t len;
     request->result.id = stored_version(object);
-    if (!request->value.len &&
-        !stored_headers_find(object->meta.headers, request->change.name, &len))
+    if (sidecar_lock_is_lost(object) && !s3_may(s3, RIGHT_ADMIN, &s3->key))
+        s3_fail(s3, ST_UNAVAILABLE,
+                "the version's tags, lock and ACL were lost, and only an admin can set them again");
+    else if (!request->value.len &&
+             !stored_headers_find(object->meta.headers, request->change.name, &len) &&
+             !sidecar_lock_is_lost(object) && !sidecar_has_failed_write(s3->worker->master, object))
         changed(request, ST_OK, NULL, NULL);
     else if (may_store_sidecars(s3) && edit_submit(s3->worker, &s3->key, &sidecar_flow, &op))
         s3_fail(s3, ST_NO_MEMORY, NULL);

@@ -64,6 +64,19 @@ class FailedWrites(RebuildTest):
         self.patiently(lambda: self.s3.get(plain, tagging=""), 404)
 
     @no_stalls
+    def test_requests_that_remove_nothing(self):
+        c = self.store()
+        self.put()
+        self.fail_on_first_volume(
+            c, lambda: self.s3.put(self.k, tagging("failed"), tagging=""),
+            lambda: self.s3.put("/new", None, {"x-amz-bucket-object-lock-enabled": "true"}))
+        self.expect(self.s3.delete(self.k, tagging=""), 204)
+        self.plain_bucket("/new")
+        self.rebuild(c)
+        self.assertEqual(self.tags(self.k), [])
+        self.assertEqual(texts(self.read_back("/new", versioning=""), "Status"), [])
+
+    @no_stalls
     def test_deletes_and_changes_after_failed_puts(self):
         c = self.store()
         plain = self.plain_bucket("/plain")

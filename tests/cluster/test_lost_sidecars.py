@@ -55,8 +55,7 @@ class LostSidecars(RebuildTest):
 
         self.ok(self.hold("ON"))
         self.is_locked(self.version)
-        self.soon(lambda: c.delete("/admin/stored" + SETTINGS + "other"), 200)
-        self.patiently(lambda: self.s3.put(self.other, versioning("Enabled"), versioning=""), 200)
+        self.ok(self.s3.put(self.other, versioning("Enabled"), versioning=""))
         self.has(self.other + "/k", b"value")
         self.verify(c)
 
@@ -64,7 +63,7 @@ class LostSidecars(RebuildTest):
         self.c.master.stop()
         self.quarantine(self.files)
         self.wait_gone(self.files)
-        self.assertIn("in quarantine", self.rebuild(self.c, 0))
+        self.assertIn("in quarantine", self.rebuild(self.c, 1))
         self.check_protected_until_set_again()
         self.rebuild(self.c)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
