@@ -26,6 +26,9 @@ enum feature {
 #define HEADER_DIGEST       "Larder-Digest"
 #define HEADER_MD5          "Larder-MD5"
 
+/* The object's time in Unix milliseconds. It needs no feature, because older servers ignore it. */
+#define HEADER_TIME "Larder-Time"
+
 /* Adds the member "features", a combination of enum feature, to an open JSON object. */
 void features_describe(struct buf *out, unsigned features);
 /* Returns the features in a health report. Unknown names are ignored. */

@@ -16,16 +16,20 @@
  */
 #include "master/copies/copy.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
+#include "common/format/features.h"
+#include "common/format/meta.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
 #include "common/http/http_batch_format.h"
 #include "common/http/http_client.h"
+#include "common/http/last_modified.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
@@ -61,6 +65,9 @@ struct copy_job {
     struct buf pending;       /* Bytes that replicate_data() has not accepted yet. */
     size_t pending_used;
     bool source_ended;
+    /* Whether `type` and `headers` come from the index, and whether the targets have refused them.
+     */
+    bool index_headers, index_headers_refused;
     enum status st; /* The error from the last source that was tried. */
 };
 
@@ -155,17 +162,43 @@ static bool targets_verify(const struct copy_spec *spec)
     return check;
 }
 
-/* Starts the PUTs, with the length and the headers of the source's response. Returns false if
- * memory runs out. */
+static void take_index_headers(struct copy_job *job)
+{
+    struct buf lines = BUF_INIT;
+    buf_adds(&lines, job->spec.meta->headers);
+    char *at = buf_ok(&lines) ? lines.data : NULL;
+    for (const char *name, *value; at && stored_headers_next(&at, &name, &value);)
+        if (strcmp(name, "Content-Type") == 0)
+            buf_adds(&job->type, value);
+        else
+            stored_headers_collect(&job->headers, name, value);
+    job->headers.failed |= !buf_ok(&lines);
+    buf_free(&lines);
+}
+
+/* Chooses the headers of the new replicas. If the source has no attributes, they come from the
+ * index, because a rebuild would believe a new replica that has an MD5 but no lock. */
+static void take_headers(struct copy_job *job)
+{
+    const char *type = http_call_header(job->call, "Content-Type");
+    buf_clear(&job->type);
+    buf_clear(&job->headers);
+    job->index_headers = job->spec.meta && !job->index_headers_refused &&
+                         !http_call_header(job->call, "Content-MD5");
+    if (job->index_headers) {
+        take_index_headers(job);
+    } else {
+        buf_adds(&job->type, type ? type : "");
+        http_call_each_header(job->call, stored_headers_collect, &job->headers);
+    }
+}
+
+/* Starts the PUTs, with the length of the source's response. Returns false if memory runs out. */
 static bool start_replicas(struct copy_job *job)
 {
     const char *length = http_call_header(job->call, "Content-Length");
-    const char *type = http_call_header(job->call, "Content-Type");
     bool checked_there = targets_verify(&job->spec);
-    buf_clear(&job->type);
-    buf_clear(&job->headers);
-    buf_adds(&job->type, type ? type : "");
-    http_call_each_header(job->call, stored_headers_collect, &job->headers);
+    take_headers(job);
     const struct replicate_spec spec = {
         .worker = job->spec.worker,
         .request = job->spec.request,
@@ -177,7 +210,8 @@ static bool start_replicas(struct copy_job *job)
         /* Do not keep the key locked for a stalled volume. The copy can be retried later. */
         .drop_stalled = true,
         .length = length ? strtoll(length, NULL, 10) : -1,
-        .type = type ? buf_text(&job->type) : NULL,
+        .time_ms = job->spec.meta ? job->spec.meta->time_ms : last_modified_ms(job->call),
+        .type = job->type.len ? buf_text(&job->type) : NULL,
         .headers = buf_text(&job->headers),
         .digest = !checked_there,
         .volumes_verify = checked_there,
@@ -241,6 +275,13 @@ static void copy_replicated(void *arg, enum status st)
         copy_from_next(job);
         return;
     }
+    /* If the targets cannot store the headers either, their replicas are as good as the source. */
+    if (st == ST_NOT_IMPLEMENTED && job->index_headers) {
+        job->index_headers_refused = true;
+        job->next_source--;
+        copy_from_next(job);
+        return;
+    }
     for (size_t i = 0; i < job->spec.target_count; i++)
         job->stored[i] = replicate_result(job->rep, i) == REPLICA_STORED;
     copy_finish(job, st, replicate_length(job->rep));
@@ -279,6 +320,8 @@ static enum status start_fetch(struct copy_job *job)
     buf_addf(&from, "Larder-Copy-From: %s %s", spec->md5, url_scheme());
     volumes_add_address(spec->worker->master->volumes, spec->sources[0], &from);
     buf_adds(&from, buf_text(&job->path));
+    if (spec->meta)
+        buf_addf(&from, "\n" HEADER_TIME ": %" PRIu64, spec->meta->time_ms);
     for (size_t i = 0; items && i < spec->target_count; i++)
         items[i] =
             (struct fanout_item){spec->targets[i], spec->generation, spec->naming, buf_text(&from)};

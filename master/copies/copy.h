@@ -11,6 +11,7 @@
 #include "common/format/name.h"
 
 struct key;
+struct meta;
 struct worker;
 
 /* The description of a copy. Everything that it points to belongs to the caller, and must stay
@@ -22,6 +23,9 @@ struct copy_spec {
     uint64_t generation; /* The version to copy. */
     enum naming naming;
     const char *md5; /* The MD5 as 32 hex digits, or "" if it is unknown. */
+    /* The object's metadata in the index, or NULL. The new replicas get its time, and its headers
+     * if the source has no attributes. */
+    const struct meta *meta;
     /* The locations to read from, tried in order. There must be at least one. */
     const char *const *sources;
     size_t source_count;

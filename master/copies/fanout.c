@@ -133,7 +133,11 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
                           const struct fanout_item *item, unsigned timeout_ms)
 {
     struct worker *worker = slot->fanout->worker;
-    const char *const headers[] = {item->header, NULL};
+    const char *newline = item->header ? strchr(item->header, '\n') : NULL;
+    char *first = newline ? strndup(item->header, (size_t)(newline - item->header)) : NULL;
+    if (newline && !first)
+        return ST_NO_MEMORY;
+    const char *const headers[] = {first ? first : item->header, first ? newline + 1 : NULL, NULL};
     const struct http_call_spec spec = {.method = method,
                                         .headers = headers,
                                         .small = may_be_batched(worker, method, item->place),
@@ -146,6 +150,7 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
         st = ST_NOT_LEADER;
     if (!st && !(slot->call = reach_call(worker, item->place, buf_text(&path), &spec)))
         st = ST_NO_MEMORY;
+    free(first);
     buf_free(&path);
     return st;
 }

@@ -22,7 +22,8 @@ struct fanout_item {
     const char *place;
     uint64_t generation;
     enum naming naming;
-    const char *header; /* An extra "Name: value" header, or NULL. */
+    /* An extra "Name: value" header, or two with a newline between them, or NULL. */
+    const char *header;
 };
 
 struct fanout_response {

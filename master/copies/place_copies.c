@@ -22,6 +22,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/format/meta.h"
 #include "common/format/record.h"
 #include "common/http/http_batch_format.h"
 #include "master/config.h"
@@ -67,6 +68,9 @@ struct place_copies {
     uint64_t moved;          /* The total number of bytes written to all targets. */
     /* The replica that the copy is to confirm instead of a HEAD, or NULL. */
     struct location *presumed;
+    struct meta meta; /* The object's metadata, if `has_meta` is set. */
+    struct buf meta_text;
+    bool has_meta;
     struct index_change change;
     place_copies_done *done;
     void *arg;
@@ -151,16 +155,11 @@ static void presume_source(struct place_copies *job)
         if (!source && loc->keeps)
             source = loc;
     }
-    if (!source || !draining || job->check_all || !job->rec->md5[0])
-        return;
-    struct buf text = BUF_INIT;
-    struct meta meta;
-    if (!index_get_meta(job->worker->master->index, job->key, job->rec, &text, &meta) &&
-        meta.size <= HTTP_BATCH_OBJECT_MAX) {
+    if (source && draining && !job->check_all && job->rec->md5[0] && job->has_meta &&
+        job->meta.size <= HTTP_BATCH_OBJECT_MAX) {
         job->presumed = source;
-        job->length = meta.size;
+        job->length = job->meta.size;
     }
-    buf_free(&text);
 }
 
 /*
@@ -442,6 +441,7 @@ static void place_copies_intent_saved(void *arg, enum status st)
                                    .generation = job->rec->generation,
                                    .naming = job->rec->naming,
                                    .md5 = job->rec->md5,
+                                   .meta = job->has_meta ? &job->meta : NULL,
                                    .sources = job->sources,
                                    .source_count = sources,
                                    .targets = job->targets,
@@ -500,6 +500,7 @@ static void place_copies_unlinked(void *arg, const struct fanout_response *respo
 static void place_copies_free(struct place_copies *job)
 {
     index_change_free(&job->change);
+    buf_free(&job->meta_text);
     free(job->locations);
     free(job->sources);
     free(job->targets);
@@ -530,6 +531,7 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     job->arg = arg;
     /* If the key is suspect or has a bad replica, all its replicas are in doubt. */
     job->check_all = rec->suspect || record_bad_bits(rec);
+    job->has_meta = !index_get_meta(worker->master->index, key, rec, &job->meta_text, &job->meta);
     enum status st = choose_locations(job);
     if (!st) {
         presume_source(job);

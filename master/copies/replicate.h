@@ -36,6 +36,7 @@ struct replicate_spec {
     int64_t length;      /* The object's length, or -1 if it is unknown. */
     const char *type;    /* The Content-Type to store, or NULL. */
     const char *headers; /* Other headers to store, as lines (stored_headers.h), or NULL. */
+    uint64_t time_ms;    /* The object's time, which the replicas keep, or 0 if it is unknown. */
     /* NULL, unless some headers are known only once the body is complete. replicate_end() then
      * reads the final headers from `*last_headers`, and sends them instead of `headers`. That works
      * only for a small object, whose requests do not start before replicate_end(). If

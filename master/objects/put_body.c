@@ -70,6 +70,7 @@ enum status put_start_replicas(struct put *put)
         .length = put->length,
         .type = put->op.type,
         .headers = put->op.headers,
+        .time_ms = put->time_ms,
         .last_headers = put->op.last_headers ? &put->op.headers : NULL,
         .digest = !put->op.skip_md5,
         .expected_md5 = put->op.md5[0] && !put->copy ? put->op.md5 : NULL,

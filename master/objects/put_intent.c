@@ -86,8 +86,8 @@ void put_save_intent(struct put *put, enum status st)
 {
     struct record *rec = &put->edit.rec;
     uint64_t generation;
-    if (!st &&
-        !(st = put_next_generation(put, clock_latest_ms(put->edit.worker->master), &generation)))
+    put->time_ms = clock_latest_ms(put->edit.worker->master);
+    if (!st && !(st = put_next_generation(put, put->time_ms, &generation)))
         st = put_add_intent(put, generation);
     if (rec->state == KEY_ABSENT)
         record_move(rec, KEY_PENDING);

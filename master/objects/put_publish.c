@@ -11,7 +11,6 @@
 #include "common/format/properties.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/index/clock.h"
 #include "master/objects/history_change.h"
 #include "master/objects/put_state.h"
 #include "master/objects/sidecar.h"
@@ -109,7 +108,7 @@ void put_publish(struct put *put)
     if (!st && put->op.add_index_headers)
         put->op.add_index_headers(put->edit.op.arg, &lines);
     const struct meta meta = {.size = put->op.parts ? (uint64_t)put->length : put->received,
-                              .time_ms = clock_latest_ms(put->edit.worker->master),
+                              .time_ms = put->time_ms,
                               .headers = buf_text(&lines)};
     if (st || !buf_ok(&lines))
         put_end(put, st ? st : ST_NO_MEMORY);

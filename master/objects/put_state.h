@@ -40,6 +40,7 @@ struct put {
     enum put_state state;
     int64_t length;      /* the object's size, or -1 if it is not known in advance */
     uint64_t generation; /* the generation of the new version */
+    uint64_t time_ms;    /* the new version's time, which the index and the replicas keep */
     enum naming naming;  /* the naming scheme of the new version's files */
     enum { OBJECT, DELETE_MARKER, UNLINK_MARKER } stores;
     struct history_mode mode; /* the bucket's settings when the PUT began */

@@ -221,6 +221,7 @@ static void parse_response(struct lookup *lookup, const char *text, uint64_t gen
     if (meta_decode(&meta, text + MD5_HEX + 1, generation, md5)) {
         if (!restore_headers(lookup->object, meta.headers))
             return;
+        lookup->object->index_time_ms = meta.time_ms;
         lookup->has_size = true;
         lookup->other_size = meta.size != lookup->object->size;
     }

@@ -210,6 +210,7 @@ static void copy_stat(struct store_object *object, const struct stat *info)
 {
     object->size = (uint64_t)info->st_size;
     object->modified = info->st_mtime;
+    object->index_time_ms = 0;
     object->device = info->st_dev;
     object->inode = info->st_ino;
     object->changed = info->st_ctim;
@@ -314,6 +315,14 @@ enum status store_write_md5(struct subvolume *sub, int fd, const struct store_op
     return subvolume_error(sub, op->request, "set attribute", op->file, errno);
 }
 
+bool store_set_time(int fd, uint64_t time_ms)
+{
+    const struct timespec times[2] = {
+        {.tv_nsec = UTIME_OMIT},
+        {.tv_sec = (time_t)(time_ms / 1000), .tv_nsec = (long)(time_ms % 1000) * 1000000}};
+    return futimens(fd, times) == 0;
+}
+
 /*
  * The MD5 is written last, and nothing is synced. If a failure or a crash interrupts this function,
  * the file still lacks its MD5, so the master is asked again.
@@ -342,8 +351,12 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
     if (!memcmp(&now, &verified, sizeof now) &&
         write_attribute(disk, fd, "user.larder.size", size) &&
         write_attribute(disk, fd, "user.larder.type", object->attributes.type) &&
-        write_attribute(disk, fd, "user.larder.fields", object->headers))
+        write_attribute(disk, fd, "user.larder.fields", object->headers)) {
+        /* A file that was copied without its attributes usually has the time of the copy. */
+        if (object->index_time_ms && (time_t)(object->index_time_ms / 1000) < info.st_mtime)
+            (void)store_set_time(fd, object->index_time_ms);
         (void)write_attribute(disk, fd, "user.larder.md5", object->attributes.md5);
+    }
     (void)disk->close(fd);
 }
 

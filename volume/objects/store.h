@@ -81,7 +81,9 @@ struct store_object {
     int fd; /* The open file, which the caller must close. */
     uint64_t size;
     time_t modified; /* The mtime, as Unix time in seconds. */
-    dev_t device;    /* The device and inode identify the file even if its path is reused. */
+    /* The object's time in the index, if a master was asked about the file, and otherwise 0. */
+    uint64_t index_time_ms;
+    dev_t device; /* The device and inode identify the file even if its path is reused. */
     ino_t inode;
     struct timespec changed; /* The ctime, which changes whenever the data or attributes do. */
     bool corrupt;            /* True if the file has the wrong size. It is not open in that case. */
@@ -128,6 +130,10 @@ enum status store_read_digest(struct subvolume *sub, int fd, const struct store_
 enum status store_write_md5(struct subvolume *sub, int fd, const struct store_op *op,
                             const char *md5) MUST_CHECK;
 
+/* Sets the file's modification time, which is the time of its object, in Unix milliseconds. Returns
+ * false and sets errno on failure. */
+bool store_set_time(int fd, uint64_t time_ms);
+
 /* Returns true if `text` is safe to send in an HTTP header. Attributes need this check because any
  * program may have written them. */
 bool store_is_header_value(const char *text) MUST_CHECK;
@@ -147,9 +153,9 @@ enum status store_open(const struct store_op *op, struct store_object *object) M
 bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
                        struct store_object *object) MUST_CHECK;
 
-/* Restores the attributes of a file that lacked its MD5 attribute, using the MD5, size and stored
- * headers in `object`. The caller must have verified the file against that MD5. The function does
- * nothing if the file has changed since it was opened, or cannot be written. It does not use
+/* Restores the attributes of a file that lacked its MD5 attribute, using the MD5, size, time and
+ * stored headers in `object`. The caller must have verified the file against that MD5. The function
+ * does nothing if the file has changed since it was opened, or cannot be written. It does not use
  * object->fd. */
 void store_restore_attributes(const struct store_op *op, const struct store_object *object);
 

@@ -4,7 +4,7 @@
  *
  *   writing_begin      creates a temporary file on the disk
  *   writing_add        hashes and writes the data
- *   writing_finish     checks the MD5, sets the attributes, and then calls:
+ *   writing_finish     checks the MD5, sets the attributes and the time, and then calls:
  *     sync_files         makes the temporary file durable
  *     publish            opens or creates the directory, calls store_begin_change(), and
  *                        renames the file, which makes it visible to readers
@@ -326,6 +326,15 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     return st || !end->headers ? st : set_headers(w, end->headers);
 }
 
+/* A file system that lets nobody set times, such as FAT mounted for another user, keeps its own. */
+static enum status set_time(struct writing *w, uint64_t time_ms)
+{
+    if (!time_ms || store_set_time(w->fd, time_ms) || errno == EPERM || errno == EOPNOTSUPP ||
+        errno == ENOSYS)
+        return ST_OK;
+    return failed(w, "set the time", errno);
+}
+
 static enum status check_digest(struct writing *w, struct writing_end *end)
 {
     unsigned char digest[MD5_SIZE];
@@ -514,6 +523,8 @@ void writing_finish_many(struct writing_item *list, unsigned count)
         item->result = check_digest(item->writing, item->end);
         if (!item->result)
             item->result = set_attributes(item->writing, item->end);
+        if (!item->result)
+            item->result = set_time(item->writing, item->end->time_ms);
     }
     sync_files(list, count);
     publish_all(list, count);

@@ -67,6 +67,7 @@ struct writing_end {
     const char *type;     /* Input: the Content-Type, or NULL. */
     const char *headers;  /* Input: the stored headers (common/format/stored_headers.h), or NULL. */
     const char *expected; /* Input: the expected MD5 in hexadecimal, or NULL. */
+    uint64_t time_ms;     /* Input: the file's modification time, or 0 for the present. */
     /* Input after writing_skip_md5(): the MD5 in lower-case hexadecimal, which the sender has
      * computed from the same bytes as `expected_digest`. */
     const char *given_md5;

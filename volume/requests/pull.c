@@ -46,6 +46,7 @@
 #include "common/format/stored_headers.h"
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
+#include "common/http/last_modified.h"
 #include "volume/config.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/masters/access_list.h"
@@ -223,6 +224,12 @@ static enum status take_request_headers(struct pull *pull)
     return flow_headers(&pull->flow, &pull->headers);
 }
 
+static enum status take_time(struct pull *pull)
+{
+    const char *time = http_request_header(pull->flow.req, HEADER_TIME);
+    return !time || decimal_parse(time, &pull->end.time_ms) ? ST_OK : ST_BAD_REQUEST;
+}
+
 static void parts_ended(void *arg, enum status st)
 {
     struct pull *pull = arg;
@@ -232,6 +239,8 @@ static void parts_ended(void *arg, enum status st)
     if (pull->flow.body.len > PARTS_BYTES ||
         (!st && (pull->flow.path->directory || !pull->flow.path->file[0])))
         st = ST_BAD_REQUEST;
+    if (!st)
+        st = take_time(pull);
     if (!st)
         st = take_request_headers(pull);
     if (!st)
@@ -335,6 +344,8 @@ static enum status pull_check_headers(struct pull *pull)
     enum status st = parse_copy_from(pull);
     if (!st)
         st = parse_range(pull);
+    if (!st)
+        st = take_time(pull);
     if (!st && pull->own_headers)
         st = take_request_headers(pull);
     return st ? st : flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
@@ -399,6 +410,8 @@ static enum status begin_object(struct pull *pull, const struct http_call *sourc
     if (!pull->own_headers) {
         set_type(pull, http_call_header(source, "Content-Type"));
         http_call_each_header(source, stored_headers_collect, &pull->headers);
+        if (!pull->end.time_ms)
+            pull->end.time_ms = last_modified_ms(source);
     }
     pull->end.expected = pull->has_range ? NULL : pull->expected;
     loop_timer_set(pull->fetcher->deadline, DEADLINE_MS + pull->length / BYTES_PER_MS);

@@ -37,6 +37,8 @@
 
 #include "common/base/buf.h"
 #include "common/base/md5.h"
+#include "common/base/text.h"
+#include "common/format/features.h"
 #include "common/format/trailer.h"
 #include "common/http/http_server.h"
 #include "volume/config.h"
@@ -169,6 +171,7 @@ static enum status put_check_headers(struct put *put)
     const struct http_request *req = put->flow.req;
     const struct path *path = put->flow.path;
     const char *digest = http_request_header(req, "Content-MD5");
+    const char *time = http_request_header(req, HEADER_TIME);
     if (http_request_no_length(req))
         return ST_LENGTH_REQUIRED;
     /* A partial PUT must be refused (RFC 9110, 14.5). */
@@ -176,7 +179,8 @@ static enum status put_check_headers(struct put *put)
         return ST_BAD_REQUEST;
     if (path->directory || path->file[0] == '\0')
         return ST_CONFLICT;
-    if (digest && md5_parse(digest, put->expected))
+    if ((digest && md5_parse(digest, put->expected)) ||
+        (time && !decimal_parse(time, &put->end.time_ms)))
         return ST_BAD_REQUEST;
     enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : flow_headers(&put->flow, &put->headers);
     if (st)
