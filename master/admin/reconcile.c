@@ -26,6 +26,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/key.h"
+#include "common/format/meta.h"
 #include "common/format/record.h"
 #include "common/http/http_server.h"
 #include "master/admin/admin.h"
@@ -44,7 +45,8 @@ enum {
     WAIT_MS = 4000,
     POLL_MS = 200,
     LEASE_MS = 60000, /* The lease expires after this long without a request. */
-    NAME_MAX_LEN = 64
+    NAME_MAX_LEN = 64,
+    META_TEXT_MAX = 8192 /* More than the metadata that the attributes of a file can hold. */
 };
 
 /* The state of one request that changes the index. reconcile_finish() frees it. */
@@ -228,6 +230,30 @@ static void reconcile_end(void *arg, enum status st)
 
 /* --- Storing records --- */
 
+/* Stores the percent-encoded metadata if the index has none for the version, or if "reread" says
+ * that it may be outdated. If `encoded` is NULL, outdated metadata is removed, and is read from the
+ * volumes again when it is needed. */
+static enum status update_meta(struct reconcile *reconcile, const struct key *key,
+                               const struct record *rec, const char *encoded, bool reread)
+{
+    struct buf old = BUF_INIT;
+    struct meta meta;
+    bool keeps = !reread && (!encoded || !index_get_meta(reconcile->worker->master->index, key, rec,
+                                                         &old, &meta));
+    buf_free(&old);
+    if (keeps)
+        return ST_OK;
+    char text[META_TEXT_MAX + 1];
+    long len = encoded ? key_decode(text, META_TEXT_MAX, encoded, strlen(encoded)) : 0;
+    if (len < 0)
+        return ST_BAD_REQUEST;
+    text[len] = '\0';
+    if (encoded && !meta_decode(&meta, text, rec->generation, rec->md5))
+        return ST_BAD_REQUEST;
+    index_change_meta(&reconcile->change, key, rec, encoded ? &meta : NULL);
+    return ST_OK;
+}
+
 /* Adds one record to the index change. "value" and "work" are the record's two encoded index
  * entries, and either may be null. */
 static enum status add_record(struct reconcile *reconcile, const struct json *json)
@@ -246,10 +272,9 @@ static enum status add_record(struct reconcile *reconcile, const struct json *js
         record_decode(&rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0);
     if (!st)
         index_change_record(&reconcile->change, &key, &rec);
-    /* Remove the key's metadata from the index if the record has no "value", or if "reread" says
-     * that the metadata may be outdated. It is read from the volumes again when it is needed. */
-    if (!st && (!value || json_bool(json_member(json, "reread"), false)))
-        index_change_meta(&reconcile->change, &key, &rec, NULL);
+    if (!st)
+        st = update_meta(reconcile, &key, &rec, value ? json_text(json_member(json, "meta")) : NULL,
+                         !value || json_bool(json_member(json, "reread"), false));
     record_free(&rec);
     return st == ST_CORRUPT ? ST_BAD_REQUEST : st;
 }

@@ -4,19 +4,25 @@
  * Most lookups need only the local index. If the key belongs to another shard, the lookup is sent
  * to that shard. If the index was restored, the volumes must confirm the object first (confirm.h).
  *
- * The index has no metadata for objects that minikeyvalue or an older master stored, or for any
- * object after a rebuild. The metadata is then fetched with a HEAD from a volume server, which
- * derives it from the file and its attributes. The master saves the result in the index.
+ * The index has no metadata for objects that minikeyvalue or an older master stored, or after a
+ * rebuild from older volume servers. The master then sends a HEAD for each replica, compares the
+ * responses (common/format/meta_vote.h), and saves the result in the index.
  */
 #include "master/objects/stored.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/log.h"
 #include "common/base/table.h"
+#include "common/base/text.h"
+#include "common/format/features.h"
+#include "common/format/meta_vote.h"
 #include "common/format/stored_headers.h"
-#include "common/http/conditions.h"
 #include "common/http/http_client.h"
+#include "common/http/last_modified.h"
+#include "master/buckets/settings.h"
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/index/record_cache.h"
@@ -39,6 +45,10 @@ struct lookup {
     struct stored *object; /* NULL if the caller only asks whether the object exists */
     uint64_t tried;
     bool lacks_meta;
+    struct meta_votes votes;
+    size_t responses;       /* The number of volumes that have said whether they have the file. */
+    size_t with_attributes; /* The number of votes from files that have their attributes. */
+    bool unverified;        /* A volume could not confirm the size of its file. */
     struct locked_record entry; /* Used only while the metadata is saved. */
     void (*found)(void *arg, enum status st);
     void *arg;
@@ -230,6 +240,7 @@ static void report(struct worker *worker, struct stored *object, enum status st,
 static void finish(struct lookup *lookup, enum status st)
 {
     report(lookup->worker, lookup->object, st, lookup->found, lookup->arg);
+    meta_votes_free(&lookup->votes);
     free(lookup);
 }
 
@@ -331,23 +342,68 @@ static void save_meta(struct lookup *lookup)
     buf_free(&text);
 }
 
-static bool read_response(struct stored *object, const struct http_call *call)
+/* Adds a replica's response to the votes, unless it is about a different object. */
+static void add_vote(struct lookup *lookup, const struct http_call *call)
 {
-    const char *length = http_call_header(call, "Content-Length");
-    const char *modified = http_call_header(call, "Last-Modified");
-    time_t when = 0;
-    if (http_call_status(call) != 200 || !length || !stored_matches_response(object, call))
-        return false;
-    buf_clear(&object->text);
-    http_call_each_header(call, stored_headers_collect, &object->text);
-    meta_add_type(&object->text, http_call_header(call, "Content-Type"));
-    object->meta = (struct meta){
-        .size = strtoull(length, NULL, 10),
-        .time_ms = modified && date_parse(modified, &when) && when > 0 ? (uint64_t)when * 1000 : 0,
-        .headers = buf_text(&object->text)};
-    /* Accept an empty file only if the record's MD5 shows that the object is empty. A crash can
-     * leave an empty file on a server that does not sync. */
-    return buf_ok(&object->text) && (object->meta.size || !strcmp(object->rec.md5, MD5_OF_EMPTY));
+    const char *md5 = http_call_header(call, "Content-MD5");
+    struct meta meta = {.time_ms = last_modified_ms(call)};
+    if (!decimal_parse(http_call_header(call, "Content-Length"), &meta.size) ||
+        !stored_matches_response(lookup->object, call))
+        return;
+    /* Accept an empty file only if an MD5 shows that the object is empty. A crash can leave an
+     * empty file on a server that does not sync. */
+    if (!meta.size && strcmp(md5 ? md5 : lookup->object->rec.md5, MD5_OF_EMPTY) != 0)
+        return;
+    bool unverified = http_call_header(call, "Larder-Unverified");
+    bool has_attributes = !unverified && (md5 || http_call_header(call, HEADER_DIGEST));
+    struct buf lines = BUF_INIT;
+    http_call_each_header(call, stored_headers_collect, &lines);
+    meta_add_type(&lines, http_call_header(call, "Content-Type"));
+    meta.headers = buf_text(&lines);
+    meta_votes_add(&lookup->votes, &meta, has_attributes);
+    lookup->votes.text.failed |= !buf_ok(&lines);
+    lookup->with_attributes += has_attributes;
+    lookup->unverified |= unverified;
+    buf_free(&lines);
+}
+
+/* Puts a legal hold on a version whose lock the replicas may have lost. Returns ST_UNAVAILABLE if
+ * it is too early to tell. */
+static enum status protect(struct lookup *lookup)
+{
+    struct stored *object = lookup->object;
+    if (object->rec.naming != NAMING_VERSION)
+        return ST_OK;
+    const struct bucket_settings *settings =
+        bucket_settings_of(lookup->worker->master, object->key.bytes, object->key.len);
+    if (!settings->unknown && !settings->text[SETTING_OBJECT_LOCK])
+        return ST_OK;
+    if (settings->unknown || lookup->responses < object->rec.place_count)
+        return ST_UNAVAILABLE;
+    log_event(LOG_ERROR, "index",
+              "event=lock-unknown bucket=\"%s\" version=%" PRIu64
+              "v advice=\"the replicas have lost this version's lock, so it has a legal hold "
+              "now; set its retention again, and then lift the hold\"",
+              settings->bucket, object->rec.generation);
+    return meta_add_hold(&object->meta, &object->text);
+}
+
+/* The result is saved only if no replica that did not respond is likely to know better. */
+static void count_votes(struct lookup *lookup)
+{
+    struct stored *object = lookup->object;
+    enum meta_verdict verdict;
+    enum status st =
+        meta_votes_count(&lookup->votes, &object->rec, &object->text, &object->meta, &verdict);
+    if (!st && verdict != META_CERTAIN)
+        st = protect(lookup);
+    bool may_be_truncated = lookup->unverified && !lookup->with_attributes;
+    bool is_final = lookup->responses == object->rec.place_count ||
+                    (lookup->with_attributes > 1 && !st && verdict == META_CERTAIN);
+    if (!st && is_final && !may_be_truncated)
+        save_meta(lookup);
+    else
+        finish(lookup, st);
 }
 
 static void head_next_replica(struct lookup *lookup);
@@ -355,21 +411,28 @@ static void head_next_replica(struct lookup *lookup);
 static void head_done(void *arg, struct http_call *call, enum status st)
 {
     struct lookup *lookup = arg;
-    if (st || !read_response(lookup->object, call))
-        head_next_replica(lookup);
-    else if (http_call_header(call, "Larder-Unverified"))
-        finish(lookup, ST_OK); /* The file may be truncated, so its size is not recorded. */
-    else
-        save_meta(lookup);
+    int http = st ? 0 : http_call_status(call);
+    lookup->responses += http == 200 || http == 404;
+    if (http == 200)
+        add_vote(lookup, call);
+    head_next_replica(lookup);
 }
 
+/* Asks every replica in turn. A slow volume is asked only if it is needed. */
 static void head_next_replica(struct lookup *lookup)
 {
     const struct http_call_spec spec = {
         .method = "HEAD", .done = head_done, .arg = lookup, .timeout_ms = TIMEOUT_MS};
     const char *place = stored_next_place(lookup->worker, lookup->object, false, &lookup->tried);
+    if (place && lookup->votes.count &&
+        volumes_state(lookup->worker->master->volumes, place) == VOLUME_SLOW)
+        place = NULL;
     if (place && stored_call(lookup->worker, lookup->object, place, &spec))
         return;
+    if (lookup->votes.count) {
+        count_votes(lookup);
+        return;
+    }
     /* No replica gave the metadata. The object may have been deleted or moved meanwhile. */
     enum status st = stored_read(lookup->worker->master, lookup->object);
     if (st == ST_WRONG_SHARD)

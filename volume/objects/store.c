@@ -128,20 +128,19 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
     return ST_OK;
 }
 
-/* Reads the Content-Type and the other stored headers. This is separate from
- * store_read_attributes() because listings do not need them, and reading an attribute costs as much
- * as opening the file. The other headers are validated when they are sent (response.c). */
-static enum status read_stored_headers(struct subvolume *sub, int fd, const struct store_op *op,
-                                       struct store_object *object)
+/* This is separate from store_read_attributes() because most listings do not need the headers, and
+ * reading an attribute costs as much as opening the file. */
+enum status store_read_headers(struct subvolume *sub, int fd, const struct store_op *op,
+                               struct store_attributes *attributes,
+                               char headers[STORED_HEADERS_MAX + 1])
 {
-    char *type = object->attributes.type;
+    char *type = attributes->type;
     enum status st = read_attribute(sub, fd, op, "user.larder.type", type, META_TYPE_MAX + 1);
     if (!st && !store_is_header_value(type))
         type[0] = '\0';
     if (!st)
-        st = read_attribute(sub, fd, op, "user.larder.fields", object->headers,
-                            sizeof object->headers);
-    object->attributes.has_headers = !st && object->headers[0];
+        st = read_attribute(sub, fd, op, "user.larder.fields", headers, STORED_HEADERS_MAX + 1);
+    attributes->has_headers = !st && headers[0];
     return st;
 }
 
@@ -254,7 +253,7 @@ enum status store_open(const struct store_op *op, struct store_object *object)
     if (!st)
         st = store_read_digest(sub, object->fd, op, &object->attributes);
     if (!st)
-        st = read_stored_headers(sub, object->fd, op, object);
+        st = store_read_headers(sub, object->fd, op, &object->attributes, object->headers);
     object->corrupt = !st && !has_right_size(op, object);
     if (object->corrupt)
         st = ST_NOT_FOUND;

@@ -122,6 +122,12 @@ enum status store_begin_change(const struct store_op *op, int root) MUST_CHECK;
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
                                   struct store_attributes *attributes) MUST_CHECK;
 
+/* Reads the Content-Type into `attributes`, and the other stored headers into `headers`. The latter
+ * are not validated. */
+enum status store_read_headers(struct subvolume *sub, int fd, const struct store_op *op,
+                               struct store_attributes *attributes,
+                               char headers[STORED_HEADERS_MAX + 1]) MUST_CHECK;
+
 /* Reads the block digest if `attributes` has no MD5. An invalid digest sets `malformed`. */
 enum status store_read_digest(struct subvolume *sub, int fd, const struct store_op *op,
                               struct store_attributes *attributes) MUST_CHECK;

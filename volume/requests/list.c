@@ -1,7 +1,7 @@
 /*
  * Handles the requests that stream a JSON listing: GET /dir/, /admin/tombstones and
  * /admin/quarantine. For a directory, `?meta` adds the attributes of each file, and `?meta&below`
- * also adds the contents of subdirectories.
+ * also adds the contents of subdirectories. `&headers` adds each file's time and stored headers.
  *
  *   list_fill      (on the pool) produces the next piece
  *   list_filled    sends the piece
@@ -30,6 +30,7 @@ struct list {
     struct flow flow;
     enum list_kind kind;
     enum listing_form form; /* Used only for LIST_DIRECTORY. */
+    bool with_headers;
     /* Only one of the next three members is used, depending on `kind`. The first call of
      * list_fill() creates it. */
     struct listing *listing;
@@ -57,6 +58,7 @@ static void begin(struct service *service, struct http_request *req, struct path
     list->form = !http_request_has(req, "meta")   ? LISTING_PLAIN
                  : http_request_has(req, "below") ? LISTING_BELOW
                                                   : LISTING_META;
+    list->with_headers = http_request_has(req, "headers");
     atomic_fetch_add(&service->counters.lists, 1);
     flow_run(&list->flow, flow_admit(&list->flow, SUBVOLUME_READ, 0), list_fill, list_filled);
 }
@@ -107,6 +109,8 @@ static void list_fill(void *arg)
     case LIST_DIRECTORY:
         if (!list->listing)
             st = listing_begin(&list->listing, op, list->form);
+        if (!st && list->with_headers)
+            listing_include_headers(list->listing);
         if (!st)
             st = listing_next(list->listing, &list->piece, &list->more);
         break;

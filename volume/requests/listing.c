@@ -31,6 +31,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/table.h"
+#include "common/format/key.h"
 #include "common/http/conditions.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolume.h"
@@ -66,6 +67,8 @@ struct listing {
     const struct store_op *op; /* Owned by the caller. */
     struct subvolume *sub;
     enum listing_form form;
+    bool with_headers;
+    char headers[STORED_HEADERS_MAX + 1]; /* The stored headers of the current file. */
     struct level outer, inner; /* The requested directory, and the subdirectory being listed. */
     bool begun;                /* True once the opening bracket has been written. */
     uint64_t entries;          /* The number of entries written, on both levels. */
@@ -140,6 +143,11 @@ enum status listing_begin(struct listing **listing, const struct store_op *op,
     else
         *listing = l;
     return st;
+}
+
+void listing_include_headers(struct listing *l)
+{
+    l->with_headers = true;
 }
 
 void listing_free(struct listing *l)
@@ -269,6 +277,8 @@ static enum status read_attributes(struct listing *l, int dir, const char *name,
         enum status st = store_read_attributes(l->sub, fd, l->op, &details->attributes);
         if (!st)
             st = store_read_digest(l->sub, fd, l->op, &details->attributes);
+        if (!st && l->with_headers)
+            st = store_read_headers(l->sub, fd, l->op, &details->attributes, l->headers);
         (void)disk->close(fd);
         return st;
     }
@@ -304,6 +314,30 @@ static void add_meta(const struct details *details, struct buf *out)
         buf_adds(out, ", \"unlinked\":true");
     if (attributes->has_size)
         buf_addf(out, ", \"expected\":%" PRIu64, attributes->size);
+}
+
+/* Adds the file's time and its well-formed headers, which are percent-encoded because they need not
+ * be UTF-8. Changes `headers`. */
+static void add_headers(const struct details *details, char *headers, struct buf *out)
+{
+    const struct timespec *time = &details->info.st_mtim;
+    struct buf type = BUF_INIT, lines = BUF_INIT;
+    size_t len = strlen(headers);
+    for (const char *name, *value; stored_headers_next(&headers, &name, &value);)
+        if (store_is_header_value(name) && store_is_header_value(value))
+            stored_headers_collect(&lines, name, value);
+    meta_add_type(&type, details->attributes.type);
+    buf_addf(out, ", \"time\":%" PRIu64 ", \"headers\":\"",
+             time->tv_sec > 0 ? (uint64_t)time->tv_sec * 1000 + (uint64_t)time->tv_nsec / 1000000
+                              : 0);
+    key_encode(out, buf_text(&type), type.len);
+    key_encode(out, buf_text(&lines), lines.len);
+    buf_addc(out, '"');
+    if (lines.len != len)
+        buf_adds(out, ", \"bad_headers\":true");
+    out->failed |= !buf_ok(&type) || !buf_ok(&lines);
+    buf_free(&type);
+    buf_free(&lines);
 }
 
 /* Returns true if a nested listing may be added. A disk's root never gets nested listings, because
@@ -344,6 +378,8 @@ static void add_details(struct listing *l, struct level *level, const char *name
         buf_addf(out, ", \"size\":%" PRIu64, (uint64_t)details->info.st_size);
     if (kind == KIND_FILE && l->form != LISTING_PLAIN)
         add_meta(details, out);
+    if (kind == KIND_FILE && l->form != LISTING_PLAIN && l->with_headers && !details->unreadable)
+        add_headers(details, l->headers, out);
     level->has_output = true;
     l->entries++;
 }

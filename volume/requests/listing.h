@@ -25,6 +25,9 @@ enum listing_form { LISTING_PLAIN, LISTING_META, LISTING_BELOW };
 enum status listing_begin(struct listing **listing, const struct store_op *op,
                           enum listing_form form) MUST_CHECK;
 
+/* Adds the exact time and the stored headers to the attributes of each file. */
+void listing_include_headers(struct listing *listing);
+
 /* Appends about 64 KiB of the listing, and sets *more to false after the last piece. After an
  * error, the listing can only be freed. */
 enum status listing_next(struct listing *listing, struct buf *out, bool *more) MUST_CHECK;

@@ -160,15 +160,17 @@ static enum status parse_listing(struct http_fetcher *fetcher, const char *url,
 /* "?meta" asks larder-volume to include the files' attributes, and "&below" asks for the listings
  * of subdirectories. A WebDAV volume ignores the query. */
 enum status volume_list(struct http_fetcher *fetcher, const char *base, const char *directory,
-                        bool below, struct listing **listing, char *why)
+                        unsigned extras, struct listing **listing, char *why)
 {
     *listing = NULL;
     struct buf url = BUF_INIT;
     url_begin(&url, base, "/");
     key_encode(&url, directory, strlen(directory));
     url_put_flag(&url, "meta");
-    if (below)
+    if (extras & LIST_BELOW)
         url_put_flag(&url, "below");
+    if (extras & LIST_HEADERS)
+        url_put_flag(&url, "headers");
     const struct http_call_spec spec = request("GET", &url);
     int http;
     enum status st = buf_ok(&url) ? fetch_definite(fetcher, &spec, NULL, TRIES_LONG, &http, why)
@@ -240,8 +242,12 @@ static void parse_attributes(const struct json *entry, struct listing_item *item
     item->unlinked = json_bool(json_member(entry, "unlinked"), false);
     item->unreadable = json_bool(json_member(entry, "unreadable"), false);
     item->created = json_unsigned(entry, "created");
+    item->headers = json_text(json_member(entry, "headers"));
+    item->bad_headers = json_bool(json_member(entry, "bad_headers"), false);
+    item->modified = item->headers ? json_unsigned(entry, "time")
+                                   : parse_date(json_text(json_member(entry, "mtime")));
     if (!item->created)
-        item->created = parse_date(json_text(json_member(entry, "mtime")));
+        item->created = item->modified;
 }
 
 /* A name that contains a slash is rejected, because it would refer to a different directory. */
@@ -429,6 +435,28 @@ enum status volume_head_promptly(struct http_fetcher *fetcher, const char *locat
                                  struct volume_copy *replica, char *why)
 {
     return head(fetcher, location, key, generation, naming, PROMPT_MS, replica, why);
+}
+
+enum status volume_get(struct http_fetcher *fetcher, const char *location, const struct key *key,
+                       uint64_t generation, enum naming naming, struct buf *body, char *why)
+{
+    struct buf url = BUF_INIT;
+    enum status st = replica_url(&url, location, key, generation, naming);
+    const struct http_call_spec spec = request("GET", &url);
+    int http = 0;
+    st = st ? explain(&spec, st, why)
+            : fetch_definite(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
+    if (!st && http == 404)
+        st = explain(&spec, ST_NOT_FOUND, why);
+    if (!st) {
+        size_t len;
+        const char *bytes = http_fetch_body(fetcher, &len);
+        buf_clear(body);
+        buf_add(body, bytes, len);
+        st = buf_ok(body) ? ST_OK : explain(&spec, ST_NO_MEMORY, why);
+    }
+    buf_free(&url);
+    return st;
 }
 
 /* The state of volume_read() while the data arrives. */

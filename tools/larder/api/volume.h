@@ -20,6 +20,7 @@
 #include "common/base/status.h"
 #include "common/format/name.h"
 
+struct buf;
 struct http_fetcher;
 struct json;
 struct listing;
@@ -40,21 +41,30 @@ struct listing_item {
     /* The object's creation time in Unix milliseconds. If the server does not report one, this is
      * the file's modification time. */
     uint64_t created;
+    uint64_t modified; /* The file's modification time in Unix milliseconds, or 0. */
     char md5[MD5_HEX + 1];
+    /* The Content-Type and the stored headers as percent-encoded lines, or NULL if the server did
+     * not report them. Owned by the listing. */
+    const char *headers;
+    bool bad_headers; /* The server has left out malformed headers. */
     /* A directory's listing if the server included it, or NULL. The parent listing owns it. */
     const struct listing *below;
 };
 
+enum {
+    LIST_BELOW = 1,  /* The server may include the listings of subdirectories. */
+    LIST_HEADERS = 2 /* The server is asked for the stored headers of each file. */
+};
+
 /*
  * Lists a directory. `base` is "host:port[/path][/svXX]". `directory` is "" or has the form
- * "aa/bb/…/", and is not percent-encoded. If `below` is set, the server may include the listings of
- * subdirectories.
+ * "aa/bb/…/", and is not percent-encoded. `extras` combines LIST_BELOW and LIST_HEADERS.
  *
  * Returns ST_NOT_FOUND if the directory does not exist. Other errors are ST_UNAVAILABLE,
  * ST_PEER_TIMEOUT, ST_PEER and ST_NO_MEMORY.
  */
 enum status volume_list(struct http_fetcher *fetcher, const char *base, const char *directory,
-                        bool below, struct listing **listing, char *why) MUST_CHECK;
+                        unsigned extras, struct listing **listing, char *why) MUST_CHECK;
 /* Frees a result of volume_list(), including the listings of its subdirectories. */
 void listing_free(struct listing *listing);
 size_t listing_count(const struct listing *listing);
@@ -123,6 +133,11 @@ enum status volume_head(struct http_fetcher *fetcher, const char *location, cons
 enum status volume_head_promptly(struct http_fetcher *fetcher, const char *location,
                                  const struct key *key, uint64_t generation, enum naming naming,
                                  struct volume_copy *replica, char *why) MUST_CHECK;
+
+/* Reads a small replica into `body`. Returns ST_NOT_FOUND if it is missing or corrupt. */
+enum status volume_get(struct http_fetcher *fetcher, const char *location, const struct key *key,
+                       uint64_t generation, enum naming naming, struct buf *body,
+                       char *why) MUST_CHECK;
 
 /* Like volume_head(), but reads the entire replica, and computes the size and MD5 from the data.
  * `on_read`, which may be NULL, is called for each part that arrives, and may sleep to limit the

@@ -5,7 +5,7 @@
  *    that all of them respond. With --join, rebuild_join() runs instead. It asks the other shards
  *    for the volumes and for the shard map, which determines the keys that this shard owns.
  * 2. rebuild_scan() stores every file and tombstone of the volumes in a scratch database.
- * 3. rebuild_write() turns the files of each key into a record of the new index.
+ * 3. rebuild_write() turns the files of each key into a record and its metadata.
  * 4. newindex_finish() makes the new index durable, and replaces the old one with it.
  *
  * If the command fails or is interrupted before step 4, it removes its temporary files and leaves
@@ -29,10 +29,12 @@
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/history.h"
 #include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/metadata.h"
 #include "tools/larder/recovery/missing_volumes.h"
 #include "tools/larder/recovery/newindex.h"
 #include "tools/larder/recovery/resolve.h"
 #include "tools/larder/recovery/scan.h"
+#include "tools/larder/recovery/stored_settings.h"
 #include "tools/larder/recovery/topology.h"
 #include "tools/larder/recovery/walk.h"
 #include "tools/larder/terminal/arguments.h"
@@ -57,6 +59,8 @@ struct rebuild {
     struct newindex *index; /* The new index, which also holds the lock on the old one. */
     struct scan *scan;
     struct walk_result found;
+    struct stored_settings *settings;
+    struct metadata *metadata;
     char *old; /* The path to which the old index was moved, or NULL if there was none. */
 
     /* The counts for the summary. rebuild_report() describes each of them. */
@@ -199,12 +203,44 @@ static enum status rebuild_scan(struct rebuild *rebuild)
         return ST_NO_MEMORY;
     enum status st = scan_open(&rebuild->scan, path, places, count);
     if (!st)
-        st = walk_run(rebuild->inventory, rebuild->threads, rebuild->scan, &rebuild->found);
+        st = walk_run(rebuild->inventory, rebuild->threads, true, rebuild->scan, &rebuild->found);
     free(path);
     return st;
 }
 
 /* --- Writing the index --- */
+
+static bool is_settings(const struct key *key)
+{
+    return key->len > strlen(KEY_SETTINGS) &&
+           !memcmp(key->bytes, KEY_SETTINGS, strlen(KEY_SETTINGS));
+}
+
+/* Writes the copy of a bucket's settings. If they cannot be read now, the master keeps trying. */
+static enum status store_settings(struct rebuild *rebuild, const struct key *key,
+                                  const struct record *record)
+{
+    struct buf json = BUF_INIT;
+    enum status st = stored_settings_read(rebuild->settings, key, record, &json);
+    if (!st)
+        st = newindex_add_settings(rebuild->index, key->bytes + strlen(KEY_SETTINGS),
+                                   record->generation, buf_text(&json));
+    else if (st == ST_UNAVAILABLE)
+        st = ST_OK;
+    buf_free(&json);
+    return st;
+}
+
+/* Writes the entries that accompany the record of an existing object. */
+static enum status store_details(struct rebuild *rebuild, const struct key *key,
+                                 const struct record *record)
+{
+    const struct meta *meta;
+    enum status st = metadata_find(rebuild->metadata, key, record, &meta);
+    if (!st && meta)
+        st = newindex_add_meta(rebuild->index, key, record, meta);
+    return st || !is_settings(key) ? st : store_settings(rebuild, key, record);
+}
 
 /* Writes a record to the new index, and counts it. */
 static enum status store_record(void *arg, const struct history_entry *entry)
@@ -229,13 +265,18 @@ static enum status store_record(void *arg, const struct history_entry *entry)
         rebuild->unlinked++;
     rebuild->under_replicated += record->under_replicated;
     rebuild->garbage += record->garbage.count;
-    return newindex_add(rebuild->index, key, record);
+    enum status st = newindex_add(rebuild->index, key, record);
+    return st || !info_is_visible(record) ? st : store_details(rebuild, key, record);
 }
 
 /* Adds the problems of a resolved key to the summary. */
 static void count_problems(struct rebuild *rebuild, const struct key *key,
                            const struct resolution *resolution)
 {
+    /* An empty file without attributes looks truncated, but a bucket's marker has nothing to lose.
+     */
+    if (metadata_is_bucket_marker(key) && resolution->none_intact)
+        return;
     rebuild->corrupt += resolution->corrupt;
     rebuild->conflicts += resolution->conflict;
     rebuild->fell_back += resolution->fell_back;
@@ -257,12 +298,6 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
     buf_addf(&rebuild->notes, "%s%s: %s\n", id[0] ? ", version " : "", id, note);
 }
 
-static bool is_settings(const struct key *key)
-{
-    return key->len > strlen(KEY_SETTINGS) &&
-           !memcmp(key->bytes, KEY_SETTINGS, strlen(KEY_SETTINGS));
-}
-
 /* Writes a record for each scanned key. It uses one thread, because it sends no requests and
  * LevelDB is fastest when keys arrive in order. Progress is reported in batches, because each
  * report takes a lock. */
@@ -280,7 +315,11 @@ static enum status rebuild_write(struct rebuild *rebuild)
     struct scan_group group = {0};
     size_t files = 0;
     bool lacks_settings = false;
-    enum status st = resolver && reader && progress ? ST_OK : ST_NO_MEMORY;
+    rebuild->settings = stored_settings_new(rebuild->inventory, rebuild->scan);
+    rebuild->metadata = metadata_new(rebuild->inventory, rebuild->scan);
+    enum status st = resolver && reader && progress && rebuild->settings && rebuild->metadata
+                         ? ST_OK
+                         : ST_NO_MEMORY;
     while (!st && !(st = interrupt_seen() ? ST_CLOSED : scan_next(reader, &group))) {
         struct resolution resolution;
         files += group.files.count;
@@ -299,6 +338,8 @@ static enum status rebuild_write(struct rebuild *rebuild)
     st = history_finish(&history, st == ST_NOT_FOUND ? ST_OK : st);
     if (!st && lacks_settings && gets_keys(rebuild))
         st = newindex_await_settings(rebuild->index);
+    if (!st && metadata_newest_ms(rebuild->metadata))
+        st = newindex_add_clock(rebuild->index, metadata_newest_ms(rebuild->metadata));
     scan_group_free(&group);
     progress_free(progress);
     scan_reader_free(reader);
@@ -379,6 +420,7 @@ static void rebuild_report(const struct rebuild *rebuild)
     progress_row(16, "strays", rebuild->found.strays, "files that are not replicas");
     progress_row(16, "unreadable", rebuild->found.unreadable,
                  "files that a volume cannot read; the keys were indexed anyway");
+    metadata_report(rebuild->metadata);
     if (rebuild->note_count)
         say("Keys that need attention%s:\n%s",
             rebuild->note_count == NOTES_SHOWN ? " (first 20)" : "", buf_text(&rebuild->notes));
@@ -390,6 +432,13 @@ static void rebuild_report(const struct rebuild *rebuild)
     if (inventory_has_exclusions(rebuild->inventory))
         say("The index does not include the files of lost or excluded volumes. If such a volume\n"
             "turns up with its old files, empty it before you use it, or rebuild again with it.\n");
+}
+
+/* Returns whether the new index is known to lack nothing that the volumes once had. */
+static bool is_complete(const struct rebuild *rebuild)
+{
+    return !rebuild->found.unreadable && !rebuild->lost && !rebuild->quarantined &&
+           !metadata_any_lost(rebuild->metadata);
 }
 
 /* --- The command --- */
@@ -431,7 +480,7 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count UNUSED)
     int result = st == ST_BAD_REQUEST ? EXIT_TROUBLE : EXIT_FAILED;
     if (!st) {
         rebuild_report(rebuild);
-        result = output_flush() && !rebuild->found.unreadable ? EXIT_OK : EXIT_FAILED;
+        result = output_flush() && is_complete(rebuild) ? EXIT_OK : EXIT_FAILED;
     } else if (st == ST_NO_MEMORY || st == ST_INTERNAL) {
         output_error("%s", status_text(st));
     }
@@ -440,6 +489,8 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count UNUSED)
                      rebuild->topology.map ? "may already be outdated, so run the command again"
                                            : "is unchanged");
     topology_free(&rebuild->topology);
+    metadata_free(rebuild->metadata);
+    stored_settings_free(rebuild->settings);
     scan_discard(rebuild->scan);
     newindex_free(rebuild->index);
     walk_result_free(&rebuild->found);
@@ -461,8 +512,9 @@ static const char summary[] =
     "--replicas and --subvolumes then come from the store. See larder-recovery(7).\n\n"
     "Prints a summary, the first 20 keys whose replicas differ or are corrupt, and the first 20\n"
     "files that are not replicas.\n"
-    "Exit status: 0 success; 1 the rebuild failed, or it finished but some files were\n"
-    "unreadable; 2 usage error, including a volume that is missing from --volumes.";
+    "Exit status: 0 success; 1 the rebuild failed, or it finished but some files were unreadable,\n"
+    "or objects or their metadata are lost; 2 usage error, including a volume that is missing\n"
+    "from --volumes.";
 
 int rebuild_run(int argc, char **argv)
 {

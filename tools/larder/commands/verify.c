@@ -491,7 +491,8 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
     verify->throttle = throttle_new(verify->rate);
     enum status st = verify->throttle ? verify_begin(verify) : ST_NO_MEMORY;
     if (!st)
-        st = walk_run(verify->inventory, verify->threads, verify->scan, &verify->found);
+        st = walk_run(verify->inventory, verify->threads, verify->reconciler, verify->scan,
+                      &verify->found);
     if (!st && verify->reconciler)
         st = reconcile_run(verify->reconciler, verify->scan, verify->found.files, &healthy);
     else if (!st)

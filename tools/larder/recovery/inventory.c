@@ -605,7 +605,7 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
     struct probe probe = {.inventory = inventory, .volume = volume, .fetcher = fetcher};
     enum status st = fetch_health(&probe, &health, why);
     if (!st)
-        st = volume_list(fetcher, volume->address, "", false, &root, why);
+        st = volume_list(fetcher, volume->address, "", 0, &root, why);
     if (st && (proxy_is_at_fault(why) || failure_is_rejection(why)))
         output_error("the volume %s cannot be read: %s", volume->name, why);
     else if (st && *why)

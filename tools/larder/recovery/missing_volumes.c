@@ -121,7 +121,7 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
     char why[VOLUME_WHY];
     struct listing *fetched = NULL;
     if (depth > DEPTH_MAX ||
-        (!known && volume_list(fetcher, address, directory, true, &fetched, why)))
+        (!known && volume_list(fetcher, address, directory, LIST_BELOW, &fetched, why)))
         return false;
     const struct listing *listing = known ? known : fetched;
     bool empty = true;

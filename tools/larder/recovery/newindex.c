@@ -23,6 +23,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,6 +43,7 @@
 #include "common/format/index_keys.h"
 #include "common/format/key.h"
 #include "common/format/ldb.h"
+#include "common/format/meta.h"
 #include "common/format/owner.h"
 #include "common/format/record.h"
 #include "common/format/shard_map.h"
@@ -474,6 +476,39 @@ enum status newindex_add(struct newindex *index, const struct key *key, const st
         st = put(index, INDEX_WORK, key->bytes, key->len, &value);
     buf_free(&value);
     return st;
+}
+
+enum status newindex_add_meta(struct newindex *index, const struct key *key,
+                              const struct record *record, const struct meta *meta)
+{
+    struct buf value = BUF_INIT;
+    meta_encode(&value, meta, record->generation, record->md5);
+    enum status st = put(index, INDEX_META, key->bytes, key->len, &value);
+    buf_free(&value);
+    return st;
+}
+
+/* The value must match what master/buckets/table.c reads. */
+enum status newindex_add_settings(struct newindex *index, const char *bucket, uint64_t generation,
+                                  const char *json)
+{
+    char key[sizeof INDEX_BUCKET + KEY_BUCKET_MAX];
+    struct buf value = BUF_INIT;
+    buf_addf(&value, "%" PRIu64 " %s", generation, json);
+    (void)snprintf(key, sizeof key, INDEX_BUCKET "%s", bucket);
+    const struct entry_op op = {key, strlen(key), buf_text(&value), value.len};
+    index->has_versions |= entry_op_uses_versions(&op);
+    enum status st = put(index, "", op.key, op.key_len, &value);
+    buf_free(&value);
+    return st;
+}
+
+enum status newindex_add_clock(struct newindex *index, uint64_t newest_ms)
+{
+    char text[48];
+    uint64_t time_ms = newest_ms < index->now_ms ? newest_ms : index->now_ms;
+    (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, time_ms, time_ms);
+    return put_text(index, INDEX_CLOCK, "", text);
 }
 
 /* The JSON must match what master/volumes/volumes_facts.c reads. `added` is the time of this

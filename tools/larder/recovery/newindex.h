@@ -7,6 +7,7 @@
 #define LARDER_TOOLS_NEWINDEX_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -15,6 +16,7 @@ struct checkpoint_load;
 struct inventory;
 struct json;
 struct key;
+struct meta;
 struct newindex;
 struct zoning;
 struct record;
@@ -43,6 +45,15 @@ struct checkpoint_load *newindex_load(struct newindex *index);
  * once. */
 enum status newindex_add(struct newindex *index, const struct key *key,
                          const struct record *record) MUST_CHECK;
+/* Adds the metadata of a record's version. */
+enum status newindex_add_meta(struct newindex *index, const struct key *key,
+                              const struct record *record, const struct meta *meta) MUST_CHECK;
+/* Adds the copy of a bucket's settings. `json` is the content of their object. */
+enum status newindex_add_settings(struct newindex *index, const char *bucket, uint64_t generation,
+                                  const char *json) MUST_CHECK;
+/* Records the time of the newest object, unless that is later than the present, as the last time
+ * that the store has seen. A master then distrusts a clock that is far ahead of it. */
+enum status newindex_add_clock(struct newindex *index, uint64_t newest_ms) MUST_CHECK;
 /* Adds a volume with its name, address and zoning. `identity` is "" if the volume has none. */
 enum status newindex_add_volume(struct newindex *index, const char *name, const char *address,
                                 const char *identity, const struct zoning *zoning) MUST_CHECK;

@@ -248,7 +248,14 @@ enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *k
         !version_key(&home, key, version_id_of(file->generation, file->naming)))
         key = &home;
     size_t len = write_entry(entry, key, (int)kind, file->generation, place, (int)file->naming);
-    return put(scan, entry, len, file, sizeof *file);
+    char value[sizeof *file + SCAN_HEADERS_MAX + 1];
+    size_t headers_size = file->headers ? strlen(file->headers) + 1 : 0;
+    if (headers_size > SCAN_HEADERS_MAX + 1)
+        return ST_INTERNAL;
+    memcpy(value, file, sizeof *file);
+    if (file->headers)
+        memcpy(value + sizeof *file, file->headers, headers_size);
+    return put(scan, entry, len, value, sizeof *file + headers_size);
 }
 
 enum status scan_add_record(struct scan *scan, const struct key *key, const struct record *record)
@@ -340,26 +347,38 @@ static enum status read_record(const struct scan_reader *reader, const char *tai
                          value_len, work_len ? value + value_len + 1 : NULL, work_len);
 }
 
-/* Adds the entry at the iterator to `group`. `tail` is the part of the entry's key that follows
- * GROUP. Returns ST_CORRUPT if the entry is malformed. */
-static enum status read_entry(const struct scan_reader *reader, const char *tail, size_t tail_len,
-                              struct scan_group *group)
+/* Decodes the file at the iterator. Its headers are valid until the iterator moves. `tail` is the
+ * part of the entry's key that follows GROUP. Returns ST_CORRUPT if the entry is malformed. */
+static enum status read_file(const struct scan_reader *reader, const char *tail, size_t tail_len,
+                             struct scan_file *file)
 {
     size_t len;
     uint32_t place;
-    struct scan_file file;
     const char *value = ldb_iter_value(reader->iter, &len);
-    if (tail_len == TAIL && tail[0] == RECORD)
-        return read_record(reader, tail, group);
-    if (tail_len != TAIL || len != sizeof file)
+    if (tail_len != TAIL || len < sizeof *file || (len > sizeof *file && value[len - 1]))
         return ST_CORRUPT;
-    memcpy(&file, value, sizeof file);
+    memcpy(file, value, sizeof *file);
+    file->headers = len > sizeof *file ? value + sizeof *file : NULL;
     memcpy(&place, tail + 9, sizeof place);
     place = be32toh(place);
     if (place >= reader->scan->place_count)
         return ST_CORRUPT;
-    file.place = reader->scan->places[place].name;
-    file.volume = reader->scan->places[place].volume;
+    file->place = reader->scan->places[place].name;
+    file->volume = reader->scan->places[place].volume;
+    return ST_OK;
+}
+
+/* Adds the entry at the iterator to `group`. */
+static enum status read_entry(const struct scan_reader *reader, const char *tail, size_t tail_len,
+                              struct scan_group *group)
+{
+    struct scan_file file;
+    if (tail_len == TAIL && tail[0] == RECORD)
+        return read_record(reader, tail, group);
+    enum status st = read_file(reader, tail, tail_len, &file);
+    if (st)
+        return st;
+    file.headers = NULL;
     if (tail[0] == SCAN_FILE)
         return scan_list_add(&group->files, &file);
     if (tail[0] == SCAN_TOMBSTONE)
@@ -433,6 +452,31 @@ enum status scan_lookup(struct scan_reader *reader, const struct key *key, struc
     group->key = *key;
     ldb_iter_seek(reader->iter, prefix, write_group(prefix, key));
     return check_read(read_group(reader, group));
+}
+
+enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
+                              const struct record *record,
+                              void (*visit)(void *arg, const struct scan_file *file), void *arg)
+{
+    enum { PLACE_AND_NAMING = 4 + 1 };
+    unsigned char first[ENTRY_MAX];
+    struct key home;
+    struct scan_file file;
+    const char *entry;
+    size_t len;
+    enum status st;
+    if (!naming_is_null(record->naming) && !key_is_internal(key->bytes, key->len) &&
+        !version_key(&home, key, version_id_of(record->generation, record->naming)))
+        key = &home;
+    size_t first_len = write_entry(first, key, SCAN_FILE, record->generation, 0, 0);
+    for (ldb_iter_seek(reader->iter, first, first_len);
+         !(st = current_entry(reader, &entry, &len)) && len == first_len &&
+         memcmp(entry, first, len - PLACE_AND_NAMING) == 0 &&
+         !(st = read_file(reader, entry + len - TAIL, TAIL, &file));
+         ldb_iter_next(reader->iter))
+        if (file.naming == record->naming && record_has_place(record, file.place))
+            visit(arg, &file);
+    return st == ST_NOT_FOUND ? ST_OK : check_read(st);
 }
 
 /* Suspects sort first, so the first entry without their prefix ends the list. */

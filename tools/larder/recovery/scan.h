@@ -7,8 +7,8 @@
  * and is followed by its history keys, from newest to oldest.
  *
  * The scan is a scratch LevelDB database. It is never synced or reused by another run, so its
- * values are simply the bytes of a struct scan_file. The entries have the following format, with
- * big-endian numbers:
+ * values are simply the bytes of a struct scan_file, followed by any headers. The entries have the
+ * following format, with big-endian numbers:
  *
  *   file, tombstone, quarantine   GROUP 'f'|'t'|'q' GENERATION(8) PLACE(4) NAMING(1) -> scan_file
  *   record                        GROUP 'r' ROUND(8) 0(4) IS_NULL_KEY(1)    -> VALUE 00 WORK
@@ -29,8 +29,10 @@
 #include "common/base/md5.h"
 #include "common/base/status.h"
 #include "common/format/key.h"
+#include "common/format/meta.h"
 #include "common/format/name.h"
 #include "common/format/record.h"
+#include "common/format/stored_headers.h"
 
 struct place;
 struct scan;
@@ -42,6 +44,8 @@ enum scan_kind {
     SCAN_QUARANTINED = 'q' /* A corrupt replica that its volume server has quarantined. */
 };
 
+enum { SCAN_HEADERS_MAX = STORED_HEADERS_MAX + sizeof "Content-Type: \n" + META_TYPE_MAX };
+
 /* A file on a volume. Tombstones and quarantined files use only the first three members. */
 struct scan_file {
     const char *place; /* The name of the file's location. The struct does not own it. */
@@ -50,10 +54,15 @@ struct scan_file {
     uint64_t size;
     uint64_t expected; /* The size according to the file's attribute, if `has_expected` is set. */
     uint64_t created;  /* The creation time in Unix milliseconds, or 0 if it is not known. */
+    uint64_t modified; /* The modification time, which is the object's time, or 0. */
+    /* The Content-Type and the stored headers as lines, or NULL if the volume did not report them.
+     * The struct does not own them, and the files of a group never have them. */
+    const char *headers;
     enum naming naming;
     bool has_expected;
     bool unlinked;
-    char md5[MD5_HEX + 1]; /* The MD5 according to the file's attribute, or "". */
+    bool bad_headers, unreadable; /* See struct listing_item. */
+    char md5[MD5_HEX + 1];        /* The MD5 according to the file's attribute, or "". */
 };
 
 /* Returns whether two files have the same size and the same recorded MD5. */
@@ -112,12 +121,18 @@ void scan_forget_records(struct scan *scan);
 struct scan_reader *scan_reader_new(const struct scan *scan) MUST_CHECK;
 void scan_reader_free(struct scan_reader *reader);
 
-/* Reads the group of the next key. Returns ST_NOT_FOUND at the end. This function and the next two
- * print an error for any other failure. */
+/* Reads the group of the next key. Returns ST_NOT_FOUND at the end. This function and the next
+ * three print an error for any other failure. */
 enum status scan_next(struct scan_reader *reader, struct scan_group *group) MUST_CHECK;
 /* Reads the group of one key. The group is empty if the scan does not have the key. */
 enum status scan_lookup(struct scan_reader *reader, const struct key *key,
                         struct scan_group *group) MUST_CHECK;
+/* Calls `visit` for each replica that `record` lists, with its headers. `key` is the key under
+ * which the index keeps the record. */
+enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
+                              const struct record *record,
+                              void (*visit)(void *arg, const struct scan_file *file),
+                              void *arg) MUST_CHECK;
 /* Reads the next suspect. Returns ST_NOT_FOUND at the end. Do not use the same reader for
  * scan_next(). */
 enum status scan_next_suspect(struct scan_reader *reader, struct key *key) MUST_CHECK;

@@ -58,6 +58,7 @@ struct walk {
     const struct place *places;
     size_t place_count;
     struct scan *scan;
+    bool with_headers;
     struct progress *progress;
     struct start *starts; /* The aa directories. The array is complete before the workers start. */
     size_t start_count, start_capacity;
@@ -147,6 +148,7 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
                              .expected = item->expected,
                              .has_expected = item->has_expected,
                              .created = item->created,
+                             .modified = item->modified,
                              .unlinked = item->unlinked};
     if (len < 0 || (size_t)len >= sizeof path)
         return false;
@@ -160,6 +162,16 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
     if (item->unreadable)
         count_unreadable(walker, directory, item->name);
     memcpy(file.md5, item->md5, sizeof file.md5);
+    char headers[SCAN_HEADERS_MAX + 1];
+    long decoded = item->headers
+                       ? key_decode(headers, SCAN_HEADERS_MAX, item->headers, strlen(item->headers))
+                       : -1;
+    if (decoded >= 0) {
+        headers[decoded] = '\0';
+        file.headers = headers;
+    }
+    file.bad_headers = item->bad_headers;
+    file.unreadable = item->unreadable;
     *st = scan_add(walker->walk->scan, SCAN_FILE, &key, walker->place, &file);
     return true;
 }
@@ -244,8 +256,9 @@ static enum status walk_directory(struct walker *walker, const char *directory)
     if (st)
         return st;
     inventory_address(walk->inventory, walk->places[walker->place].name, address);
-    st =
-        volume_list(walker->fetcher, address, directory, strlen(directory) == AT_AA, &listing, why);
+    unsigned extras = (strlen(directory) == AT_AA ? LIST_BELOW : 0) |
+                      (walk->with_headers && directory[0] ? LIST_HEADERS : 0);
+    st = volume_list(walker->fetcher, address, directory, extras, &listing, why);
     if (st == ST_NOT_FOUND && directory[0])
         return ST_OK;
     st = st ? report_failure(walker, st, why) : add_listing(walker, directory, listing);
@@ -366,11 +379,12 @@ static enum status walk_starts(struct walk *walk, unsigned threads)
     return workers ? walk_status(walk) : ST_NO_MEMORY;
 }
 
-enum status walk_run(const struct inventory *inventory, unsigned threads, struct scan *scan,
-                     struct walk_result *result)
+enum status walk_run(const struct inventory *inventory, unsigned threads, bool with_headers,
+                     struct scan *scan, struct walk_result *result)
 {
     struct walk walk = {.inventory = inventory,
                         .scan = scan,
+                        .with_headers = with_headers,
                         .progress = progress_new("scanning the volumes", "files", 0),
                         .result = result};
     walk.places = inventory_places(inventory, &walk.place_count);

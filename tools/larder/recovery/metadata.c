@@ -1,0 +1,204 @@
+/* Recovers the metadata of objects, and keeps track of what is lost (metadata.h). */
+#include "tools/larder/recovery/metadata.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json_writer.h"
+#include "common/format/meta_vote.h"
+#include "common/format/version.h"
+#include "tools/larder/api/info.h"
+#include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/scan.h"
+#include "tools/larder/recovery/stored_settings.h"
+#include "tools/larder/terminal/output.h"
+
+enum { LOST_SHOWN = 20 };
+
+/* What the replicas of one version show, in addition to their votes. */
+struct evidence {
+    bool unlisted;    /* A replica may have headers that its volume server did not list. */
+    bool on_larder;   /* A replica is on a larder-volume. */
+    bool bad_headers; /* A replica has malformed headers. */
+};
+
+struct metadata {
+    const struct inventory *inventory;
+    struct scan_reader *reader;
+    struct stored_settings *settings;
+    /* These members describe the current version. */
+    bool is_empty; /* The version is known to be empty. */
+    struct meta_votes votes;
+    struct evidence evidence;
+    struct meta meta;
+    struct buf text;
+    /* The totals. metadata_report() describes the counts. */
+    uint64_t newest_ms, lost, held, without_attributes;
+    struct buf notes;
+};
+
+struct metadata *metadata_new(const struct inventory *inventory, const struct scan *scan)
+{
+    struct metadata *metadata = calloc(1, sizeof *metadata);
+    if (!metadata)
+        return NULL;
+    metadata->inventory = inventory;
+    metadata->reader = scan_reader_new(scan);
+    metadata->settings = stored_settings_new(inventory, scan);
+    if (metadata->reader && metadata->settings)
+        return metadata;
+    metadata_free(metadata);
+    return NULL;
+}
+
+void metadata_free(struct metadata *metadata)
+{
+    if (!metadata)
+        return;
+    scan_reader_free(metadata->reader);
+    stored_settings_free(metadata->settings);
+    meta_votes_free(&metadata->votes);
+    buf_free(&metadata->text);
+    buf_free(&metadata->notes);
+    free(metadata);
+}
+
+bool metadata_is_bucket_marker(const struct key *key)
+{
+    static const char prefix[] = KEY_INTERNAL "b/";
+    return strncmp(key->bytes, prefix, strlen(prefix)) == 0;
+}
+
+/* A truncated file gets no vote, and neither does an empty one without a size attribute, which a
+ * crash may have left. */
+static void add_vote(void *arg, const struct scan_file *file)
+{
+    struct metadata *metadata = arg;
+    const struct meta meta = {file->size, file->modified, file->headers ? file->headers : ""};
+    bool has_attributes = file->md5[0] || file->has_expected || meta.headers[0];
+    if (file->has_expected ? file->expected != file->size : !file->size && !metadata->is_empty)
+        return;
+    metadata->evidence.unlisted |= file->unreadable || (has_attributes && !file->headers);
+    metadata->evidence.on_larder |= inventory_volume(metadata->inventory, file->volume)->is_larder;
+    metadata->evidence.bad_headers |= file->bad_headers;
+    meta_votes_add(&metadata->votes, &meta, has_attributes && !file->bad_headers);
+}
+
+/* Returns whether the version has a sidecar, which overrides the lock in its own headers. */
+static bool has_sidecar(struct metadata *metadata, const struct key *object, uint64_t generation)
+{
+    struct key key;
+    struct scan_group group = {0};
+    bool found = !version_sidecar_key(&key, object, generation) &&
+                 !scan_lookup(metadata->reader, &key, &group) && group.files.count;
+    scan_group_free(&group);
+    return found;
+}
+
+static void note_loss(struct metadata *metadata, const struct key *object,
+                      const struct record *record, enum meta_verdict verdict, bool held)
+{
+    char id[VERSION_ID_TEXT];
+    struct buf *notes = &metadata->notes;
+    metadata->held += held;
+    if (++metadata->lost > LOST_SHOWN)
+        return;
+    buf_adds(notes, "  ");
+    key_encode(notes, object->bytes, object->len);
+    if (!naming_is_null(record->naming))
+        buf_addf(notes, ", version %s",
+                 version_id_text(version_id_of(record->generation, record->naming), id));
+    buf_addf(notes, ": %s%s\n",
+             verdict == META_DISPUTED ? "its replicas have different headers"
+                                      : "no replica has intact attributes",
+             held ? "; it has a legal hold now" : "");
+}
+
+/* Handles an object whose headers are not certain. Delete markers and internal objects do not need
+ * theirs, and WebDAV volumes never had any. A file of generation 0 that has no attributes at all
+ * may come from minikeyvalue, so it does not count as a loss. */
+static enum status handle_doubt(struct metadata *metadata, const struct key *key,
+                                const struct record *record, enum meta_verdict verdict)
+{
+    struct key object;
+    if (version_key_object(&object, key).kind == VERSION_SIDECAR ||
+        key_is_internal(object.bytes, object.len) || naming_is_marker(record->naming) ||
+        !metadata->evidence.on_larder)
+        return ST_OK;
+    if (verdict == META_NO_ATTRIBUTES && !record->generation && !metadata->evidence.bad_headers) {
+        metadata->without_attributes++;
+        return ST_OK;
+    }
+    bool held = record->naming == NAMING_VERSION &&
+                stored_settings_may_lock(metadata->settings, &object) &&
+                !has_sidecar(metadata, &object, record->generation);
+    note_loss(metadata, &object, record, verdict, held);
+    return held ? meta_add_hold(&metadata->meta, &metadata->text) : ST_OK;
+}
+
+enum status metadata_find(struct metadata *metadata, const struct key *key,
+                          const struct record *record, const struct meta **meta)
+{
+    enum meta_verdict verdict;
+    *meta = NULL;
+    meta_votes_free(&metadata->votes);
+    metadata->evidence = (struct evidence){0};
+    metadata->is_empty = naming_is_marker(record->naming) || metadata_is_bucket_marker(key);
+    enum status st = scan_each_replica(metadata->reader, key, record, add_vote, metadata);
+    if (!st)
+        st = meta_votes_count(&metadata->votes, record, &metadata->text, &metadata->meta, &verdict);
+    if (st)
+        return st == ST_NOT_FOUND ? ST_OK : st;
+    if (metadata->meta.time_ms > metadata->newest_ms)
+        metadata->newest_ms = metadata->meta.time_ms;
+    if (metadata->evidence.unlisted)
+        return ST_OK;
+    if (verdict != META_CERTAIN && (st = handle_doubt(metadata, key, record, verdict)))
+        return st;
+    *meta = &metadata->meta;
+    return ST_OK;
+}
+
+enum status metadata_put_json(struct metadata *metadata, const struct key *key,
+                              const struct record *record, struct buf *out)
+{
+    const struct meta *meta = NULL;
+    enum status st = info_is_visible(record) ? metadata_find(metadata, key, record, &meta) : ST_OK;
+    if (!meta)
+        return st;
+    struct buf text = BUF_INIT, encoded = BUF_INIT;
+    meta_encode(&text, meta, record->generation, record->md5);
+    key_encode(&encoded, buf_text(&text), text.len);
+    json_put_text(out, "meta", buf_text(&encoded));
+    st = buf_ok(&text) && buf_ok(&encoded) ? ST_OK : ST_NO_MEMORY;
+    buf_free(&text);
+    buf_free(&encoded);
+    return st;
+}
+
+uint64_t metadata_newest_ms(const struct metadata *metadata)
+{
+    return metadata->newest_ms;
+}
+
+bool metadata_any_lost(const struct metadata *metadata)
+{
+    return metadata && metadata->lost;
+}
+
+void metadata_report(const struct metadata *metadata)
+{
+    if (!metadata)
+        return;
+    progress_row(16, "no attributes", metadata->without_attributes,
+                 "objects without headers, from minikeyvalue or copied without attributes");
+    progress_row(16, "metadata lost", metadata->lost,
+                 "objects whose headers, tags, ACL or lock could not be recovered");
+    if (metadata->lost)
+        say("Objects whose metadata is lost%s:\n%s",
+            metadata->lost > LOST_SHOWN ? " (first 20)" : "", buf_text(&metadata->notes));
+    if (metadata->held)
+        say("In buckets with object lock, a legal hold now protects each version whose lock is\n"
+            "unknown. Set the version's retention again, and then lift the hold.\n");
+}

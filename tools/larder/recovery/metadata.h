@@ -1,0 +1,49 @@
+/*
+ * Recovers the size, time and stored headers of objects from a scan, by comparing their replicas
+ * (common/format/meta_vote.h). If a version's lock cannot be recovered and its bucket has object
+ * lock, the version gets a legal hold.
+ *
+ * An older volume server lists no headers. Its objects get no metadata here, and the master
+ * compares their replicas when it first needs them.
+ */
+#ifndef LARDER_TOOLS_METADATA_H
+#define LARDER_TOOLS_METADATA_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct buf;
+struct inventory;
+struct key;
+struct meta;
+struct record;
+struct scan;
+
+/* The scan must be complete, and must have been made with headers (walk.h). Returns NULL if memory
+ * runs out. One thread at a time may use the result. */
+struct metadata *metadata_new(const struct inventory *inventory,
+                              const struct scan *scan) MUST_CHECK;
+/* Accepts NULL. */
+void metadata_free(struct metadata *metadata);
+
+/* Returns whether the key is that of a bucket's marker, which is always empty. */
+bool metadata_is_bucket_marker(const struct key *key) MUST_CHECK;
+
+/* Sets *meta to the metadata of the version in `record`, or to NULL if the scan does not have it.
+ * `key` is the key under which the index keeps the record. *meta is valid until the next call. */
+enum status metadata_find(struct metadata *metadata, const struct key *key,
+                          const struct record *record, const struct meta **meta) MUST_CHECK;
+/* Adds the result of metadata_find(), if there is one, to a record of POST /admin/reconcile. */
+enum status metadata_put_json(struct metadata *metadata, const struct key *key,
+                              const struct record *record, struct buf *out) MUST_CHECK;
+
+/* Returns the time of the newest object so far in Unix milliseconds, or 0 if there was none. */
+uint64_t metadata_newest_ms(const struct metadata *metadata);
+/* These two accept NULL. They tell whether any object has lost its metadata, and print which. */
+bool metadata_any_lost(const struct metadata *metadata);
+void metadata_report(const struct metadata *metadata);
+
+#endif

@@ -1,0 +1,117 @@
+/* Reads the objects that hold the settings of buckets (stored_settings.h). Their content is
+ * described in master/buckets/value.h. */
+#include "tools/larder/recovery/stored_settings.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/md5.h"
+#include "common/format/index_keys.h"
+#include "common/http/http_fetch.h"
+#include "tools/larder/api/volume.h"
+#include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/scan.h"
+
+struct stored_settings {
+    const struct inventory *inventory;
+    struct http_fetcher *fetcher;
+    struct scan_reader *reader;
+    /* The last question to stored_settings_may_lock() was about the settings in `group`. */
+    struct scan_group group;
+    bool may_lock;
+};
+
+struct stored_settings *stored_settings_new(const struct inventory *inventory,
+                                            const struct scan *scan)
+{
+    struct stored_settings *settings = calloc(1, sizeof *settings);
+    if (!settings)
+        return NULL;
+    settings->inventory = inventory;
+    settings->fetcher = http_fetcher_new();
+    settings->reader = scan_reader_new(scan);
+    if (settings->fetcher && settings->reader)
+        return settings;
+    stored_settings_free(settings);
+    return NULL;
+}
+
+void stored_settings_free(struct stored_settings *settings)
+{
+    if (!settings)
+        return;
+    http_fetcher_free(settings->fetcher);
+    scan_reader_free(settings->reader);
+    scan_group_free(&settings->group);
+    free(settings);
+}
+
+/* Reads a replica into `text`, and parses it. Returns NULL unless it has valid settings, and has
+ * the MD5 `md5` if that is not "". */
+static struct json *read_replica(struct stored_settings *settings, const struct key *key,
+                                 const struct scan_file *file, const char *md5, struct buf *text)
+{
+    char address[INVENTORY_PLACE], why[VOLUME_WHY], hex[MD5_HEX + 1];
+    unsigned char digest[MD5_SIZE];
+    inventory_address(settings->inventory, file->place, address);
+    if (volume_get(settings->fetcher, address, key, file->generation, file->naming, text, why) ||
+        md5_pair(buf_text(text), text->len, "", 0, digest))
+        return NULL;
+    md5_hex(digest, hex);
+    struct json *json =
+        md5[0] && strcmp(md5, hex) != 0 ? NULL : json_parse(buf_text(text), text->len, NULL);
+    if (json_int(json_member(json, "number"), 0) > 0)
+        return json;
+    json_free(json);
+    return NULL;
+}
+
+enum status stored_settings_read(struct stored_settings *settings, const struct key *key,
+                                 const struct record *record, struct buf *json)
+{
+    struct scan_file file = {.generation = record->generation, .naming = record->naming};
+    for (size_t i = 0; i < record->place_count && buf_ok(json); i++) {
+        file.place = record->places[i];
+        struct json *parsed = read_replica(settings, key, &file, record->md5, json);
+        if (parsed) {
+            json_free(parsed);
+            return ST_OK;
+        }
+    }
+    return buf_ok(json) ? ST_UNAVAILABLE : ST_NO_MEMORY;
+}
+
+/* Object lock cannot be turned off, so the newest settings decide. */
+static bool newest_may_lock(struct stored_settings *settings)
+{
+    const struct scan_list *files = &settings->group.files;
+    struct buf text = BUF_INIT;
+    struct json *json = NULL;
+    for (size_t i = files->count; i-- > 0 && !json;) {
+        const struct scan_file *file = &files->items[i];
+        if (file->generation == files->items[files->count - 1].generation)
+            json = read_replica(settings, &settings->group.key, file, file->md5, &text);
+    }
+    bool may_lock = !json || json_member(json, "object-lock");
+    json_free(json);
+    buf_free(&text);
+    return may_lock;
+}
+
+bool stored_settings_may_lock(struct stored_settings *settings, const struct key *key)
+{
+    struct key name;
+    const char *bucket = key->bytes + 1;
+    size_t len = strcspn(bucket, "/");
+    if (len > KEY_BUCKET_MAX)
+        return false;
+    name.len =
+        (size_t)snprintf(name.bytes, sizeof name.bytes, KEY_SETTINGS "%.*s", (int)len, bucket);
+    if (strcmp(name.bytes, settings->group.key.bytes) != 0)
+        settings->may_lock =
+            scan_lookup(settings->reader, &name, &settings->group) || newest_may_lock(settings);
+    return settings->may_lock;
+}

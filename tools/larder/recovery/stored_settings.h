@@ -1,0 +1,32 @@
+/* Reads the settings of buckets from the volumes, for the recovery commands. One thread at a time
+ * may use a struct stored_settings. */
+#ifndef LARDER_TOOLS_STORED_SETTINGS_H
+#define LARDER_TOOLS_STORED_SETTINGS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct buf;
+struct inventory;
+struct key;
+struct record;
+struct scan;
+
+/* The scan must be complete. Returns NULL if memory runs out. */
+struct stored_settings *stored_settings_new(const struct inventory *inventory,
+                                            const struct scan *scan) MUST_CHECK;
+/* Accepts NULL. */
+void stored_settings_free(struct stored_settings *settings);
+
+/* Reads the settings object that has this key and record into `json`. Returns ST_UNAVAILABLE if no
+ * replica has valid settings, or ST_NO_MEMORY. */
+enum status stored_settings_read(struct stored_settings *settings, const struct key *key,
+                                 const struct record *record, struct buf *json) MUST_CHECK;
+
+/* Returns whether the bucket of the object `key` may have object lock. That includes a bucket whose
+ * settings are missing or cannot be read. */
+bool stored_settings_may_lock(struct stored_settings *settings, const struct key *key) MUST_CHECK;
+
+#endif
