@@ -27,8 +27,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/base/planted.h"
+#include "common/format/name.h"
+#include "common/format/properties.h"
+#include "common/format/version.h"
 #include "volume/disk/compact_attribute.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
@@ -254,6 +258,28 @@ static enum status set_attribute(struct writing *w, const char *name, const char
     return ST_OK;
 }
 
+static bool is_sidecar(const char *file)
+{
+    struct key key;
+    struct version_parts parts;
+    uint64_t generation;
+    enum naming naming;
+    return !name_parse(file, strlen(file), &key, &generation, &naming) &&
+           version_key_split(key.bytes, key.len, &parts) && parts.id.kind == VERSION_SIDECAR;
+}
+
+/* Returns true if the object must not be stored without its headers. It cannot be decoded without
+ * its Content-Encoding, and a rebuild would lose its lock, tags and ACL. A sidecar has those in its
+ * content too. */
+static bool needs_headers(const struct writing *w, const char *headers)
+{
+    struct buf properties = BUF_INIT;
+    properties_select(&properties, headers);
+    bool has_properties = properties.len || !buf_ok(&properties);
+    buf_free(&properties);
+    return strstr(headers, "Content-Encoding: ") || (has_properties && !is_sidecar(w->op->file));
+}
+
 /*
  * Saves the stored headers. If they do not fit, the write fails, because clients would otherwise
  * get back different metadata from what they stored.
@@ -267,11 +293,9 @@ static enum status set_headers(struct writing *w, const char *headers)
     if (w->disk->set_attribute(w->fd, "user.larder.fields", headers, strlen(headers)) == 0)
         return ST_OK;
     switch (errno) {
-    /* The file system has no extended attributes. The write succeeds without its headers, unless
-     * one of them is Content-Encoding, without which the object cannot be decoded. */
-    case EOPNOTSUPP:
+    case EOPNOTSUPP: /* The file system has no extended attributes. */
     case ENOSYS:
-        return strstr(headers, "Content-Encoding: ") ? ST_NOT_IMPLEMENTED : ST_OK;
+        return needs_headers(w, headers) ? ST_NOT_IMPLEMENTED : ST_OK;
     case ENOSPC:
     case E2BIG:
     case ERANGE:

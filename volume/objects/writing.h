@@ -86,7 +86,7 @@ struct writing_end {
  *
  * - ST_DIGEST if the MD5 or the block digest is not the expected one.
  * - ST_CONFLICT if the path is a directory, or one of its parents is a file.
- * - ST_NOT_IMPLEMENTED if the file system cannot store a Content-Encoding.
+ * - ST_NOT_IMPLEMENTED if the file system cannot store a Content-Encoding, lock, tags or ACL.
  * - ST_METADATA_TOO_LARGE if the stored headers do not fit.
  *
  * After an error, the temporary file is gone and any previous object is unchanged. The exception is
