@@ -238,12 +238,19 @@ static bool copy_arrived(void *arg, const char *data, size_t len)
     return buf_ok(&job->pending);
 }
 
+/* A crash can leave an empty file, so one is copied only if an MD5 or the index can confirm it. */
+static bool may_be_empty(const struct copy_job *job)
+{
+    const char *md5 = http_call_header(job->call, "Content-MD5");
+    return job->spec.md5[0] || (md5 && strcmp(md5, MD5_OF_EMPTY) == 0) ||
+           (job->spec.meta && job->spec.meta->size == 0);
+}
+
 static void copy_source_ended(void *arg, struct http_call *call, enum status st)
 {
     struct copy_job *job = arg;
     int http = st ? 0 : http_call_status(call);
-    /* An empty file is accepted as an empty object only if an MD5 can confirm that. */
-    bool begun = http == 200 && (job->rep || (job->spec.md5[0] && start_replicas(job)));
+    bool begun = http == 200 && (job->rep || (may_be_empty(job) && start_replicas(job)));
     job->call = NULL;
     if (begun) {
         job->source_ended = true;
