@@ -473,6 +473,20 @@ static enum status verify_begin(struct verify *verify)
     return st;
 }
 
+static int verify_masters(const struct verify *verify)
+{
+    const char *option = verify->repair ? "--repair"
+                         : verify->json ? "--json"
+                         : verify->deep ? "--deep"
+                                        : NULL;
+    if (!option)
+        return masters_compare(verify->master);
+    output_error("verify: %s cannot be used with --masters, which only compares the indexes and "
+                 "prints text",
+                 option);
+    return EXIT_TROUBLE;
+}
+
 /* Runs the command and returns the exit status. */
 static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
 {
@@ -482,7 +496,7 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
         return EXIT_TROUBLE;
     }
     if (verify->masters)
-        return masters_compare(verify->master);
+        return verify_masters(verify);
     bool healthy = true;
     interrupt_watch();
     verify->client = client_new(verify->master);

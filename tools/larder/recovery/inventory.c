@@ -714,9 +714,10 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
         }
         if (same || inventory_excludes(inventory, reported->name))
             continue;
-        output_error("a different volume responds at the address of %s. Correct that with 'larder "
-                     "add-volume', or add '--without %s'",
-                     reported->name, reported->name);
+        output_error("a different volume responds at the address of %s. If its disk was replaced, "
+                     "run 'larder add-volume --replace %s'. If it has moved, run 'larder "
+                     "add-volume' with its new address. To skip it, add '--without %s'",
+                     reported->name, reported->address, reported->name);
         st = ST_CONFLICT;
     }
     inventory_free(now);
