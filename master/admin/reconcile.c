@@ -178,13 +178,11 @@ static void note_owner(void *arg, const char *volume UNUSED, const struct epoch 
     }
 }
 
-/* Returns true if a shard has volumes that it has not checked yet, so that their owners are
- * unknown. This happens when the shard has only just received the volume list. */
+/* Returns true if the master has volumes that it has not checked yet, so that their owners are
+ * unknown. This happens when it has only just started, or has only just learned of a volume. */
 static bool lacks_owners(struct master *master)
 {
     size_t writable, checked, full;
-    if (!shards_active(master->shards))
-        return false;
     volumes_count_states(master->volumes, &writable, &checked, &full);
     return checked < volumes_members(master->volumes);
 }

@@ -59,9 +59,11 @@ void volumes_count_states(struct volumes *volumes UNUSED, size_t *writable, size
     *writable = *checked = *full = 0;
 }
 
+static size_t unchecked_volumes;
+
 size_t volumes_members(struct volumes *volumes UNUSED)
 {
-    return 0;
+    return unchecked_volumes;
 }
 
 void janitor_request_sweep(struct janitor *janitor UNUSED)
@@ -135,11 +137,28 @@ START_TEST(without_a_name)
 }
 END_TEST
 
+/* The index must record who owns each disk, or the master could not claim it afterwards. */
+START_TEST(begin_waits_for_unchecked_volumes)
+{
+    unchecked_volumes = 1;
+    client.repair = "a";
+    client.query = "begin";
+    reconcile_start(&fake_worker, client_asks());
+    time_passes(1000);
+    ck_assert(!fake_index.pending);
+    unchecked_volumes = 0;
+    time_passes(1000);
+    index_commits();
+    ck_assert_int_eq(client.status, 204);
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{one_at_a_time, 1},
                                    {one_that_says_nothing_is_forgotten, 1},
                                    {without_a_name, 1},
+                                   {begin_waits_for_unchecked_volumes, 1},
                                    {NULL, 0}};
     return play_all("master_reconcile", tests, setup, client_free);
 }
