@@ -20,6 +20,14 @@ def flip_in_file(path, at):
     os.utime(path, ns=(is_.st_atime_ns, is_.st_mtime_ns))
 
 
+def spoil(path, hidden):
+    """Moves a file to `hidden`, and leaves nonsense of the same size in its place."""
+    shutil.move(path, hidden)
+    with open(path, "wb") as file:
+        file.write(b"?" * os.path.getsize(hidden))
+    return hidden
+
+
 def forget_checksums(c):
     """Leaves the volumes as an earlier release would have written them."""
     for volume in c.volumes:

@@ -254,7 +254,7 @@ class WholeTest(BackupTest):
         c.wait_idle()
         c.master.stop()
         shutil.rmtree(c.path("index"))
-        done = self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--volumes",
+        done = self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--volumes",
                              ",".join(v.address for v in c.volumes))
         self.assertIn(b"quarantined", done.stdout)
 

@@ -2,10 +2,12 @@
 for all settings, because they share the mechanism."""
 import hashlib
 import json
+import os
 import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from corruption import spoil
 from harness import SLOW, fetch, free_port, poll
 from masters import MastersTest
 from s3 import S3Test, b64, door_of, files_of, texts, with_door
@@ -108,12 +110,15 @@ class Recovery(SettingsTest, BackupTest):
         self.set_tags({"b": "1"}, bucket=lost)
         c.master.stop()
         shutil.rmtree(c.path("index"))
-        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
-                      "--volumes", ",".join(c.names()))
         stored = {}
         for path in files_of(c, "/admin/s3/c" + self.b):
-            stored[path] = shutil.move(path, c.path("hidden%d" % len(stored)))
+            stored[path] = spoil(path, c.path("hidden%d" % len(stored)))
         self.assertTrue(stored)
+        done = self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
+                             "--volumes", ",".join(c.names()))
+        self.assertIn(b"/admin/s3/c%s: the bucket's settings cannot be read" % lost.encode(), done.stdout)
+        for path in stored:
+            os.remove(path)
         c.start_master()
         self.assertEqual(self.tags(), 503)
         self.refused(self.s3.put(self.b + "/k", b"v"), 503, "ServiceUnavailable")
@@ -146,11 +151,11 @@ class Sharded(SettingsTest, ShardsTest):
     def join(self, store):
         return store.join(["--s3", str(free_port())])
 
-    def rebuild(self, store, shard, other):
+    def rebuild(self, store, shard, other, status=0):
         store.lose_index(shard)
         done = store.larder("rebuild", "--db", shard.argv[shard.argv.index("--db") + 1],
                             "--join", other.url, master=False)
-        self.assertEqual(done.returncode, 0, done)
+        self.assertEqual(done.returncode, status, done)
 
     def assert_keeps_refusing(self, request):
         """Repeats the request for as long as several heartbeats take."""
@@ -191,9 +196,10 @@ class Sharded(SettingsTest, ShardsTest):
         self.rebuild(store, second, store.master)
         store.master.stop()
         second.start()
-        self.rebuild(store, store.master, second)
         [path] = files_of(store, "/admin/s3/c" + bucket)
-        shutil.move(path, store.path("hidden"))
+        spoil(path, store.path("hidden"))
+        self.rebuild(store, store.master, second, status=1)
+        os.remove(path)
         store.master.start()
         self.assert_keeps_refusing(lambda: door_of(second).get(bucket, tagging=""))
         shutil.move(store.path("hidden"), path)

@@ -1,4 +1,5 @@
 """The job that carries out lifecycle rules. Dates in the past and short days make things expire at once."""
+import os
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
@@ -88,10 +89,11 @@ class Recovery(LifecycleTest, BackupTest):
         self.set_rules(rule(days(1), terms=TAG))
         c.master.stop()
         shutil.rmtree(c.path("index"))
-        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
+        [path] = files_of(c, self.b + "/a-lost")
+        os.truncate(path, 0)  # The rebuild then records no metadata for it.
+        self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
                       "--volumes", ",".join(c.names()))
-        for path in files_of(c, self.b + "/a-lost"):
-            shutil.move(path, c.path("lost"))
+        os.remove(path)
         c.master.argv += SHORT_DAY
         c.start_master()
         self.wait_log(c.master, "expired=1 .* failed=1")

@@ -4,6 +4,7 @@ import os
 import shutil
 
 from access import Secret
+from corruption import spoil
 from harness import SLOW, curl, free_port, poll
 from masters import MastersTest
 from s3 import S3Test, door_of, files_of, with_door
@@ -108,7 +109,9 @@ class OneMaster(PolicyTest, BackupTest):
         # The settings that the master cannot read might contain a Deny.
         c.master.stop()
         shutil.rmtree(c.path("index"))
-        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
+        for path in files_of(c, "/admin/s3/c" + self.b):
+            spoil(path, c.path("hidden"))
+        self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
                       "--volumes", ",".join(c.names()))
         for path in files_of(c, "/admin/s3/c" + self.b):
             os.remove(path)

@@ -50,7 +50,8 @@ class MetadataTest(LockTest, BackupTest):
 
 class LostAttributes(MetadataTest):
     def check(self, c, spoil, names=NAMES):
-        expected = {version: self.headers(version, names) for version in [self.put(LOCKED) for _ in range(12)]}
+        versions = [self.put(LOCKED) for _ in range(12)]
+        expected = {version: self.headers(version, names) for version in versions}
         spoil()
         self.assertNotIn("metadata lost", self.rebuild(c))
         for version, headers in expected.items():

@@ -66,9 +66,10 @@ struct rebuild {
     /* The counts for the summary. rebuild_report() describes each of them. */
     uint64_t live, unlinked, deleted, noncurrent, markers, internal;
     uint64_t under_replicated, garbage, corrupt;
-    uint64_t conflicts, fell_back, lost, quarantined;
-    struct buf notes;  /* Lines about the keys that need attention. */
-    size_t note_count; /* The number of lines in `notes`. */
+    uint64_t conflicts, fell_back, lost, quarantined, unreadable_settings;
+    bool lacks_objects; /* A client's object is among the quarantined keys. */
+    struct buf notes;   /* Lines about the keys that need attention. */
+    size_t note_count;  /* The number of lines in `notes`. */
 };
 
 /* Prepares to rebuild the index of a whole store. The index is locked first, so that the command
@@ -210,6 +211,17 @@ static enum status rebuild_scan(struct rebuild *rebuild)
 
 /* --- Writing the index --- */
 
+static void add_note(struct rebuild *rebuild, const struct key *key, const char *note)
+{
+    if (rebuild->note_count == NOTES_SHOWN)
+        return;
+    rebuild->note_count++;
+    buf_adds(&rebuild->notes, "  ");
+    char id[VERSION_ID_TEXT];
+    history_name(&rebuild->notes, key, id);
+    buf_addf(&rebuild->notes, "%s%s: %s\n", id[0] ? ", version " : "", id, note);
+}
+
 static bool is_settings(const struct key *key)
 {
     return key->len > strlen(KEY_SETTINGS) &&
@@ -225,10 +237,12 @@ static enum status store_settings(struct rebuild *rebuild, const struct key *key
     if (!st)
         st = newindex_add_settings(rebuild->index, key->bytes + strlen(KEY_SETTINGS),
                                    record->generation, buf_text(&json));
-    else if (st == ST_UNAVAILABLE)
-        st = ST_OK;
     buf_free(&json);
-    return st;
+    if (st != ST_UNAVAILABLE)
+        return st;
+    rebuild->unreadable_settings++;
+    add_note(rebuild, key, "the bucket's settings cannot be read, so its requests will get 503");
+    return ST_OK;
 }
 
 /* Writes the entries that accompany the record of an existing object. */
@@ -282,6 +296,10 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
     rebuild->fell_back += resolution->fell_back;
     rebuild->lost += resolution->none_intact;
     rebuild->quarantined += resolution->quarantined;
+    struct key object;
+    rebuild->lacks_objects |= resolution->quarantined &&
+                              version_key_object(&object, key).kind != VERSION_SIDECAR &&
+                              !key_is_internal(object.bytes, object.len);
     const char *note =
         resolution->quarantined ? "its newest version is corrupt and in quarantine, or was deleted"
         : resolution->none_intact ? "all replicas are corrupt; they were left unchanged"
@@ -289,13 +307,8 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
             ? "all replicas of the newest version are corrupt; using an older version"
         : resolution->conflict ? "its replicas differ; using the content that most of them have"
                                : NULL;
-    if (!note || rebuild->note_count == NOTES_SHOWN)
-        return;
-    rebuild->note_count++;
-    buf_adds(&rebuild->notes, "  ");
-    char id[VERSION_ID_TEXT];
-    history_name(&rebuild->notes, key, id);
-    buf_addf(&rebuild->notes, "%s%s: %s\n", id[0] ? ", version " : "", id, note);
+    if (note)
+        add_note(rebuild, key, note);
 }
 
 /* Writes a record for each scanned key. It uses one thread, because it sends no requests and
@@ -417,6 +430,8 @@ static void rebuild_report(const struct rebuild *rebuild)
     progress_row(16, "older version", rebuild->fell_back,
                  "keys whose newest version has no intact replica");
     progress_row(16, "lost", rebuild->lost, "keys without an intact replica");
+    progress_row(16, "settings lost", rebuild->unreadable_settings,
+                 "buckets whose settings cannot be read");
     progress_row(16, "strays", rebuild->found.strays, "files that are not replicas");
     progress_row(16, "unreadable", rebuild->found.unreadable,
                  "files that a volume cannot read; the keys were indexed anyway");
@@ -437,8 +452,8 @@ static void rebuild_report(const struct rebuild *rebuild)
 /* Returns whether the new index is known to lack nothing that the volumes once had. */
 static bool is_complete(const struct rebuild *rebuild)
 {
-    return !rebuild->found.unreadable && !rebuild->lost && !rebuild->quarantined &&
-           !metadata_any_lost(rebuild->metadata);
+    return !rebuild->found.unreadable && !rebuild->lost && !rebuild->lacks_objects &&
+           !rebuild->unreadable_settings && !metadata_any_lost(rebuild->metadata);
 }
 
 /* --- The command --- */
