@@ -349,6 +349,7 @@ static enum status rebuild_write(struct rebuild *rebuild)
         }
     }
     st = history_finish(&history, st == ST_NOT_FOUND ? ST_OK : st);
+    rebuild->lost += history.lost_count;
     if (!st && lacks_settings && gets_keys(rebuild))
         st = newindex_await_settings(rebuild->index);
     if (!st && metadata_newest_ms(rebuild->metadata))
