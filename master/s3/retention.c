@@ -12,6 +12,7 @@
 #include "master/buckets/object_lock.h"
 #include "master/buckets/versioning.h"
 #include "master/context.h"
+#include "master/index/clock.h"
 #include "master/objects/settings_change.h"
 #include "master/objects/stored.h"
 #include "master/s3/allows.h"
@@ -52,7 +53,7 @@ static bool read_retention(struct s3 *s3, const char *mode, const char *until,
     if (until && !iso_time_parse(until, &retention.until_ms))
         return refuse(s3, malformed,
                       "the retain-until date must be in ISO 8601, such as 2040-01-31T12:00:00Z");
-    if (until && retention.until_ms <= loop_wall_ms())
+    if (until && retention.until_ms <= clock_earliest_ms(s3->worker->master))
         return refuse(s3, S3_InvalidArgument, "the retain-until date must be in the future");
     (void)retention_encode(&retention, text);
     return true;
