@@ -194,3 +194,16 @@ class CompleteEntries(MetadataTest):
         for version, headers in expected.items():
             self.assertEqual(self.headers(version), headers)
             self.is_locked(version)
+
+    def test_a_restore_writes_complete_entries_and_reports_a_lost_lock(self):
+        c = self.store(volumes=1)
+        backup, _ = self.backup(c)
+        version = self.put(LOCKED)
+        expected = self.times(c)
+        self.lose_index(c)
+        copy_without_attributes(c.volumes[0])
+        self.start_restored(c, backup)
+        self.assertIn("it has a legal hold", self.repair(c, status=1))
+        self.is_locked(version)
+        c.volumes[0].stop()
+        self.assertEqual(self.times(c), expected)

@@ -30,6 +30,7 @@
 #include "tools/larder/recovery/history.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/merge.h"
+#include "tools/larder/recovery/metadata.h"
 #include "tools/larder/recovery/resolve.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/recovery/topology.h"
@@ -66,6 +67,7 @@ struct reconciler {
     /* The remaining members are used by reconcile_run(). */
     struct client *client; /* The current target's client. */
     struct history history;
+    struct metadata *metadata;
     struct progress *progress;
 
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
@@ -348,6 +350,9 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     add_text(out, "work", present, &work);
     if (entry->reread)
         json_put_bool(out, "reread", true);
+    enum status st = metadata_put_json(reconciler->metadata, key, record, out);
+    if (st)
+        return st;
     json_close_object(out);
     bool may_wait = out->len < BATCH_BYTES || entry->more;
     if (may_wait && buf_ok(out))
@@ -496,7 +501,8 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
 {
     bool writes = true;
     reconciler->progress = progress_new("comparing", "files", files * reconciler->count + 1);
-    enum status st = reconciler->progress ? ST_OK : ST_NO_MEMORY;
+    reconciler->metadata = metadata_new(reconciler->options.inventory, scan);
+    enum status st = reconciler->progress && reconciler->metadata ? ST_OK : ST_NO_MEMORY;
     for (size_t i = 0; i < reconciler->count && !st; i++)
         st = repair(reconciler, &reconciler->targets[i], scan);
     progress_free(reconciler->progress);
@@ -505,6 +511,9 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
         writes = wait_for_writes(reconciler->targets[i].client);
     if (!st)
         report(reconciler, writes);
+    metadata_report(reconciler->metadata);
+    *healthy = *healthy && !metadata_any_lost(reconciler->metadata);
+    metadata_free(reconciler->metadata);
     buf_free(&reconciler->batch);
     return st;
 }
