@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/planted.h"
 #include "common/format/properties.h"
 
 void meta_votes_add(struct meta_votes *votes, const struct meta *meta, bool has_attributes)
@@ -50,7 +51,8 @@ static bool supports(const struct meta_votes *votes, const struct meta_vote *vot
 /* Returns a number that is highest for the winner. */
 static size_t rank(const struct meta_votes *votes, const struct meta_vote *candidate)
 {
-    size_t support = candidate->has_attributes ? RECORD_REPLICAS_MAX : 0;
+    bool is_preferred = candidate->has_attributes != planted("prefer-bare-replica");
+    size_t support = is_preferred ? RECORD_REPLICAS_MAX : 0;
     for (size_t i = 0; i < votes->count; i++)
         support += supports(votes, &votes->list[i], candidate);
     return support;

@@ -32,6 +32,8 @@ class Version:
         self.start, self.end = time.monotonic(), math.inf
         self.acknowledged = {"tag": tag, "hold": hold, "retention": retention}
         self.unknown = {name: set() for name in PROPERTIES}
+        # These changes have failed for good. They may have taken effect, but the next one outranks them.
+        self.failed = {name: set() for name in PROPERTIES}
         # This has the bypass flag of each delete that may still happen. A lifecycle rule is one of them.
         self.open_deletes = {False} if expires else set()
         self.deleted = self.may_be_gone = False
@@ -42,7 +44,7 @@ class Version:
         return "%s %s (%s) after %s" % (self.key, self.id, self.value or "delete marker", self.log[-8:])
 
     def possible(self, name):
-        return {self.acknowledged[name]} | self.unknown[name]
+        return {self.acknowledged[name]} | self.unknown[name] | self.failed[name]
 
     def locks(self, bypass=False):
         """Returns the possible answers to whether the version is locked."""
@@ -67,17 +69,19 @@ class Version:
                                      or retention not in self.possible("retention")):
             self._complain("a read returned the hold %s and the retention %s" % (hold, retention))
 
-    def changed(self, name, value, outcome, bypass=False):
+    def changed(self, name, value, outcome, bypass=False, is_over=False):
+        """`is_over` means that the request cannot take effect later, even if its outcome is unknown."""
         self.log.append((name, value, "bypass" * bypass, outcome))
         allowed = {name != "retention" or may_replace(old, value, bypass) for old in self.possible(name)}
         if outcome == DONE:
             if True not in allowed:
                 self._complain("a retention was weakened")
             self.acknowledged[name], self.may_be_gone = value, False
+            self.failed[name].clear()
         elif outcome == UNKNOWN:
             # A late request may meet another retention, but compliance mode is permanent.
             if name != "retention" or any(may_replace(old, value, True) for old in self.possible(name)):
-                self.unknown[name].add(value)
+                (self.failed if is_over else self.unknown)[name].add(value)
         elif outcome == DENIED and False not in allowed:
             self._complain("a permitted change was denied")
         elif outcome == MISSING:

@@ -19,6 +19,10 @@ WATCHERS = {
     "ack-before-commit": [("test_kill.KillTest", "test_slow_index")],
     "forget-tombstone": [("test_away.AwayTest", "test_rebuild_at_once")],
     "take-twice": [("test_shards.ShardsTest", "test_kills")],
+    "prefer-bare-replica": [("test_bad_days.BadDaysTest", "test_lost_attributes")],
+    "resend-changes": [("test_bad_days.BadDaysTest", "test_lost_responses")],
+    "trust-clock": [("test_bad_days.BadDaysTest", "test_clock_jumps")],
+    "close-reserve": [("test_bad_days.BadDaysTest", "test_full_store")],
 }
 
 

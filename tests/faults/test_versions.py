@@ -2,11 +2,10 @@
 of its index must give the same versions. FAULTS_ROUNDS sets the rounds."""
 import collections
 import os
-import random
 import time
 import unittest
 
-import means  # first: it says where the harness is
+import means  # noqa: F401  first: it says where the harness is
 from harness import poll
 
 import ledger
@@ -14,32 +13,10 @@ from moves import MovesTest
 from power import disks_for
 from several import need_etcd
 from versioned import VersionedCluster, VersionedShards, VersionedStore, name_of
+from versioned_test import VersionedTest
 
 
-class VersionsTest(MovesTest):
-    maxDiff = None
-
-    def begin(self, store, short, full):
-        """Starts the store, and returns the number of rounds."""
-        self.addCleanup(store.close, False)
-        self.store, self.rng = store, random.Random(self.seed)
-        store.begin()
-        return int(os.environ.get("FAULTS_ROUNDS") or means.rounds(short, full))
-
-    def work(self, load, most=50):
-        self.assertTrue(load.more(self.rng.randrange(10, most)),
-                        "%s\n%s" % (self.store.history.failures[:5], self.store.logs()))
-        time.sleep(self.rng.random() * 0.02)
-
-    def play(self, name, rounds, fault):
-        with self.store.workload(self.seed) as load:
-            for _ in range(rounds):
-                self.work(load)
-                fault()
-                self.store.start_again()
-            self.work(load)
-        self.end(self.store, name, rounds)
-
+class VersionsTest(VersionedTest, MovesTest):
     def test_kills(self):
         store = VersionedStore(volumes=4)
 

@@ -1,6 +1,7 @@
 """Stores with versioning, and their final check. One bucket also has object lock and a lifecycle rule. In
 the other, versioning is suspended from time to time."""
 import collections
+import datetime
 import os
 import shutil
 import time
@@ -24,6 +25,7 @@ from versioned_workload import (BUCKET, EXPIRING, KEYS, NULL_KEYS, SUSPENDING, V
                                 lock_of, s3_request)
 
 OPTIONS = ["--lifecycle-day", "200ms"]
+AHEAD = 3600  # A test sets the clock at least twice as many seconds ahead, or not at all.
 SETTINGS = {
     "versioning": VERSIONING % "Enabled",
     "object-lock": "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
@@ -33,6 +35,8 @@ SETTINGS = {
                  "<NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>"
                  "</Rule></LifecycleConfiguration>" % EXPIRING[len(BUCKET) + 1:],
 }
+VOLATILE_HEADERS = {"date", "larder-request-id", "x-amz-request-id", "x-amz-id-2", "larder-sequence",
+                    "larder-shards"}
 
 
 def name_of(path):
@@ -44,6 +48,7 @@ def name_of(path):
 class Versioned:
     """A mixin for a kind of store, which must not have been started yet."""
     surplus = 0  # A version may have this many replicas more than --replicas.
+    has_one_master = False
 
     def begin(self):
         """Starts the store. Every second key gets a null version before versioning is enabled."""
@@ -81,20 +86,36 @@ class Versioned:
             raise AssertionError("%.200r %s got %r" % (request, query, answer))
         return answer
 
-    def listed(self, prefix):
-        """Yields the key and ID of each version, whether it is the latest, and whether it is a marker."""
+    def entries(self, prefix):
+        """Yields the key and the XML element of each version."""
         _, bucket, name = prefix.split("/", 2)
         query = {"prefix": name, "max-keys": 97}
         while True:
             page = self.ask("GET", "/" + bucket, versions="", **query)
             for entry in ElementTree.fromstring(page.body):
                 if entry.tag.endswith(("}Version", "}DeleteMarker")):
-                    yield ("/%s/%s" % (bucket, entry.findtext("{*}Key")), entry.findtext("{*}VersionId"),
-                           entry.findtext("{*}IsLatest") == "true", entry.tag.endswith("Marker"))
+                    yield "/%s/%s" % (bucket, entry.findtext("{*}Key")), entry
             if text(page, "IsTruncated") != "true":
                 return
             query["key-marker"] = text(page, "NextKeyMarker")
             query["version-id-marker"] = text(page, "NextVersionIdMarker")
+
+    def listed(self, prefix):
+        """Yields the key and ID of each version, whether it is the latest, and whether it is a marker."""
+        for key, entry in self.entries(prefix):
+            yield (key, entry.findtext("{*}VersionId"), entry.findtext("{*}IsLatest") == "true",
+                   entry.tag.endswith("Marker"))
+
+    def shown(self):
+        """Yields everything that a listing or a HEAD shows about each version, including its times."""
+        for key, entry in [*self.entries(BUCKET + "/"), *self.entries(SUSPENDING + "/")]:
+            version = entry.findtext("{*}VersionId")
+            yield from ((key, version, part.tag.partition("}")[2], part.text) for part in entry.iter())
+            if entry.tag.endswith("Version"):
+                headers = self.ask("HEAD", key, None, {"x-amz-checksum-mode": "ENABLED"},
+                                   versionId=version).headers
+                yield from ((key, version, *pair) for pair in headers.items()
+                            if pair[0] not in VOLATILE_HEADERS)
 
     def inspect(self, key, version, latest, marker):
         if marker:
@@ -110,21 +131,25 @@ class Versioned:
                             tag, *lock_of(answer.headers))
 
     def has_expired_all(self):
-        """Returns whether the lifecycle rule has deleted every noncurrent version that has no lock."""
-        for key, version, latest, marker in list(self.listed(EXPIRING)):
-            if not latest:
-                answer = self.ask("GET", key, statuses=(200, 404, 405), versionId=version)
-                if marker or not any(lock_of(answer.headers)):
+        """Returns whether the lifecycle rule has deleted every noncurrent version that has no lock. A
+        version stays for now if its successor was written by a clock that was ahead."""
+        replaced = 0
+        for key, entry in list(self.entries(EXPIRING)):
+            if entry.findtext("{*}IsLatest") != "true" and replaced < time.time() + AHEAD:
+                answer = self.ask("GET", key, statuses=(200, 404, 405),
+                                  versionId=entry.findtext("{*}VersionId"))
+                if entry.tag.endswith("Marker") or not any(lock_of(answer.headers)):
                     return False
+            replaced = datetime.datetime.fromisoformat(entry.findtext("{*}LastModified")).timestamp()
         return True
 
     def contents(self):
-        """Waits until the store is idle, and returns its versions and the buckets' settings."""
+        """Waits until the store is idle, and returns its versions and everything else that S3 shows."""
         poll("the lifecycle rule has deleted what it may", 60, self.has_expired_all, every=0.1)
         self.settle()
         return ([self.inspect(*row) for bucket in (BUCKET, SUSPENDING) for row in self.listed(bucket + "/")],
                 [self.ask("GET", BUCKET, **{name: ""}).body for name in SETTINGS]
-                + [self.ask("GET", SUSPENDING, versioning="").body])
+                + [self.ask("GET", SUSPENDING, versioning="").body, *self.shown()])
 
     def left_over(self):
         """Returns complaints about temporary files that remain. An interrupted multipart upload leaves the
@@ -152,21 +177,25 @@ class Versioned:
         return ["the files of %s hold %s, not %s" % (name, files.get(name), wanted.get(name))
                 for name in {*files, *wanted} if files.get(name) != wanted.get(name)] + self.left_over()
 
+    def recoveries(self):
+        return {"rebuild": self.replace_index}
+
     def judge(self):
-        """Checks the store against the ledger, rebuilds its index, and checks that nothing has changed."""
+        """Checks the store against the ledger, recovers its index, and checks that nothing has changed."""
         complaints, self.survivors = [], []
         try:
             self.settle()
-            state, settings = self.contents()
+            state, shown = self.contents()
             self.survivors = state
             complaints += ledger.check(self.ledger, self.nulls, state)
             complaints += self.verify() + self.check_files(state)
-            self.replace_index()
-            rebuilt, rebuilt_settings = self.contents()
-            if (rebuilt, rebuilt_settings) != (state, settings):
-                complaints.append("the rebuild differs: it lacks %s, and adds %s" % (
-                    {*state, *settings} - {*rebuilt, *rebuilt_settings},
-                    {*rebuilt, *rebuilt_settings} - {*state, *settings}))
+            for name, recover in self.recoveries().items():
+                recover()
+                new_state, new_shown = self.contents()
+                if (new_state, new_shown) != (state, shown):
+                    before, after = {*state, *shown}, {*new_state, *new_shown}
+                    complaints.append("the %s differs: it lacks %s, and adds %s" % (
+                        name, sorted(before - after, key=str)[:20], sorted(after - before, key=str)[:20]))
         except (AssertionError, OSError) as error:
             complaints.append(str(error))
         return complaints + self.crashes() + self.history.wrong[:20] + self.history.failures[:20]
@@ -181,13 +210,41 @@ class Versioned:
 
 
 class VersionedStore(Versioned, Store):
+    has_one_master = True
+
     def __init__(self, **options):
         super().__init__(start=False, master_options=OPTIONS, **options)
         self.masters = [self.master]
+        self.backup = None
+        self.while_index_is_lost = lambda: None
 
-    def replace_index(self):
+    def back_up(self):
+        """The final check then also restores this backup."""
+        self.backup = self.path("backup")
+        self.must("backup", self.backup)
+
+    def must(self, *arguments, **options):
+        done = self.larder(*arguments, **options)
+        if done.returncode:
+            raise AssertionError("%s: %s" % (arguments[0], (done.stdout + done.stderr).decode()[-2000:]))
+
+    def recoveries(self):
+        return {**({"restore": self.restore_index} if self.backup else {}), **super().recoveries()}
+
+    def lose_index(self):
         self.master.kill()
         shutil.rmtree(self.master.dir)
+        self.while_index_is_lost()
+
+    def restore_index(self):
+        self.lose_index()
+        self.must("restore", self.backup, "--db", self.master.dir, master=False)
+        self.master.start()
+        self.must("verify", "--repair")
+        self.wait_master_ready()
+
+    def replace_index(self):
+        self.lose_index()
         self.rebuild()
         self.master.start()
         self.wait_master_ready()

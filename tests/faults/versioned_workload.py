@@ -33,7 +33,8 @@ def s3_request(master, method, path, body=None, fields=None, **query):
     with Raw(s3.port, 10, tls=secure.ON) as connection:
         connection.send(s3.request_head(method, path, body, fields, **query) + (body or b""))
         answer = connection.answer(method)
-    if answer is None or len(answer.body) < int(answer.headers.get("content-length", 0)):
+    if answer is None or (method != "HEAD"
+                          and len(answer.body) < int(answer.headers.get("content-length", 0))):
         raise ConnectionError("the response is incomplete")
     return answer
 
@@ -52,11 +53,13 @@ class VersionWorker(Worker):
         super().__init__(load, number)
         self.store = load.store
         self.mine = [v for v in self.store.ledger if v.id and not v.deleted][number::load.size]
+        self.uploading = self.was_answered = False
 
     def step(self):
         actions = (self.put, self.add_marker, self.change, self.delete, self.race, self.read,
                    self.switch_versioning, self.change_null, self.read_null)
-        action = self.random.choices(actions, (34, 9, 22, 22, 5, 5, 2, 6, 8))[0] if self.mine else self.put
+        action = self.random.choices(actions, self.load.mix)[0] if self.mine else self.put
+        self.uploading = False
         outcome = action()
         self.history.count(outcome == DONE and action not in (self.read, self.read_null))
         self.mine = [version for version in self.mine if not version.deleted]
@@ -65,14 +68,18 @@ class VersionWorker(Worker):
     # Each request goes to a random master, and returns the outcome and the response.
 
     def send(self, request, *arguments, **query):
+        self.was_answered = False
         try:
             answer = request(*arguments, **query)
         except ConnectionRefusedError:
             return NOT_DONE, None
         except (OSError, ValueError):
             return UNKNOWN, None
+        self.was_answered = True
         if answer.status < 300:
             return DONE, answer
+        if answer.status == 507 and not self.uploading:
+            self.history.complain("failures", "a full store refused %.120r %s" % (arguments, query))
         if answer.status >= 500 and answer.status != 501:
             return UNKNOWN, answer
         if answer.status == 405 and query.get("versionId") == "null":  # It is a delete marker.
@@ -92,7 +99,13 @@ class VersionWorker(Worker):
         return self.send(fetch, method, self.master().url + path, body, secure.headers(path), timeout=10)
 
     def cli(self, *arguments):
-        done = self.store.larder(*arguments, "--master", self.master().url, master=False)
+        done = self.store.larder(*arguments, "--master", self.load.cli_url or self.master().url, master=False)
+        if b" responded with 404" in done.stderr:
+            return MISSING, None
+        if b" responded with 409" in done.stderr:
+            return NOT_DONE, None
+        if b" responded with 507" in done.stderr:
+            self.history.complain("failures", "a full store refused larder %s" % (arguments,))
         if b"the version cannot be deleted" in done.stderr:
             return DENIED, None
         return (UNKNOWN if done.returncode else DONE), None
@@ -124,6 +137,7 @@ class VersionWorker(Worker):
     def put(self):
         rng, key = self.random, self.load.key(self.random)
         self.client.writes += 1
+        self.uploading = True
         value, expires = "%s.%d" % (self.client.name, self.client.writes), key.startswith(EXPIRING)
         body = make_value(key, value, rng.choices((200, 5000, 1200000), (50, 20, 1))[0])
         if rng.random() < 0.3:
@@ -209,16 +223,21 @@ class VersionWorker(Worker):
         return self.s3("PUT", version.key, document.encode(), legal_hold="", versionId=version.id)[0]
 
     def change(self):
+        """Often sends the acknowledged value again after a failure, which seems to change nothing."""
         version, name, bypass = self.pick(), self.random.choice(("tag", "hold", "retention")), False
+        failures = [(v, n) for v in self.mine for n in ("tag", "hold") if v.failed[n]]
+        repeats = failures and self.random.random() < 0.7
+        if repeats:
+            version, name = self.random.choice(failures)
         if version.value is None:
             return self.put()
         if version.key in NULL_KEYS:
             name = "tag"
         if name == "hold":
-            value = not version.acknowledged["hold"]
+            value = version.acknowledged["hold"] == bool(repeats)
             outcome = self.set_hold(version, value)
         elif name == "tag":
-            value = str(self.random.randrange(1000000))
+            value = (repeats and version.acknowledged["tag"]) or str(self.random.randrange(1000000))
             document = TAGGING % value
             outcome, _ = self.s3("PUT", version.key, document.encode(), tagging="", versionId=version.id)
         else:
@@ -228,7 +247,8 @@ class VersionWorker(Worker):
                 if value else "")
             outcome, _ = self.s3("PUT", version.key, document.encode(), bypassing(bypass), retention="",
                                  versionId=version.id)
-        version.changed(name, value, outcome, bypass)
+        # With several masters, a forwarded request can outlive its response.
+        version.changed(name, value, outcome, bypass, self.was_answered and self.store.has_one_master)
         return outcome
 
     def delete_object(self, version, bypass=False):
@@ -291,6 +311,8 @@ class VersionWorker(Worker):
 class VersionWorkload(Workload):
     worker = VersionWorker
     size = 5
+    cli_url = None  # If this is set, the `larder` command uses it instead of a master.
+    mix = (34, 9, 22, 22, 5, 5, 2, 6, 8)  # the weights of the actions in step()
     hot = ()  # These keys get two fifths of the new versions.
 
     def __init__(self, store, seed):

@@ -1,0 +1,130 @@
+"""Versions and locks under wrong clocks, failed writes, lost responses and attributes, and full disks.
+The final check is that of test_versions."""
+import os
+import shutil
+import subprocess
+import threading
+import unittest
+
+import means  # first: it says where the harness is
+from clocks import DAY, YEAR, Clock
+from harness import poll
+from lossy_relay import LossyRelay
+
+import secure
+from power import disks_for
+from versioned import VersionedStore
+from versioned_test import VersionedTest
+from versioned_workload import BUCKET
+
+
+class BadDaysTest(VersionedTest):
+    def test_clock_jumps(self):
+        """The workload's locks end in about 75 years."""
+        if secure.ON:
+            means.skip("certificates and signatures are refused under these clocks")
+        store = VersionedStore()
+        clock = Clock(store.path("clock"))
+        clock.govern(*store.servers())
+        rounds = self.begin(store, 1, 10)
+        with store.workload(self.seed) as load:
+            self.work(load)
+            store.back_up()
+            for _ in range(rounds):
+                for shift in self.rng.sample((150 * YEAR, 2 * YEAR, -400 * DAY, -600), 4):
+                    clock.shift(shift)
+                    self.work(load)
+                    if self.rng.random() < 0.5:
+                        store.master.kill()
+                        store.start_again()
+                    self.work(load)
+            clock.shift(0)
+            self.work(load)
+        self.end(store, "the clock jumps ahead and back", rounds)
+
+    def test_failed_writes(self):
+        """Writes reach one volume and fail. That volume returns only for the rebuild."""
+        store = VersionedStore()
+        rounds = self.begin(store, 1, 10)
+        for number in range(rounds):
+            witness, *others = self.rng.sample(store.volumes, 3)
+            with store.workload(self.seed + number) as load:
+                self.work(load, 100)
+                before = set(store.files(witness))
+                for volume in others:
+                    volume.pause()
+                try:
+                    poll("a write has reached only one volume", 0.2,
+                         lambda before=before, witness=witness: set(store.files(witness)) - before)
+                except AssertionError:
+                    pass  # Every client is waiting for a paused volume.
+                for volume in witness, *others:
+                    volume.kill()
+                for volume in others:
+                    volume.start()
+                self.work(load, 150)
+            store.master.kill()
+            witness.start()
+            store.replace_index()
+        self.end(store, "writes fail after reaching one volume", rounds)
+
+    def test_lost_responses(self):
+        """`larder rm` loses a response, after other clients have had time to store the key again."""
+        if secure.ON:
+            means.skip("the relay cannot find a request in TLS")
+        store = VersionedStore(volumes=1, replicas=1)
+        rounds = self.begin(store, 10, 50)
+        relay, load = LossyRelay(self, store.port), store.workload(self.seed)
+        load.cli_url, load.hot = relay.address, [BUCKET + "/k00"]
+        load.mix = (40, 25, 0, 0, 0, 10, 0, 0, 0)
+        with load:
+            for _ in range(rounds):
+                is_lost = threading.Event()
+                relay.lose("DELETE %s " % load.hot[0],
+                           lambda is_lost=is_lost: (self.work(load, 15), is_lost.set()))
+                poll("a response is lost", 60, is_lost.is_set)
+        self.end(store, "responses to deletes are lost", rounds)
+
+    def test_lost_attributes(self):
+        store = VersionedStore()
+        rounds = self.begin(store, 1, 1)
+        volume = self.rng.choice(store.volumes)
+
+        def copy_without_attributes():
+            volume.stop()
+            subprocess.run(["cp", "-r", volume.dir, volume.dir + ".copy"], check=True)
+            shutil.rmtree(volume.dir)
+            os.rename(volume.dir + ".copy", volume.dir)
+            volume.start()
+        store.while_index_is_lost = copy_without_attributes
+        self.play("a disk loses its extended attributes", rounds, lambda: None)
+
+    def test_full_store(self):
+        """The index shares a disk with the only volume, and both have only their reserve left."""
+        disks = disks_for(self, "xfs")
+        folder = disks.place("shared")
+        os.makedirs(folder)
+        store = VersionedStore(volumes=1, replicas=1, place=lambda name: os.path.join(folder, name))
+        rounds = self.begin(store, 1, 10)
+        ballast = os.path.join(folder, "ballast")
+
+        def fill():
+            """The clients' deletes free some space again and again."""
+            disk = os.statvfs(folder)
+            with open(ballast, "ab") as file:
+                excess = disk.f_bavail * disk.f_frsize - (15 << 20)
+                os.posix_fallocate(file.fileno(), file.tell(), max(1, excess))
+            return any(part["state"] == "full" for part in store.states()[0]["subvolumes"].values())
+        with store.workload(self.seed) as load:
+            for _ in range(rounds):
+                self.work(load, 150)
+                poll("the store is full", 30, fill, every=0.1)
+                self.work(load)
+                os.remove(ballast)
+                store.wait_master_ready()
+            self.work(load)
+        self.end(store, "the store is full", rounds)
+
+
+if __name__ == "__main__":
+    unittest.main()
