@@ -88,8 +88,8 @@
     X(ST_WRONG_SHARD, 503, "the key belongs to another shard, or is moving to one; try again")     \
     X(ST_NO_METADATA, 503, "the index has no metadata for the object; try again")                  \
     X(ST_CLOCK_UNSET, 503,                                                                         \
-      "the default retention cannot be applied, because the master's clock shows a date before "   \
-      "2000; set the clock")                                                                       \
+      "the default retention cannot be applied, because the master's clock is behind; set the "    \
+      "clock, or see 'larder status'")                                                             \
     X(ST_BUSY, 503, "too many concurrent requests; try again later")                               \
     X(ST_READ_ONLY, 503, "writes are disabled after a disk error")                                 \
     X(ST_PEER_TIMEOUT, 504, "a volume did not respond in time")                                    \

@@ -9,7 +9,6 @@
 #include "common/format/properties.h"
 #include "common/format/stored_headers.h"
 #include "common/format/xml.h"
-#include "master/index/clock.h"
 
 enum { DAYS_MAX = 36500, YEARS_MAX = 100 };
 
@@ -89,7 +88,7 @@ enum status object_lock_add_default(const struct bucket_settings *settings, stru
     size_t len;
     if (!period || !period->mode || stored_headers_find(buf_text(lines), PROPERTY_RETENTION, &len))
         return ST_OK;
-    if (now_ms < CLOCK_UNSET_MS) /* The retention would be over as soon as the clock is set. */
+    if (!now_ms) /* The retention might be over as soon as the clock is set. */
         return ST_CLOCK_UNSET;
     time_t now = (time_t)(now_ms / 1000);
     struct tm tm = {0};

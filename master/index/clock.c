@@ -1,5 +1,7 @@
-/* See clock.h. Times are kept as offsets from loop_now_ms(), in arithmetic modulo 2^64. */
+/* See clock.h. Times are kept as offsets from boot_ms(), in arithmetic modulo 2^64. */
 #include "master/index/clock.h"
+
+#include <time.h>
 
 #include "common/base/planted.h"
 #include "master/context.h"
@@ -12,15 +14,23 @@ enum {
 };
 static const uint64_t DOWNTIME_MAX_MS = UINT64_C(31) * 24 * 3600 * 1000;
 
+/* Unlike loop_now_ms(), this keeps counting while the machine is suspended. */
+static uint64_t boot_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_BOOTTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
 /* Returns 0 for the offset 0, which stands for an unknown time. */
 static uint64_t time_of(uint64_t offset)
 {
-    return offset ? loop_now_ms() + offset : 0;
+    return offset ? boot_ms() + offset : 0;
 }
 
 static uint64_t offset_of(uint64_t time_ms)
 {
-    return time_ms ? time_ms - loop_now_ms() : 0;
+    return time_ms ? time_ms - boot_ms() : 0;
 }
 
 struct clock_reading clock_read(const struct master *master)
@@ -59,6 +69,13 @@ enum clock_state clock_state(const struct master *master)
         return CLOCK_AHEAD;
     return limit_by_volumes(master, now.system_ms) < now.system_ms ? CLOCK_AHEAD_OF_VOLUMES
                                                                    : CLOCK_AGREES;
+}
+
+uint64_t clock_retention_start_ms(const struct master *master)
+{
+    enum clock_state state = clock_state(master);
+    bool downtime_is_unknown = state == CLOCK_BEHIND && master->clock.downtime_ms;
+    return state == CLOCK_UNSET || downtime_is_unknown ? 0 : clock_latest_ms(master);
 }
 
 bool clock_confirm(struct master *master)

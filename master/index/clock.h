@@ -38,6 +38,9 @@ struct master;
 /* Both return Unix milliseconds. */
 uint64_t clock_earliest_ms(const struct master *master);
 uint64_t clock_latest_ms(const struct master *master);
+/* Returns the time from which a default retention counts, or 0 if even clock_latest_ms() may be too
+ * early. That is so if the clock has been behind ever since the master started. */
+uint64_t clock_retention_start_ms(const struct master *master);
 
 enum clock_state {
     CLOCK_AGREES,

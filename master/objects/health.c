@@ -699,7 +699,8 @@ static void check_clock(const struct master *master, struct health *health)
     else if (state == CLOCK_BEHIND)
         health_add(health, HEALTH_WARNING, CLOCK_ADVICE,
                    "the master's clock shows %s, but the store has already reached %s. New objects "
-                   "get that later time, and the expiry of objects and locks is paused",
+                   "get that later time, the expiry of objects and locks is paused, and buckets "
+                   "with a default retention may refuse writes",
                    system, iso_time_text(now.trusted_ms, other));
     else if (state == CLOCK_AHEAD)
         health_add(health, HEALTH_WARNING, CLOCK_ADVICE,

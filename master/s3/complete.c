@@ -400,7 +400,7 @@ static void located(void *arg)
     /* The default retention is added here, because the next two lines use all remaining space. If
      * it does not fit, the PUT reports that. */
     (void)!object_lock_add_default(s3_settings(s3), &complete->headers,
-                                   clock_latest_ms(s3->worker->master));
+                                   clock_retention_start_ms(s3->worker->master));
     add_multipart_header(complete);
     add_checksum(complete);
     put->add_index_headers = add_index_checksum;

@@ -277,7 +277,7 @@ static enum status collect_headers(struct writing *writing)
         st = stored_headers_add(lines, STORED_MULTIPART, MD5_OF_EMPTY "-10000 " MD5_OF_EMPTY);
     if (!st && writing->kind == UPLOAD)
         st = object_lock_add_default(s3_settings(writing->s3), lines,
-                                     clock_latest_ms(writing->s3->worker->master));
+                                     clock_retention_start_ms(writing->s3->worker->master));
     buf_truncate(lines, len);
     if (!st && writing->kind == UPLOAD)
         st = stored_checksum_add_choice(lines, writing->requested.value.algorithm,

@@ -113,13 +113,22 @@ class OneMaster(LockTest, LifecycleTest):
         first = self.locked_version()
         self.restart(-400 * DAY)
         self.wait_warning("already reached")
-        second = self.put()
+        self.assertIn("set the clock", text(self.expect(self.s3.put(self.k, b"value"), 503), "Message"))
+        second = self.put({MODE: "COMPLIANCE", UNTIL: "2140-01-01T00:00:00Z"})
         self.clock.shift(0)
         self.wait_trusted()
         self.is_kept(second)
         self.assertEqual(self.listed("Version/VersionId"), [second, first])
         newer, older = self.listed("Version/LastModified")
         self.assertGreater(newer, older)
+
+    def test_a_jump_back_does_not_shorten_a_default_retention(self):
+        self.start()
+        self.put()
+        self.clock.shift(-400 * DAY)
+        version = self.locked_version()
+        self.clock.shift(0)
+        self.is_kept(version)
 
     def test_a_clock_that_was_never_set(self):
         self.start(DAY - time.time())
