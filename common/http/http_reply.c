@@ -173,9 +173,10 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
     int status = status_http(st);
     if (status == 503 && !has_header(req, "Retry-After: "))
         http_reply_header(req, "Retry-After", "1");
-    /* A DELETE that fails for lack of volumes may already have removed the key from the index. */
+    /* A DELETE or UNLINK that fails for lack of volumes may already have hidden the key. */
+    enum http_method method = http_request_head(req)->method;
     if (st == ST_OUTCOME_UNKNOWN ||
-        (st == ST_UNAVAILABLE && http_request_head(req)->method == HTTP_DELETE))
+        (st == ST_UNAVAILABLE && (method == HTTP_DELETE || method == HTTP_UNLINK)))
         http_reply_header(req, "Larder-Outcome", "unknown");
     if (status == 405 && !has_header(req, "Allow: "))
         http_reply_header(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK");

@@ -94,6 +94,12 @@ class FailedDeleteTest(ClusterTest):
         self.assertEqual((relay.count - 1, done.returncode), (1, 1), done)
         self.assertIn(UNKNOWN, done.stderr.decode())
 
+    def test_an_unlink_that_failed_after_taking_effect(self):
+        c = self.new_cluster(volumes=1, subvolumes=1)
+        self.expect(c.put("/key", b"old"), 201)
+        c.volumes[0].stop()
+        self.assertEqual(self.expect(c.request("UNLINK", "/key"), 503).headers["larder-outcome"], "unknown")
+
 
 class ClosingMaster(socketserver.BaseRequestHandler):
     """Responds to one request. The same TCP segment ends the TLS session and the connection."""
