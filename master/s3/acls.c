@@ -293,7 +293,8 @@ static void change_bucket_acl(struct s3 *s3, const struct xml *document)
     struct acl previous = bucket_acl(s3_settings(s3));
     struct buf acl = BUF_INIT;
     if (read_acl(s3, document, previous, &acl) && check_effect(s3, acl_in(&acl))) {
-        if (s3_allows(s3, ACTION_PutBucketAcl, s3->key.bytes, s3->key.len))
+        if (s3_may_replace_lost_settings(s3) ||
+            s3_allows(s3, ACTION_PutBucketAcl, s3->key.bytes, s3->key.len))
             s3_change_settings(s3, &(struct settings_change){.text[SETTING_ACL] = acl.data}, 200);
         else if (!previous.len && acl_is_private(acl_in(&acl)))
             s3_respond(s3, 200);

@@ -98,9 +98,17 @@ bool s3_allows_with_upload(const struct s3 *s3, enum action action)
     return is_allowed(s3, &access);
 }
 
+bool s3_may_replace_lost_settings(const struct s3 *s3)
+{
+    return s3_settings(s3)->unknown && !s3_reads(s3) && s3_setting_of(s3) != SETTING_COUNT &&
+           s3_may(s3, RIGHT_ADMIN, &s3->key);
+}
+
 bool s3_allows_fully(const struct s3 *s3)
 {
     enum action action = action_of(s3);
+    if (s3_may_replace_lost_settings(s3))
+        return true;
     return action != S3_NO_ACTION && s3_allows(s3, action, s3->key.bytes, s3->key.len);
 }
 

@@ -82,18 +82,12 @@ static void authorized(struct s3 *s3)
         s3_find_bucket_eager(s3, &s3->key, !s3_reads(s3), bucket_checked);
 }
 
-/* An admin may replace settings that are lost. settings_change() refuses if they are only late. */
-static bool may_replace_settings(const struct s3 *s3)
-{
-    return !s3_reads(s3) && s3_setting_of(s3) != SETTING_COUNT && s3_may(s3, RIGHT_ADMIN, &s3->key);
-}
-
 static void index_trusted(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     if (st)
         bucket_checked(s3, st);
-    else if (s3_settings(s3)->unknown && may_replace_settings(s3))
+    else if (s3_may_replace_lost_settings(s3))
         authorized(s3);
     else if (s3_settings(s3)->unknown)
         s3_fail(s3, ST_LAGGING, SETTINGS_UNKNOWN);

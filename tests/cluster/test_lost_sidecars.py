@@ -4,7 +4,8 @@ import os
 from harness import SLOW, poll
 from locks import versioning
 from rebuilds import RebuildTest, tagging
-from s3 import damage, files_of, text
+from s3 import damage, door_of, files_of, text
+from s3_stores import ROOT, credentials
 
 SETTINGS, SIDECARS = "/admin/s3/c/", "/admin/s3/h"
 
@@ -67,6 +68,19 @@ class LostSidecars(RebuildTest):
         self.check_protected_until_set_again()
         self.rebuild(self.c)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
+
+    def test_deleting_a_setting_replaces_lost_settings_with_credentials_too(self):
+        c = self.c
+        c.master.stop()
+        self.quarantine(self.files)
+        self.wait_gone(self.files)
+        self.rebuild(c, 1)
+        c.master.stop()
+        c.master.argv += credentials(self)
+        c.start_master()
+        admin = door_of(c.master, account=ROOT)
+        self.patiently(lambda: admin.delete(self.other, lifecycle=""), 204)
+        self.ok(admin.get(self.other, versioning=""))
 
     def test_a_restore_finds_that_they_have_vanished(self):
         backup, _ = self.backup(self.c)
