@@ -211,7 +211,7 @@ static enum status load_head(void *arg, const struct checkpoint_header *head)
 static bool is_dropped_by_restore(const char *key, size_t len)
 {
     static const char *const names[] = {INDEX_ID,      INDEX_BORN,   INDEX_RESTORED, INDEX_SEQUENCE,
-                                        INDEX_CLUSTER, INDEX_SYNCED, INDEX_CLOSED};
+                                        INDEX_CLUSTER, INDEX_SYNCED, INDEX_CLOSED,   INDEX_CLOCK};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         if (strlen(names[i]) == len && memcmp(names[i], key, len) == 0)
             return true;
@@ -268,6 +268,11 @@ static enum status put_restore_entries(struct checkpoint_load *load)
      * entry, it was taken from that first index, so the ID in its header is the store's ID. */
     if (!st && load->head.store[0])
         st = put(load, INDEX_STORE, strlen(INDEX_STORE), load->head.store, IDENTITY_SIZE);
+    /* The store had come this far, so the master distrusts a clock that is far from it. */
+    len =
+        snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, load->head.made_ms, load->head.made_ms);
+    if (!st && load->head.made_ms)
+        st = put(load, INDEX_CLOCK, strlen(INDEX_CLOCK), text, (size_t)len);
     if (!st && load->head.has_versions)
         st = put(load, INDEX_ID, strlen(INDEX_ID), INDEX_ID_VERSIONS, strlen(INDEX_ID_VERSIONS));
     return st ? st : mark_restored(load);

@@ -1,12 +1,14 @@
 """A wrong clock may delay expiry, but never destroys data, ends a lock, reorders writes or reuses an ID."""
 import datetime
+import os
 import re
 import shutil
+import subprocess
 import time
 
 import procedures
 from clocks import DAY, YEAR, Clock
-from harness import SLOW, fetch, poll
+from harness import BIN, SLOW, fetch, poll
 from lifecycles import LifecycleTest, days, noncurrent, rule
 from locks import MODE, UNTIL, LockTest, configuration
 from masters import MastersTest
@@ -167,18 +169,54 @@ class OneMaster(LockTest, LifecycleTest):
     def test_the_volumes_contradict_a_rebuilt_index(self):
         self.start(volumes_too=False)
         version = self.locked_version()
-        self.c.master.stop()
-        shutil.rmtree(self.c.path("index"))
-        done = self.c.larder("rebuild", "--db", self.c.path("index"), "--volumes", self.c.names()[0],
-                             "--replicas", "1", master=False)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        self.clock.shift(5 * YEAR)
-        self.c.start_master()
-        self.patiently(lambda: self.s3.get(self.b, versioning=""), 200)
+        self.rebuild(5 * YEAR)
         self.is_kept(version)
         self.assertEqual(self.c.larder("confirm-clock").returncode, 0)
         self.wait_warning("volume servers' clocks")
         self.is_kept(version)
+
+    def lose_index(self, shift):
+        self.c.master.stop()
+        shutil.rmtree(self.c.path("index"))
+        self.clock.shift(shift)
+
+    def run_with_clock(self, *arguments):
+        subprocess.run([BIN + "/larder", *arguments], env={**os.environ, **self.clock.environment()},
+                       capture_output=True, check=True)
+
+    def rebuild(self, shift):
+        self.lose_index(shift)
+        self.run_with_clock("rebuild", "--db", self.c.path("index"), "--volumes", self.c.names()[0],
+                            "--replicas", "1")
+        self.c.start_master()
+
+    def test_a_restore_under_a_clock_that_is_ahead(self):
+        self.start()
+        version = self.locked_version()
+        self.run_with_clock("backup", "--master", self.c.url, self.c.path("backup"))
+        self.lose_index(10 * YEAR)
+        self.run_with_clock("restore", self.c.path("backup"), "--db", self.c.path("index"))
+        self.c.start_master(ready=False)
+        self.run_with_clock("verify", "--repair", "--master", self.c.url)
+        self.is_kept(version)
+
+    def test_a_rebuild_does_not_believe_objects_from_the_future(self):
+        self.start()
+        version = self.locked_version()
+        for shift in 5 * YEAR, 10 * YEAR:
+            self.clock.shift(shift)
+            self.ok(self.s3.put(self.b + "/%d" % shift, b"value"))
+        self.rebuild(10 * YEAR)
+        self.is_kept(version)
+
+    def test_a_rebuild_under_a_clock_that_is_behind(self):
+        self.start()
+        self.put()
+        self.rebuild(-10 * YEAR)
+        self.wait_warning("already reached")
+        self.put()
+        newer, older = self.listed("Version/LastModified")
+        self.assertGreaterEqual(newer, older)
 
     def test_an_empty_store_follows_its_clock(self):
         c = self.c = self.new_cluster(volumes=1, start=False)

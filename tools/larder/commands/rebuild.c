@@ -352,8 +352,8 @@ static enum status rebuild_write(struct rebuild *rebuild)
     rebuild->lost += history.lost_count;
     if (!st && lacks_settings && gets_keys(rebuild))
         st = newindex_await_settings(rebuild->index);
-    if (!st && metadata_newest_ms(rebuild->metadata))
-        st = newindex_add_clock(rebuild->index, metadata_newest_ms(rebuild->metadata));
+    if (!st && metadata_last_time_ms(rebuild->metadata))
+        st = newindex_add_clock(rebuild->index, metadata_last_time_ms(rebuild->metadata));
     scan_group_free(&group);
     progress_free(progress);
     scan_reader_free(reader);

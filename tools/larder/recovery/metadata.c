@@ -10,6 +10,7 @@
 #include "common/format/version.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/last_time.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/recovery/stored_settings.h"
 #include "tools/larder/terminal/output.h"
@@ -34,7 +35,8 @@ struct metadata {
     struct meta meta;
     struct buf text;
     /* The totals. metadata_report() describes the counts. */
-    uint64_t newest_ms, lost, held, without_attributes;
+    struct last_time times;
+    uint64_t lost, held, without_attributes;
     struct buf notes;
 };
 
@@ -150,8 +152,7 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
         st = meta_votes_count(&metadata->votes, record, &metadata->text, &metadata->meta, &verdict);
     if (st)
         return st == ST_NOT_FOUND ? ST_OK : st;
-    if (metadata->meta.time_ms > metadata->newest_ms)
-        metadata->newest_ms = metadata->meta.time_ms;
+    last_time_add(&metadata->times, metadata->meta.time_ms);
     if (metadata->evidence.unlisted)
         return ST_OK;
     if (verdict != META_CERTAIN && (st = handle_doubt(metadata, key, record, verdict)))
@@ -177,9 +178,9 @@ enum status metadata_put_json(struct metadata *metadata, const struct key *key,
     return st;
 }
 
-uint64_t metadata_newest_ms(const struct metadata *metadata)
+uint64_t metadata_last_time_ms(const struct metadata *metadata)
 {
-    return metadata->newest_ms;
+    return last_time_ms(&metadata->times);
 }
 
 bool metadata_any_lost(const struct metadata *metadata)

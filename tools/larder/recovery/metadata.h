@@ -40,8 +40,8 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
 enum status metadata_put_json(struct metadata *metadata, const struct key *key,
                               const struct record *record, struct buf *out) MUST_CHECK;
 
-/* Returns the time of the newest object so far in Unix milliseconds, or 0 if there was none. */
-uint64_t metadata_newest_ms(const struct metadata *metadata);
+/* Returns last_time_ms() for the objects so far. */
+uint64_t metadata_last_time_ms(const struct metadata *metadata);
 /* These two accept NULL. They tell whether any object has lost its metadata, and print which. */
 bool metadata_any_lost(const struct metadata *metadata);
 void metadata_report(const struct metadata *metadata);

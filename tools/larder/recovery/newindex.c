@@ -503,10 +503,9 @@ enum status newindex_add_settings(struct newindex *index, const char *bucket, ui
     return st;
 }
 
-enum status newindex_add_clock(struct newindex *index, uint64_t newest_ms)
+enum status newindex_add_clock(struct newindex *index, uint64_t time_ms)
 {
     char text[48];
-    uint64_t time_ms = newest_ms < index->now_ms ? newest_ms : index->now_ms;
     (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, time_ms, time_ms);
     return put_text(index, INDEX_CLOCK, "", text);
 }

@@ -51,9 +51,8 @@ enum status newindex_add_meta(struct newindex *index, const struct key *key,
 /* Adds the copy of a bucket's settings. `json` is the content of their object. */
 enum status newindex_add_settings(struct newindex *index, const char *bucket, uint64_t generation,
                                   const char *json) MUST_CHECK;
-/* Records the time of the newest object, unless that is later than the present, as the last time
- * that the store has seen. A master then distrusts a clock that is far ahead of it. */
-enum status newindex_add_clock(struct newindex *index, uint64_t newest_ms) MUST_CHECK;
+/* Records the last time that the store has seen. A master distrusts a clock that is far from it. */
+enum status newindex_add_clock(struct newindex *index, uint64_t time_ms) MUST_CHECK;
 /* Adds a volume with its name, address and zoning. `identity` is "" if the volume has none. */
 enum status newindex_add_volume(struct newindex *index, const char *name, const char *address,
                                 const char *identity, const struct zoning *zoning) MUST_CHECK;
