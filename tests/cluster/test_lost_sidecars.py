@@ -91,6 +91,34 @@ class LostSidecars(RebuildTest):
         self.assertRegex(self.repair(self.c, status=1), r"lost +2 ")
         self.check_protected_until_set_again()
 
+    def test_the_sidecar_of_an_earlier_object_with_the_same_file_name(self):
+        c, plain = self.c, self.plain_bucket("/plain")
+        again, lost = plain + "/again", plain + "/lost"
+
+        def tag(key):
+            self.ok(self.s3.put(key, b"value", {"x-amz-tagging": "t=first"}))
+            self.ok(self.s3.put(key, tagging("changed"), tagging=""))
+            paths = files_of(c, SIDECARS + key)
+            self.assertEqual(len(paths), 1)
+            return paths
+
+        paths = tag(again) + tag(lost)
+        self.quarantine(paths)
+        poll("the sidecars are rewritten", 30 * SLOW,
+             lambda: c.master.log_text().count("rewrite-from-index") >= 2 and all(map(os.path.exists, paths)))
+        c.wait_idle()
+        for key in (again, lost):
+            self.expect(self.s3.delete(key), 204)
+        c.wait_idle()
+        self.ok(self.s3.put(again, b"value", {"x-amz-tagging": "t=second"}))
+        paths = tag(lost)
+        c.master.stop()
+        self.quarantine(paths)
+        self.wait_gone(paths)
+        self.rebuild(c, 1)
+        self.assertEqual(self.tags(again), ["second"])
+        self.assertEqual(self.tags(lost), [])
+
     def test_the_sidecar_of_a_deleted_version_is_not_missed(self):
         self.quarantine(files_of(self.c, SIDECARS))
         poll("the sidecar is rewritten", 30 * SLOW, lambda: "rewrite-from-index" in self.c.master.log_text())

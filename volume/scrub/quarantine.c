@@ -219,11 +219,11 @@ static DIR *open_quarantine(const struct store_op *op, struct subvolume **sub, e
     return dir;
 }
 
-/* Reads the original path from a note, and sets *present if the quarantined file exists. Returns
- * false if the note is unreadable. That is only logged, so that one bad note does not hide the
- * others. */
+/* Reads the original path and the time from a note, and sets *present if the quarantined file
+ * exists. Returns false if the note is unreadable. That is only logged, so that one bad note does
+ * not hide the others. */
 static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, struct buf *path,
-                      bool *present)
+                      uint64_t *found_ms, bool *present)
 {
     char name[FILE_NAME];
     struct stat info;
@@ -231,6 +231,7 @@ static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, s
     enum status st = durable_read(dirfd(dir), note, &text);
     struct json *json = st ? NULL : json_parse(buf_text(&text), text.len, NULL);
     const char *found = json_text(json_member(json, "path"));
+    *found_ms = (uint64_t)json_int(json_member(json, "found"), 0);
     buf_clear(path);
     if (found)
         buf_adds(path, found);
@@ -256,9 +257,10 @@ void quarantine_scan(const struct store_op *op,
     while (dir && (entry = readdir(dir))) {
         char id[QUARANTINE_ID] = "";
         size_t len = note_id(entry->d_name);
+        uint64_t found_ms;
         bool present;
         if (!id_before(entry->d_name, UNREPORTED) || len >= sizeof id ||
-            !read_note(sub, dir, entry->d_name, &path, &present))
+            !read_note(sub, dir, entry->d_name, &path, &found_ms, &present))
             continue;
         if (present)
             memcpy(id, entry->d_name, len);
@@ -314,14 +316,16 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
     struct buf path = BUF_INIT;
     enum status st = ST_OK;
     const struct dirent *entry = NULL;
+    uint64_t found_ms;
     bool present;
     while (walk->dir && out->len < PIECE_BYTES && (errno = 0, entry = readdir(walk->dir))) {
         if (!note_id(entry->d_name) ||
-            !read_note(walk->sub, walk->dir, entry->d_name, &path, &present) || !present)
+            !read_note(walk->sub, walk->dir, entry->d_name, &path, &found_ms, &present) || !present)
             continue;
         buf_adds(out, walk->prefix);
         json_begin(out);
         json_put_bytes(out, "path", path.data, path.len);
+        json_put_uint(out, "found", found_ms);
         json_close_object(out);
         walk->prefix = ",\n";
     }

@@ -177,6 +177,36 @@ static bool has_generation(const struct record *record, uint64_t generation)
     return info_is_visible(record) && record->generation == generation;
 }
 
+/* Returns the earliest time that the files of generation 0 have, by the master's clock or a volume
+ * server's. Returns 0 if there is no such file, or if one lacks a time. */
+static uint64_t first_written(const struct scan_list *files)
+{
+    uint64_t earliest = UINT64_MAX;
+    for (size_t i = 0; i < files->count; i++) {
+        const struct scan_file *file = &files->items[i];
+        uint64_t time = file->created < file->modified ? file->created : file->modified;
+        if (file->generation == 0 && time < earliest)
+            earliest = time;
+    }
+    return earliest == UINT64_MAX ? 0 : earliest;
+}
+
+/* Generation 0 is used again after a deletion. A sidecar that was in quarantine before the present
+ * object was written belongs to an earlier one, and is dropped from the group. */
+static void drop_earlier_sidecars(const struct history *history, struct scan_group *group,
+                                  const struct version_parts *parts)
+{
+    struct scan_list *list = &group->quarantined;
+    size_t kept = 0;
+    if (parts->id.generation ||
+        key_order(parts->key, parts->len, history->object.bytes, history->object.len) != 0)
+        return;
+    for (size_t i = 0; i < list->count; i++)
+        if (!list->items[i].modified || list->items[i].modified >= history->first_written_ms)
+            list->items[kept++] = list->items[i];
+    list->count = kept;
+}
+
 /* Stores the lost sidecar that was held back, if there is one. It is deleted unless its version
  * exists. `next` is the version that follows it in the scan, or NULL. */
 static enum status store_lost(struct history *history, const struct record *next)
@@ -210,6 +240,7 @@ enum status history_finish(struct history *history, enum status st)
     history->own = history->null = (struct held_record){0};
     history->object.len = history->vacated.len = history->lost_key.len = 0;
     history->had_null = history->found_newest = false;
+    history->first_written_ms = 0;
     return st;
 }
 
@@ -248,6 +279,9 @@ enum status history_add(struct history *history, struct scan_group *group,
     const struct record known = earlier_record(&group->key, stored);
     struct version_parts parts;
     bool is_history = version_key_split(group->key.bytes, group->key.len, &parts);
+    bool is_sidecar = key_is_sidecar(&group->key);
+    if (is_sidecar)
+        drop_earlier_sidecars(history, group, &parts);
     enum status st = resolve(history->resolver, group, earlier ? &known : NULL, resolution);
     struct held_record version = {.record = resolution->record,
                                   .changed = !earlier || resolution->change != RESOLVE_SAME ||
@@ -263,7 +297,6 @@ enum status history_add(struct history *history, struct scan_group *group,
         st = history_finish(history, ST_OK);
         (void)version_key_object(&history->object, &group->key);
     }
-    bool is_sidecar = key_is_sidecar(&group->key);
     if (!st)
         st = store_lost(history, is_sidecar ? NULL : &version.record);
     if (!st && resolution->lost && is_sidecar) {
@@ -274,6 +307,7 @@ enum status history_add(struct history *history, struct scan_group *group,
     history->lost_count += resolution->lost;
     if (!st && !is_history) {
         history->own = version;
+        history->first_written_ms = first_written(&group->files);
         history->had_null = stored.alternate;
         if (stored.alternate && history_find(&group->key, stored) != stored.alternate)
             history->own.changed = history->own.reread = true;

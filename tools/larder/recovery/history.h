@@ -71,6 +71,7 @@ struct history {
     struct held_record own, null; /* The entries for that key and for the null version's key. */
     bool had_null;                /* Whether the earlier index has the second entry. */
     bool found_newest;
+    uint64_t first_written_ms; /* When the object's generation 0 was written, or 0. */
     /* The version key that must be removed because its record has moved, or an empty key. */
     struct key vacated;
     /* A lost sidecar, or an empty key. Whether it matters depends on its version, which follows. */

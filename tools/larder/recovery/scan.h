@@ -46,7 +46,8 @@ enum scan_kind {
 
 enum { SCAN_HEADERS_MAX = STORED_HEADERS_MAX + sizeof "Content-Type: \n" + META_TYPE_MAX };
 
-/* A file on a volume. Tombstones and quarantined files use only the first three members. */
+/* A file on a volume. Tombstones use only the first three members. A quarantined file also has its
+ * naming, and a quarantined sidecar has in `modified` the time at which it was found corrupt. */
 struct scan_file {
     const char *place; /* The name of the file's location. The struct does not own it. */
     size_t volume;     /* The position of the file's volume in the inventory. */

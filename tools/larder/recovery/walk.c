@@ -24,6 +24,7 @@
 
 #include "common/base/json.h"
 #include "common/base/table.h"
+#include "common/format/guard_keys.h"
 #include "common/format/name.h"
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
@@ -277,6 +278,23 @@ static enum status add_tombstone(void *arg, const struct key *key, uint64_t gene
                     &(struct scan_file){.generation = generation});
 }
 
+/* Returns the last time at which a file with this path was quarantined, or 0 if that is unknown. */
+static uint64_t last_quarantined(const struct json *list, const char *path)
+{
+    uint64_t last = 0;
+    for (size_t i = 0; i < json_count(list); i++) {
+        const struct json *item = json_item(list, i);
+        const char *other = json_text(json_member(item, "path"));
+        if (!other || strcmp(other, path) != 0)
+            continue;
+        uint64_t found = (uint64_t)json_int(json_member(item, "found"), 0);
+        if (!found)
+            return 0;
+        last = found > last ? found : last;
+    }
+    return last;
+}
+
 /* Adds quarantined files to the scan. The original path of each file gives its key and
  * generation. */
 static enum status add_quarantined(const struct walker *walker, const struct json *list)
@@ -289,6 +307,8 @@ static enum status add_quarantined(const struct walker *walker, const struct jso
         if (!path)
             continue;
         st = name_parse(path, strlen(path), &key, &file.generation, &file.naming);
+        if (!st && key_is_sidecar(&key))
+            file.modified = last_quarantined(list, path);
         if (st == ST_NOT_FOUND)
             st = ST_OK;
         else if (!st)
