@@ -20,6 +20,7 @@
 #include "master/index/trust.h"
 #include "master/objects/catalog.h"
 #include "master/objects/put.h"
+#include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
 #include "master/s3/acls.h"
 #include "master/s3/allows.h"
@@ -543,4 +544,25 @@ static void delete_empty(struct s3 *s3, enum status st)
 void s3_delete_bucket(struct s3 *s3)
 {
     search_contents(s3, delete_empty);
+}
+
+static void absence_recorded(void *s3, enum status st, const char *why, const char *md5 UNUSED)
+{
+    if (st == ST_NOT_FOUND || st == ST_CONDITION || s3_check(s3, st, why))
+        s3_refuse(s3, S3_NoSuchBucket, NULL);
+}
+
+/* The edit completes an earlier deletion that has stored no tombstone (objects/failed_write.h). Its
+ * condition never holds, so it spares a bucket that has just been created. */
+void s3_delete_missing_bucket(struct s3 *s3)
+{
+    const struct edit_operation op = {.request_id = http_request_id(s3->req),
+                                      .match = "\"none\"",
+                                      .done = absence_recorded,
+                                      .arg = s3};
+    struct key marker;
+    names_bucket_marker(&marker, &s3->key);
+    enum status st = shard_edit_submit(s3->worker, &marker, &op);
+    if (st)
+        s3_fail(s3, st, NULL);
 }

@@ -68,7 +68,9 @@ static void find_target(struct s3 *s3)
 
 static void bucket_checked(struct s3 *s3, enum status st)
 {
-    if (st == ST_NOT_FOUND)
+    if (st == ST_NOT_FOUND && s3->operation->start == s3_delete_bucket)
+        s3_delete_missing_bucket(s3);
+    else if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
     else if (s3_check(s3, st, NULL))
         s3->operation->start(s3);

@@ -18,6 +18,8 @@ void s3_list_buckets(struct s3 *s3);
 void s3_create_bucket(struct s3 *s3);
 void s3_head_bucket(struct s3 *s3);
 void s3_delete_bucket(struct s3 *s3);
+/* Refuses a DeleteBucket for a bucket that does not exist, once a rebuild would agree. */
+void s3_delete_missing_bucket(struct s3 *s3);
 /* Checks whether the bucket of `key` exists, and calls `found` with ST_OK, ST_NOT_FOUND or another
  * error. If `will_mark` is set and the bucket exists without a marker, sets s3->bucket_unmarked.
  * Use `will_mark` only for the request's own bucket. */

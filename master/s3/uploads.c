@@ -77,21 +77,24 @@ static void aborted(void *arg, enum status st, const char *why, const char *md5)
 {
     struct s3 *s3 = arg;
     struct key upload;
+    if (st == ST_NOT_FOUND) {
+        s3_refuse(s3, S3_NoSuchUpload, NULL);
+        return;
+    }
     if (s3_name_upload(s3, &upload))
         expiry_upload_ended(s3->worker->master->expiry, &upload);
     s3_deleted(s3, st, why, md5);
 }
 
-static void abort_if_open(void *s3, enum status st)
-{
-    struct key upload;
-    if (s3_is_open(s3, s3_name_upload(s3, &upload) ? st : ST_NOT_FOUND))
-        s3_edit(s3, &upload, NULL, aborted, s3);
-}
-
+/* The edit runs even if the upload is not open, because it completes an earlier deletion that has
+ * stored no tombstone (objects/failed_write.h). */
 void s3_abort_upload(struct s3 *s3)
 {
-    s3_find_upload(s3, abort_if_open);
+    struct key upload;
+    if (s3_name_upload(s3, &upload))
+        s3_edit(s3, &upload, NULL, aborted, s3);
+    else
+        s3_refuse(s3, S3_NoSuchUpload, NULL);
 }
 
 /* --- ListParts --- */

@@ -125,6 +125,23 @@ class FailedWrites(RebuildTest):
             self.ok(upload.send(b"r").answer())
             self.has(key, b"later")
 
+    def test_retried_deletions_of_buckets_and_uploads(self):
+        c = self.store(volumes=2, replicas=2)
+        plain, upload = self.plain_bucket("/plain"), self.upload(self.k)
+        c.settle()
+        for volume in c.volumes:
+            volume.kill()
+            wait_state(c, volume, "down")
+        requests = [lambda: self.s3.delete(plain), lambda: self.s3.delete(self.k, uploadId=upload)]
+        for request in requests * 2:
+            self.soon(request, 503)
+        self.start_volumes(c, c.volumes[:1])
+        for request in requests:
+            poll("a volume records the deletion", 30 * SLOW, lambda r=request: r().status == 404)
+        self.rebuild(c)
+        self.patiently(lambda: self.s3.head(plain), 404)
+        self.assertEqual(texts(self.read_back(self.b, uploads=""), "Upload/Key"), [])
+
     def test_retried_deletes_fail_until_a_volume_has_recorded_them(self):
         c = self.store(volumes=2, replicas=2)
         plain, version = self.plain_bucket("/plain"), self.put()
