@@ -12,7 +12,7 @@ static const struct {
 } names[] = {
     {FEATURE_TRAILERS, "trailers"}, {FEATURE_COPIES, "copies"},
     {FEATURE_LATE_MD5, "late-md5"}, {FEATURE_BATCHED_HEAD, "batched-head"},
-    {FEATURE_VERSIONS, "versions"},
+    {FEATURE_VERSIONS, "versions"}, {FEATURE_LATE_CHECKSUM, "late-checksum"},
 };
 enum { NAMES = sizeof names / sizeof *names };
 

@@ -15,8 +15,9 @@ enum feature {
     FEATURE_TRAILERS = 1, /* A PUT may end with the object's MD5, which is then not computed. */
     FEATURE_COPIES = 2,   /* An object can be copied to another key without computing its MD5. */
     FEATURE_LATE_MD5 = 4, /* Parts can be joined into an object whose MD5 is computed later. */
-    FEATURE_BATCHED_HEAD = 8, /* A batch may contain HEAD requests. */
-    FEATURE_VERSIONS = 16     /* The files and tombstones of object versions are understood. */
+    FEATURE_BATCHED_HEAD = 8,  /* A batch may contain HEAD requests. */
+    FEATURE_VERSIONS = 16,     /* The files and tombstones of object versions are understood. */
+    FEATURE_LATE_CHECKSUM = 32 /* The object's S3 checksum may follow the trailer of a PUT. */
 };
 
 /* The headers that belong to these features. */

@@ -9,13 +9,19 @@
 
 enum { CRC_OFFSET = MD5_HEX + BLOCK_DIGEST_HEX };
 
-void trailer_format(const struct trailer *trailer, char bytes[TRAILER_SIZE])
+/* Writes the CRC of the first `len` bytes after them. */
+static void add_crc(char *bytes, size_t len)
 {
     char crc[TRAILER_CRC_HEX + 1];
+    (void)snprintf(crc, sizeof crc, "%08" PRIx32, crc32c_update(0, bytes, len));
+    memcpy(bytes + len, crc, TRAILER_CRC_HEX);
+}
+
+void trailer_format(const struct trailer *trailer, char bytes[TRAILER_SIZE])
+{
     memcpy(bytes, trailer->md5, MD5_HEX);
     memcpy(bytes + MD5_HEX, trailer->digest, BLOCK_DIGEST_HEX);
-    (void)snprintf(crc, sizeof crc, "%08" PRIx32, crc32c_update(0, bytes, CRC_OFFSET));
-    memcpy(bytes + CRC_OFFSET, crc, TRAILER_CRC_HEX);
+    add_crc(bytes, CRC_OFFSET);
 }
 
 /* Copies `len` characters and adds a NUL. Returns false unless all are lower-case hex digits. */
@@ -34,4 +40,29 @@ bool trailer_parse(struct trailer *trailer, const char bytes[TRAILER_SIZE])
     char intact[TRAILER_SIZE];
     trailer_format(trailer, intact);
     return memcmp(intact, bytes, TRAILER_SIZE) == 0;
+}
+
+void trailer_format_checksum(const char *value, size_t len, char bytes[TRAILER_CHECKSUM_SIZE])
+{
+    memset(bytes, ' ', TRAILER_CHECKSUM_TEXT);
+    if (len <= TRAILER_CHECKSUM_TEXT)
+        memcpy(bytes, value, len);
+    add_crc(bytes, TRAILER_CHECKSUM_TEXT);
+}
+
+bool trailer_parse_checksum(char value[TRAILER_CHECKSUM_TEXT + 1],
+                            const char bytes[TRAILER_CHECKSUM_SIZE])
+{
+    size_t len = 0;
+    for (size_t i = 0; i < TRAILER_CHECKSUM_TEXT; i++) {
+        if (bytes[i] < ' ' || bytes[i] > '~')
+            return false;
+        if (bytes[i] != ' ')
+            len = i + 1;
+    }
+    memcpy(value, bytes, len);
+    value[len] = '\0';
+    char intact[TRAILER_CHECKSUM_SIZE];
+    trailer_format_checksum(value, len, intact);
+    return memcmp(intact, bytes, TRAILER_CHECKSUM_SIZE) == 0;
 }

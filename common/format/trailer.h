@@ -7,14 +7,16 @@
 #define LARDER_COMMON_TRAILER_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "common/base/attr.h"
 #include "common/base/block_digest.h"
 #include "common/base/md5.h"
 
-/* The request header that announces a trailer, and its value. */
-#define TRAILER_HEADER "Larder-Trailer"
-#define TRAILER_FORMAT "md5"
+/* The request header that announces a trailer, and its values. */
+#define TRAILER_HEADER          "Larder-Trailer"
+#define TRAILER_FORMAT          "md5"
+#define TRAILER_FORMAT_CHECKSUM "md5,checksum"
 
 /* A trailer is the MD5, the block digest and a CRC32C of those two, all in hexadecimal. */
 enum { TRAILER_CRC_HEX = 8, TRAILER_SIZE = MD5_HEX + BLOCK_DIGEST_HEX + TRAILER_CRC_HEX };
@@ -29,5 +31,18 @@ struct trailer {
 void trailer_format(const struct trailer *trailer, char bytes[TRAILER_SIZE]);
 /* Returns false if the bytes are not an intact trailer. */
 bool trailer_parse(struct trailer *trailer, const char bytes[TRAILER_SIZE]) MUST_CHECK;
+
+/* With TRAILER_FORMAT_CHECKSUM, the trailer is followed by the value of the stored header
+ * STORED_CHECKSUM, padded with spaces, and by a CRC32C of that. */
+enum {
+    TRAILER_CHECKSUM_TEXT = 120,
+    TRAILER_CHECKSUM_SIZE = TRAILER_CHECKSUM_TEXT + TRAILER_CRC_HEX
+};
+
+/* Writes that field, without a NUL. A value that is too long is left out. */
+void trailer_format_checksum(const char *value, size_t len, char bytes[TRAILER_CHECKSUM_SIZE]);
+/* Sets `value`, which may be "". Returns false if the bytes are not an intact field. */
+bool trailer_parse_checksum(char value[TRAILER_CHECKSUM_TEXT + 1],
+                            const char bytes[TRAILER_CHECKSUM_SIZE]) MUST_CHECK;
 
 #endif

@@ -39,8 +39,9 @@ struct replicate_spec {
     uint64_t time_ms;    /* The object's time, which the replicas keep, or 0 if it is unknown. */
     /* NULL, unless some headers are known only once the body is complete. replicate_end() then
      * reads the final headers from `*last_headers`, and sends them instead of `headers`. That works
-     * only for a small object, whose requests do not start before replicate_end(). If
-     * `last_headers` is set, `type` must stay valid until replicate_end(). */
+     * only for a small object, whose requests do not start before replicate_end(). For a larger
+     * one, only the checksum among them is sent, and only in a trailer. If `last_headers` is set,
+     * `type` must stay valid until replicate_end(). */
     const char *const *last_headers;
     bool digest; /* Determine the MD5, and compare it with those that the volumes report. */
     /* The required MD5 as 32 hex digits, or NULL. The last byte is held back until the MD5 has

@@ -27,8 +27,8 @@ struct put_operation {
     const char *tags;
     /* Supplies headers that are known only after the body, such as a computed checksum. If not
      * NULL, this is called with the edit_operation's `arg` when the source has ended, and returns
-     * the lines that replace `headers`. The volumes receive those lines only if the object is
-     * small, because the headers of a larger one have already been sent. */
+     * the lines that replace `headers`. Unless the object is small, its headers have already been
+     * sent, and the volumes receive at most the checksum (replicate.h). */
     const char *(*last_headers)(void *arg);
     /* If not NULL, this is called with the edit_operation's `arg` before the final commit. It may
      * append headers that are stored only in the index. */

@@ -191,7 +191,8 @@ class RebuildTest(Checksums):
 
     def test_checksums_in_trailers(self):
         c = self.store()
-        values = {"%s/%d" % (self.b, size): PART[:size] for size in (0, 5, 65536, 65537)}
+        sizes = (0, 5, 65536, 65537, 1024 * 1024 - 100, 1024 * 1024)
+        values = {"%s/%d" % (self.b, size): PART[:size] for size in sizes}
         for key, value in values.items():
             self.ok(self.s3.put(key, b"older", {header("CRC32"): checksum("CRC32", b"older")}))
             body = (b"%x\r\n%s\r\n" % (len(value), value) if value else b"") + (
@@ -200,10 +201,6 @@ class RebuildTest(Checksums):
                                             "x-amz-decoded-content-length": len(value),
                                             "x-amz-meta-owner": "ann"}))
             self.has_checksum(key, "CRC32", checksum("CRC32", value))
-        self.rebuild(c)
-        large = self.b + "/65537"
-        self.assertNotIn(header("CRC32"), self.ok(self.s3.head(large, MODE)).headers)
-        self.ok(self.s3.copy(large, large, {"x-amz-checksum-algorithm": "CRC32"}))
         self.rebuild(c)
         for key, value in values.items():
             self.has(key, value, {"x-amz-meta-owner": "ann"})

@@ -44,6 +44,7 @@ class TrailerTest(ClusterTest):
                 ("another block digest", "md5", data + fields + b"%08x" % crc32c(fields), 422),
                 ("a corrupt trailer", "md5", data + b"x" * 72, 422),
                 ("no room for a trailer", "md5", b"x" * 71, 400),
+                ("no room for a checksum", "md5,checksum", b"x" * 199, 400),
                 ("an unknown format", "sha256", data, 400)):
             with self.subTest(name):
                 self.expect(fetch("PUT", url, body, {"Larder-Trailer": form}), status)

@@ -25,7 +25,7 @@
  * Besides the errors in larder-protocol(7), 'Volume requests', a PUT can get these:
  *
  * - 400 if it has Content-Range, because partial writes are not supported. Also if Larder-Trailer
- *   is not "md5", or if a body with a trailer is chunked or too short.
+ *   is unknown, or if a body with a trailer is chunked or too short.
  * - 431 if the headers to be stored are too long.
  * - 501 if the body is aws-chunked, or the file system cannot store the headers.
  */
@@ -39,6 +39,7 @@
 #include "common/base/md5.h"
 #include "common/base/text.h"
 #include "common/format/features.h"
+#include "common/format/stored_headers.h"
 #include "common/format/trailer.h"
 #include "common/http/http_server.h"
 #include "volume/config.h"
@@ -80,9 +81,9 @@ struct put {
     bool working;                /* True while a job is in progress. */
     uint64_t received, max_size; /* The bytes received so far, and their limit. */
     int64_t length;              /* The object's length, or -1 for chunked encoding. */
-    bool has_trailer;
-    size_t trailer_len; /* The number of bytes in `trailer_bytes` so far. */
-    char trailer_bytes[TRAILER_SIZE];
+    size_t trailer_size;         /* The number of bytes that follow the object, or 0. */
+    size_t trailer_len;          /* The number of bytes in `trailer_bytes` so far. */
+    char trailer_bytes[TRAILER_SIZE + TRAILER_CHECKSUM_SIZE];
     struct trailer trailer;
     char expected[MD5_HEX + 1];
     struct buf headers; /* The stored headers. */
@@ -157,10 +158,13 @@ static enum status put_expect_trailer(struct put *put)
     const char *format = http_request_header(put->flow.req, TRAILER_HEADER);
     if (!format)
         return ST_OK;
-    if (strcasecmp(format, TRAILER_FORMAT) != 0 || put->length < TRAILER_SIZE)
+    if (strcasecmp(format, TRAILER_FORMAT) == 0)
+        put->trailer_size = TRAILER_SIZE;
+    else if (strcasecmp(format, TRAILER_FORMAT_CHECKSUM) == 0)
+        put->trailer_size = TRAILER_SIZE + TRAILER_CHECKSUM_SIZE;
+    if (!put->trailer_size || put->length < (int64_t)put->trailer_size)
         return ST_BAD_REQUEST;
-    put->has_trailer = true;
-    put->length -= TRAILER_SIZE;
+    put->length -= (int64_t)put->trailer_size;
     put->end.given_md5 = put->trailer.md5;
     put->end.expected_digest = put->trailer.digest;
     return ST_OK;
@@ -282,7 +286,7 @@ static char *put_space(void *arg, size_t *len)
 static size_t put_received(void *arg, const char *data, size_t len)
 {
     struct put *put = arg;
-    uint64_t missing = put->has_trailer ? (uint64_t)put->length - put->received : UINT64_MAX;
+    uint64_t missing = put->trailer_size ? (uint64_t)put->length - put->received : UINT64_MAX;
     size_t taken = put_collect(put, data, missing < len ? (size_t)missing : len);
     if (taken < missing)
         return taken;
@@ -292,13 +296,27 @@ static size_t put_received(void *arg, const char *data, size_t len)
     return len;
 }
 
+/* A job that is in progress does not read `end`, because it does not have the last chunk. */
+static enum status put_read_trailer(struct put *put)
+{
+    char checksum[TRAILER_CHECKSUM_TEXT + 1] = "";
+    if (!trailer_parse(&put->trailer, put->trailer_bytes) ||
+        (put->trailer_size > TRAILER_SIZE &&
+         !trailer_parse_checksum(checksum, put->trailer_bytes + TRAILER_SIZE)))
+        return ST_DIGEST;
+    /* The checksum is left out if the other headers leave no space for it. */
+    if (checksum[0] && !stored_headers_add(&put->headers, STORED_CHECKSUM, checksum))
+        put->end.headers = buf_text(&put->headers);
+    return buf_ok(&put->headers) ? ST_OK : ST_NO_MEMORY;
+}
+
 static void put_body_ended(void *arg, enum status st)
 {
     struct put *put = arg;
     if (put->failure)
         return;
-    if (!st && put->has_trailer && !trailer_parse(&put->trailer, put->trailer_bytes))
-        st = ST_DIGEST;
+    if (!st && put->trailer_size)
+        st = put_read_trailer(put);
     put->complete = !st;
     if (st)
         put_fail(put, st);
@@ -328,7 +346,7 @@ static enum status put_write_chunk(struct put *put)
     enum status st = ST_OK;
     if (!put->writing) {
         st = writing_begin(&put->writing, &put->flow.op);
-        if (!st && put->has_trailer)
+        if (!st && put->trailer_size)
             writing_skip_md5(put->writing);
         if (!st && is_direct(put)) {
             writing_bypass_cache(put->writing);
