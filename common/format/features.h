@@ -30,6 +30,9 @@ enum feature {
 /* The object's time in Unix milliseconds. It needs no feature, because older servers ignore it. */
 #define HEADER_TIME "Larder-Time"
 
+/* In the response to /admin/replica-info, this header says that the key is unlinked. */
+#define HEADER_UNLINKED "Larder-Unlinked"
+
 /* Adds the member "features", a combination of enum feature, to an open JSON object. */
 void features_describe(struct buf *out, unsigned features);
 /* Returns the features in a health report. Unknown names are ignored. */

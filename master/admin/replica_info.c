@@ -19,6 +19,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/format/features.h"
 #include "common/format/name.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
@@ -85,8 +86,11 @@ static void describe(const struct replica *replica)
         st = add_description(&text, master->index, &holder, &rec);
     else if (!st)
         st = ST_NOT_FOUND;
+    bool is_unlinked = !st && rec.state == KEY_UNLINKED;
     record_free(&rec);
     if (!route_if_gone(replica->worker, req, key)) {
+        if (is_unlinked)
+            http_reply_header(req, HEADER_UNLINKED, "1");
         if (st == ST_NOT_FOUND)
             http_reply(req, 204, NULL, 0);
         else if (st)

@@ -7,9 +7,9 @@ import time
 import unittest
 
 from clocks import DAY, YEAR, Clock
-from harness import BIN, ROOT, SLOW, from_release, poll, start_together
+from harness import BIN, ROOT, SLOW, fetch, from_release, poll, start_together
 from locks import LATE, MODE, UNTIL, LockTest
-from s3 import texts, with_door
+from s3 import files_of, texts, with_door
 from tool_cases import BackupTest
 
 LOCKED = {MODE: "COMPLIANCE", UNTIL: LATE, "Content-Type": "text/odd", "x-amz-meta-m": "kept"}
@@ -84,6 +84,24 @@ class LostAttributes(MetadataTest):
                                            fields.replace(b"COMPL", b"COMPM")][number % 4])
         c = self.store(volumes=3)
         self.check(c, spoil)
+
+    def test_an_unlinked_key_stays_unlinked(self):
+        c = self.store(volumes=2, replicas=2)
+        copy, other = c.volumes
+        self.expect(c.put("/k", b"value"), 201)
+        self.expect(c.request("UNLINK", "/k"), 204)
+        copy_without_attributes(copy)
+        self.rebuild(c)
+        self.patiently(lambda: c.get("/k"), 404)
+
+        c.larder("scrub", "--wait")
+        self.assertIn(files_of(c, "/k")[0], self.files(c, copy, "user.larder.md5"))
+        c.master.stop()
+        for name in c.files(other):
+            os.remove(os.path.join(other.dir, name))
+        self.rebuild(c)
+        self.patiently(lambda: c.get("/k"), 404)
+        self.assertIn(b'"/k"', self.ok(fetch("GET", c.url + "/?unlinked")).body)
 
     def test_a_version_whose_lock_is_lost_gets_a_hold(self):
         c = self.store(volumes=1)

@@ -17,6 +17,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
+#include "common/format/features.h"
 #include "common/format/meta.h"
 #include "common/format/name.h"
 #include "common/http/http_fetch.h"
@@ -250,6 +251,8 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
         parse_response(lookup, http_fetch_body(fetcher, &len), generation);
     else if (status == 204)
         skip(lookups, hash_file(lookup->object), SKIP_FILE_MS, status);
+    if (lookup->found && http_fetch_header(fetcher, HEADER_UNLINKED))
+        lookup->object->attributes.unlinked = true;
     lookup->failed = !lookup->found && status != 204 && status / 100 != 4;
     return_fetcher(lookups, fetcher);
     buf_free(&body);

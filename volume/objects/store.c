@@ -348,6 +348,7 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
     const struct verified_file now = store_identify_file(&info);
     (void)snprintf(size, sizeof size, "%" PRIu64, object->size);
     if (!memcmp(&now, &verified, sizeof now) &&
+        write_attribute(disk, fd, "user.larder.unlinked", object->attributes.unlinked ? "1" : "") &&
         write_attribute(disk, fd, "user.larder.size", size) &&
         write_attribute(disk, fd, "user.larder.type", object->attributes.type) &&
         write_attribute(disk, fd, "user.larder.fields", object->headers)) {
