@@ -22,6 +22,7 @@
 #include "common/base/text.h"
 #include "common/format/key.h"
 #include "common/format/stored_headers.h"
+#include "common/format/url.h"
 #include "common/http/http_head.h"
 #include "common/http/http_signing.h"
 
@@ -151,7 +152,36 @@ void secret_add_ticket(struct buf *url, enum ticket_for target, const struct htt
     buf_addf(url, "%c" TICKET "%s", s.query_len ? '&' : '?', proof);
 }
 
+/* The holder is a second parameter of the ticket's name, because older masters refuse a write with
+ * an unknown parameter. secret_add_ticket() replaces the empty ticket that follows it. */
+#define HOLDER TICKET "for."
+
+void secret_add_holder(struct buf *url, const char *access_key)
+{
+    if (!is_set)
+        return;
+    url_put_flag(url, HOLDER);
+    key_encode(url, access_key, strlen(access_key));
+    url_put_flag(url, TICKET);
+}
+
 /* --- Checking --- */
+
+bool secret_ticket_holder(const struct http_head *head, char *access_key, size_t size)
+{
+    char proof[PROOF_SIZE];
+    size_t len = head->query_len;
+    if (http_head_header(head, SIGNATURE) || !split_ticket(head->query, &len, proof))
+        return false;
+    const char *last = memrchr(head->query, '&', len), *end = head->query + len;
+    if (!last || (size_t)(end - last) <= strlen(HOLDER) ||
+        memcmp(last + 1, HOLDER, strlen(HOLDER)) != 0)
+        return false;
+    const char *name = last + 1 + strlen(HOLDER);
+    long n = key_decode(access_key, size - 1, name, (size_t)(end - name));
+    access_key[n < 0 ? 0 : n] = '\0';
+    return true;
+}
 
 bool secret_is_claimed(const struct http_head *head)
 {

@@ -13,6 +13,7 @@
 #define LARDER_COMMON_SECRET_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "common/base/attr.h"
 
@@ -43,6 +44,13 @@ void secret_check_file(const char *path, struct buf *failures);
  * secret. If `request` has a ticket itself, the new ticket expires no later than that one. On
  * failure, marks `url` as failed. */
 void secret_add_ticket(struct buf *url, enum ticket_for target, const struct http_head *request);
+
+/* Names the access key for which a ticket is issued, or "" for an unsigned request. Call it
+ * directly before secret_add_ticket(), for a request that has no ticket. Later tickets keep the
+ * name. */
+void secret_add_holder(struct buf *url, const char *access_key);
+/* Copies that name from a request whose ticket has been checked. Returns false if there is none. */
+bool secret_ticket_holder(const struct http_head *head, char *access_key, size_t size) MUST_CHECK;
 
 /* Appends HEADER_BROWSER to a request's header lines, and a proof of it if there is a secret.
  * Unlike a signature, the proof authorizes nothing. On failure, marks `lines` as failed. */

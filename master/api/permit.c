@@ -17,6 +17,8 @@
 #include "common/access/signature.h"
 #include "common/base/loop.h"
 #include "common/format/key.h"
+#include "common/format/properties.h"
+#include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
 #include "master/context.h"
 #include "master/http/authorize.h"
@@ -229,15 +231,30 @@ static bool authenticate(struct permit *permit)
     return false;
 }
 
+/* Sets the account to the holder of the request's ticket. Returns false if the secret alone allows
+ * the copy: the ticket names nobody, or there are no tags to inherit. */
+static bool find_ticket_holder(struct permit *permit, const struct stored *original)
+{
+    char name[KEY_CAPACITY];
+    size_t len;
+    if (!stored_headers_find(original->meta.headers, PROPERTY_TAGS, &len) ||
+        !secret_ticket_holder(http_request_head(permit->req), name, sizeof name))
+        return false;
+    if (!credentials_find(permit->worker->master->credentials, name[0] ? name : NULL,
+                          &permit->account))
+        permit->account = account_nobody();
+    return true;
+}
+
 bool permit_check_copy(struct worker *worker, struct http_request *req, const struct key *copy,
                        const struct stored *original)
 {
     struct permit permit = {
         .worker = worker, .req = req, .permission = PERMIT_WRITE, .at_source = true};
-    if (!worker->master->credentials ||
-        (secret_is_set() && secret_is_claimed(http_request_head(req))))
+    bool by_secret = secret_is_set() && secret_is_claimed(http_request_head(req));
+    if (!worker->master->credentials || (by_secret && !find_ticket_holder(&permit, original)))
         return true;
-    if (!authenticate(&permit))
+    if (!by_secret && !authenticate(&permit))
         return false;
     struct access access = describe(&permit, original->key.bytes, original->key.len);
     access.object = original->meta.headers;

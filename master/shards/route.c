@@ -4,9 +4,29 @@
 #include <stdlib.h>
 
 #include "common/access/secret.h"
+#include "common/access/signature.h"
+#include "common/base/loop.h"
 #include "common/format/scheme.h"
 #include "common/http/http_request.h"
 #include "master/shards/map/state.h"
+
+/* The source of a copy may change before the ticket is used. The ticket therefore names the sender,
+ * so that the master that makes the copy can decide again (api/permit.h). */
+static void name_sender_of_copy(struct worker *worker, struct http_request *req, struct buf *url)
+{
+    const struct http_head *head = http_request_head(req);
+    if (http_request_method(req) != HTTP_PUT || !http_request_has(req, "from") ||
+        secret_is_claimed(head))
+        return;
+    const struct signature_context context = {.now_ms = loop_wall_ms(),
+                                              .basic = http_request_is_private(req)};
+    struct signer signer;
+    bool known = !signature_check(worker->master->credentials, head, &context, &signer);
+    secret_add_holder(
+        url, known && !account_is_anonymous(signer.account) ? account_name(signer.account) : "");
+    if (known)
+        account_release(signer.account);
+}
 
 void route_to_master(struct worker *worker, struct http_request *req, const char *address)
 {
@@ -18,8 +38,10 @@ void route_to_master(struct worker *worker, struct http_request *req, const char
              query_len ? "?" : "", (int)query_len, query);
     /* Clients drop their credentials on a redirect to another host. Add a ticket, a short-lived
      * signature in the URL, which authorizes the request instead. */
-    if (worker->master->credentials)
+    if (worker->master->credentials) {
+        name_sender_of_copy(worker, req, &url);
         secret_add_ticket(&url, TICKET_FOR_MASTER, http_request_head(req));
+    }
     if (buf_ok(&url)) {
         http_reply_header(req, "Location", buf_text(&url));
         http_reply(req, 307, NULL, 0);
