@@ -54,9 +54,10 @@ struct confirmation {
      * those that hold the object, and those whose file cannot be read. */
     uint64_t tried, place_bit, holding, unreadable;
     uint64_t emptied; /* bits for missing replicas whose disks' tombstones have not been read yet */
-    bool restored;    /* The index was marked as restored when the check began. */
-    bool missing;     /* At least one replica is missing. */
-    bool changed;     /* The object was unlinked, replaced or deleted. */
+    uint64_t restarted; /* bits for locations that have a null version of a lower generation */
+    bool restored;      /* The index was marked as restored when the check began. */
+    bool missing;       /* At least one replica is missing. */
+    bool changed;       /* The object was unlinked, replaced or deleted. */
     enum status lookup; /* the result of reading the record */
     struct loop_message message;
     confirm_done *done;
@@ -116,7 +117,12 @@ static void read_entry(struct confirmation *check, const struct json *entry)
         strcmp(check->path.data, check->current.data) > 0)
         check->changed = true;
     if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming) ||
-        strcmp(key.bytes, check->file_key.bytes) != 0 || generation < object->rec.generation ||
+        strcmp(key.bytes, check->file_key.bytes) != 0)
+        return;
+    if (generation < object->rec.generation && naming_is_null(naming) &&
+        naming_is_null(object->rec.naming))
+        check->restarted |= check->place_bit;
+    if (generation < object->rec.generation ||
         (generation > object->rec.generation && !is_replaced_by(check, naming)))
         return;
     if (generation > object->rec.generation || json_bool(json_member(entry, "unlinked"), false) ||
@@ -225,6 +231,8 @@ static void listing_done(void *arg, struct http_call *call, enum status st)
     } else {
         if (known && !((check->holding | check->unreadable) & check->place_bit)) {
             check->missing = true;
+            /* A key that was deleted and written again starts over at generation 0. */
+            check->changed |= (check->restarted & check->place_bit) != 0;
             if (volumes_kind(check->worker->master->volumes, check->place) == VOLUME_LARDER)
                 check->emptied |= check->place_bit;
         }

@@ -11,8 +11,8 @@
  *
  * An object that lacks some replicas may in fact have been deleted, because a delete leaves
  * replicas behind on volumes that are down. An outdated index therefore does not serve it. A
- * restored index serves it unless a disk that lacks a replica has a tombstone for it, or that
- * disk's list of tombstones cannot be read or exceeds about 1 MiB.
+ * restored index serves it unless a disk that lacks a replica has a tombstone for it or another
+ * generation of it, or that disk's list of tombstones cannot be read or exceeds about 1 MiB.
  */
 #ifndef LARDER_MASTER_CONFIRM_H
 #define LARDER_MASTER_CONFIRM_H

@@ -1,6 +1,9 @@
 """A restore keeps what was written to a key after its deletion, whatever the clocks said."""
+import os
+import shutil
+
 from clocks import Clock
-from s3 import S3Test, with_door
+from s3 import S3Test, files_of, with_door
 from tool_cases import BackupTest
 
 
@@ -45,6 +48,25 @@ class RestartedKeys(S3Test, BackupTest):
         backup = self.back_up_and_delete(key)
         self.write(key, b"third", b"last")
         self.check_restore(backup, key)
+
+    def test_a_restored_index_does_not_serve_the_earlier_object(self):
+        self.c = c = self.store(volumes=2, replicas=2)
+        gone, left = keys = self.b + "/gone", self.b + "/left"
+        for key in keys:
+            self.write(key, b"first", b"second")
+        c.settle()
+        path = max(files_of(c, left), key=len)
+        shutil.copy2(path, c.path("second"))
+        backup = self.back_up_and_delete(*keys)
+        for key in keys:
+            self.write(key, b"last")
+        self.lose_index(c)
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        shutil.copy2(c.path("second"), path)
+        self.start_restored(c, backup)
+        for key in (gone, left):
+            self.expect(c.get(key), 503)
+            self.expect(self.s3.get(key), 503)
 
     def test_the_volumes_clock_is_slow(self):
         self.start(lambda c: c.volumes[0])
