@@ -90,6 +90,7 @@ struct edit_operation {
     /* Is filled in before `done` reports success; may be NULL. A PUT already sets the ID when it
      * starts to write, but chooses another if a later write overtakes it. */
     struct version_result *result;
+    uint64_t *time_ms; /* receives the time of the object that put_flow stores; may be NULL */
     /* The key is a history key, and the caller holds the lock of the object's own key. */
     bool nested;
     /*

@@ -99,6 +99,8 @@ void put_publish(struct put *put)
     if (put_is_versioned(put))
         put->edit.result = (struct version_result){version_id_of(put->generation, put->naming),
                                                    put->stores != OBJECT};
+    if (put->edit.op.time_ms)
+        *put->edit.op.time_ms = put->time_ms;
     struct buf lines = BUF_INIT;
     meta_add_type(&lines, put->op.type);
     if (put->op.headers)

@@ -101,7 +101,7 @@ static void respond(const struct writing *writing, const char *md5)
         }
     } else if (writing->is_copy) {
         s3_xml_begin(s3, writing->kind == PART ? "CopyPartResult" : "CopyObjectResult");
-        s3_xml_time(s3, "LastModified", clock_latest_ms(s3->worker->master));
+        s3_xml_time(s3, "LastModified", s3->stored_ms);
         buf_addf(&s3->xml, "<ETag>\"%s\"</ETag>", md5);
         s3_xml_checksum(s3, checksum);
         if (writing->kind == OBJECT)
@@ -175,8 +175,11 @@ static void report_edit_error(void *arg)
 void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, edit_done *done,
              void *arg)
 {
-    struct edit_operation order = {
-        .request_id = http_request_id(s3->req), .put = put, .done = done, .arg = arg};
+    struct edit_operation order = {.request_id = http_request_id(s3->req),
+                                   .put = put,
+                                   .time_ms = &s3->stored_ms,
+                                   .done = done,
+                                   .arg = arg};
     if (!key_is_internal(key->bytes, key->len)) {
         order.match = s3_quoted(s3_header(s3, "If-Match"), s3->match);
         order.none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match);

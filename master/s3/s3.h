@@ -63,6 +63,7 @@ struct s3 {
     enum status edit_error;
     /* The remaining members describe the response. */
     struct version_result changed; /* The version that s3_edit() has created or destroyed. */
+    uint64_t stored_ms;            /* The time of the object that s3_edit() has stored here. */
     struct version_id announced;   /* The ID in the headers of an early 200, if any. */
     /* The source of a copy, if an error is about that object and not about `key`. */
     const struct stored *failed_source;
