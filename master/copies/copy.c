@@ -8,6 +8,7 @@
  *
  * - The object is small, or its MD5 is unknown.
  * - A target or the first source is a WebDAV server instead of a larder-volume.
+ * - The first source lacks a header that the index has, which check_source() finds out.
  * - Every direct fetch has failed.
  *
  * call_source() then sends a GET, copy_arrived() passes the bytes to replicate.c, and
@@ -59,7 +60,7 @@ struct copy_job {
     struct buf path;
     bool *stored;
     size_t next_source;
-    struct http_call *call;   /* The GET in progress, or NULL. */
+    struct http_call *call;   /* The HEAD or GET in progress, or NULL. */
     struct replicate *rep;    /* The PUTs in progress, or NULL. */
     struct buf type, headers; /* The object's Content-Type and stored headers, from the source. */
     struct buf pending;       /* Bytes that replicate_data() has not accepted yet. */
@@ -101,6 +102,12 @@ static const char *source(const struct copy_job *job)
     return job->spec.sources[job->next_source - 1];
 }
 
+static unsigned stall_ms(const struct copy_job *job)
+{
+    unsigned voltimeout_ms = job->spec.worker->master->config->voltimeout_ms;
+    return voltimeout_ms > STALL_MS ? voltimeout_ms : STALL_MS;
+}
+
 /* Starts a GET from the next source. If `spec.md5` is known, the master or the targets verify the
  * content, so the source is asked to skip its own check. Otherwise, the source may have to read the
  * entire object before it responds, and gets more time for that. */
@@ -108,8 +115,6 @@ static enum status call_source(struct copy_job *job)
 {
     static const char *const headers[] = {"Larder-Check: none", NULL};
     uint64_t verify_ms = job->spec.md5[0] ? 0 : job->spec.length / VERIFY_BYTES_PER_MS;
-    unsigned voltimeout_ms = job->spec.worker->master->config->voltimeout_ms;
-    unsigned stall_ms = voltimeout_ms > STALL_MS ? voltimeout_ms : STALL_MS;
     const struct http_call_spec spec = {.method = "GET",
                                         .headers = job->spec.md5[0] ? headers : NULL,
                                         .small = job->spec.md5[0] &&
@@ -118,7 +123,7 @@ static enum status call_source(struct copy_job *job)
                                         .pause_after_write = true,
                                         .done = copy_source_ended,
                                         .arg = job,
-                                        .stall_ms = stall_ms + (unsigned)verify_ms};
+                                        .stall_ms = stall_ms(job) + (unsigned)verify_ms};
     job->next_source++;
     job->call = reach_call(job->spec.worker, source(job), buf_text(&job->path), &spec);
     return job->call ? ST_OK : ST_NO_MEMORY;
@@ -176,15 +181,33 @@ static void take_index_headers(struct copy_job *job)
     buf_free(&lines);
 }
 
-/* Chooses the headers of the new replicas. If the source has no attributes, they come from the
- * index, because a rebuild would believe a new replica that has an MD5 but no lock. */
+/* Returns true if the index has a header that `response` lacks, or has with another value. The
+ * checksum does not count, because the replicas of a large object often never had it. `response` is
+ * NULL for a source that has no headers at all. */
+static bool lacks_index_header(const struct copy_job *job, const struct http_call *response)
+{
+    struct buf lines = BUF_INIT;
+    buf_adds(&lines, job->spec.meta->headers);
+    bool lacks = !buf_ok(&lines);
+    char *at = lines.data;
+    for (const char *name, *value; !lacks && stored_headers_next(&at, &name, &value);) {
+        const char *found = response ? http_call_header(response, name) : NULL;
+        lacks = strcmp(name, STORED_CHECKSUM) != 0 && (!found || strcmp(found, value) != 0);
+    }
+    buf_free(&lines);
+    return lacks;
+}
+
+/* Chooses the headers of the new replicas. If the source's attributes are lost or corrupt, they
+ * come from the index, because a rebuild would believe a replica that has an MD5 but no lock. */
 static void take_headers(struct copy_job *job)
 {
     const char *type = http_call_header(job->call, "Content-Type");
     buf_clear(&job->type);
     buf_clear(&job->headers);
-    job->index_headers = job->spec.meta && !job->index_headers_refused &&
-                         !http_call_header(job->call, "Content-MD5");
+    job->index_headers =
+        job->spec.meta && !job->index_headers_refused &&
+        (!http_call_header(job->call, "Content-MD5") || lacks_index_header(job, job->call));
     if (job->index_headers) {
         take_index_headers(job);
     } else {
@@ -342,6 +365,25 @@ static enum status start_fetch(struct copy_job *job)
     return st;
 }
 
+static void source_checked(void *arg, struct http_call *call, enum status st)
+{
+    struct copy_job *job = arg;
+    job->call = NULL;
+    if (st || http_call_status(call) != 200 || lacks_index_header(job, call) || start_fetch(job))
+        copy_from_next(job);
+}
+
+/* A fetch gives the new replicas the source's headers, so those are checked first. */
+static enum status check_source(struct copy_job *job)
+{
+    if (!job->spec.meta || !lacks_index_header(job, NULL))
+        return start_fetch(job);
+    const struct http_call_spec spec = {
+        .method = "HEAD", .done = source_checked, .arg = job, .timeout_ms = stall_ms(job)};
+    job->call = reach_call(job->spec.worker, job->spec.sources[0], buf_text(&job->path), &spec);
+    return job->call ? ST_OK : ST_NO_MEMORY;
+}
+
 enum status copy_start(const struct copy_spec *spec)
 {
     struct volumes *volumes = spec->worker->master->volumes;
@@ -357,7 +399,7 @@ enum status copy_start(const struct copy_spec *spec)
     if (!st)
         st = spec->length > SMALL_OBJECT && targets_verify(spec) &&
                      volumes_kind(volumes, spec->sources[0]) == VOLUME_LARDER
-                 ? start_fetch(job)
+                 ? check_source(job)
                  : call_source(job);
     if (st)
         copy_free(job);

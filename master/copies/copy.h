@@ -24,7 +24,7 @@ struct copy_spec {
     enum naming naming;
     const char *md5; /* The MD5 as 32 hex digits, or "" if it is unknown. */
     /* The object's metadata in the index, or NULL. The new replicas get its time, and its headers
-     * if the source has no attributes. */
+     * if the source lacks any of them. */
     const struct meta *meta;
     /* The locations to read from, tried in order. There must be at least one. */
     const char *const *sources;
