@@ -1,4 +1,8 @@
-/* See rewrite.h. The files keep their names and locations, so no intent is needed. */
+/*
+ * See rewrite.h. Only locations that the record lists are written. A new location is first
+ * committed as a missing replica, which serves as the intent. One is enough, because the janitor
+ * then has a source for the other replicas.
+ */
 #include "master/repair/rewrite.h"
 
 #include <stdlib.h>
@@ -16,12 +20,15 @@
 #include "master/volumes/volumes.h"
 
 struct rewrite {
+    struct worker *worker;
     const char *request;
+    bool is_sidecar;
     struct record *rec;
     struct buf body, path;
     size_t sent;
     const char *targets[RECORD_REPLICAS_MAX];
     size_t count;
+    struct index_change change;
     struct replicate *rep;
     void (*done)(void *arg, bool stored);
     void *arg;
@@ -30,6 +37,7 @@ struct rewrite {
 static void rewrite_free(struct rewrite *rewrite)
 {
     replicate_free(rewrite->rep);
+    index_change_free(&rewrite->change);
     buf_free(&rewrite->body);
     buf_free(&rewrite->path);
     free(rewrite);
@@ -91,6 +99,98 @@ static void written(void *arg, enum status st)
     rewrite_free(rewrite);
 }
 
+/* Returns false if memory runs out. */
+static bool start_writing(struct rewrite *rewrite)
+{
+    bool fits = rewrite->body.len <= STORED_HEADERS_MAX;
+    rewrite->rep = replicate_start(
+        &(struct replicate_spec){.worker = rewrite->worker,
+                                 .request = rewrite->request,
+                                 .path = buf_text(&rewrite->path),
+                                 .candidates = rewrite->targets,
+                                 .candidate_count = rewrite->count,
+                                 .wanted = rewrite->count,
+                                 .minimum = 1,
+                                 .length = (int64_t)rewrite->body.len,
+                                 .type = rewrite->is_sidecar ? NULL : "application/json",
+                                 .headers = rewrite->is_sidecar && fits ? rewrite->body.data : NULL,
+                                 .digest = true,
+                                 .expected_md5 = rewrite->rec->md5,
+                                 .resume = send_body,
+                                 .done = written,
+                                 .arg = rewrite});
+    if (!rewrite->rep)
+        return false;
+    send_body(rewrite);
+    return true;
+}
+
+static void intent_saved(void *arg, enum status st)
+{
+    struct rewrite *rewrite = arg;
+    if (st || !start_writing(rewrite))
+        written(rewrite, st ? st : ST_NO_MEMORY);
+}
+
+/* These objects may use the reserve of a full disk. */
+static bool accepts_replica(enum volume_state state)
+{
+    return volume_writable(state) || state == VOLUME_FULL;
+}
+
+/* Makes the bad replicas that can be written the targets. Returns false if there are none. */
+static bool choose_targets(struct rewrite *rewrite)
+{
+    const struct record *rec = rewrite->rec;
+    for (size_t i = 0; i < rec->place_count; i++)
+        if (record_bad_bits(rec) >> i & 1 &&
+            accepts_replica(volumes_state(rewrite->worker->master->volumes, rec->places[i])))
+            rewrite->targets[rewrite->count++] = rec->places[i];
+    return rewrite->count > 0;
+}
+
+/* Adds the best other location to the record, as a missing replica. Returns false if there is none,
+ * or if a good replica is only temporarily offline. */
+static bool add_location(struct volumes *volumes, const struct key *key, struct record *rec)
+{
+    struct ranked *ranked;
+    size_t count, best = 0;
+    for (size_t i = 0; i < rec->place_count; i++)
+        if (!(record_bad_bits(rec) >> i & 1) && volumes_keeps(volumes, rec->places[i]))
+            return false;
+    if (rec->place_count == RECORD_REPLICAS_MAX || volumes_rank(volumes, key, &ranked, &count))
+        return false;
+    while (best < count && (!ranked[best].keeps || !accepts_replica(ranked[best].state) ||
+                            record_has_place(rec, ranked[best].place)))
+        best++;
+    bool added = best < count && !record_add_place(rec, ranked[best].place);
+    if (added) {
+        record_drop_garbage(rec, rec->generation, ranked[best].place);
+        rec->bad.missing |= record_place_bit(rec, ranked[best].place);
+        rec->suspect = true;
+    }
+    free(ranked);
+    return added;
+}
+
+static bool begin(struct rewrite *rewrite, const struct key *key)
+{
+    const struct master *master = rewrite->worker->master;
+    struct record *rec = rewrite->rec;
+    read_content(master, key, rec, &rewrite->body);
+    if (!has_md5(&rewrite->body, rec->md5) ||
+        name_path(&rewrite->path, key, rec->generation, rec->naming))
+        return false;
+    if (choose_targets(rewrite))
+        return start_writing(rewrite);
+    if (!add_location(master->volumes, key, rec) || !choose_targets(rewrite))
+        return false;
+    index_change_begin(&rewrite->change, rewrite->worker->loop, intent_saved, rewrite);
+    index_change_record(&rewrite->change, key, rec);
+    index_commit(master->index, &rewrite->change);
+    return true;
+}
+
 bool rewrite_start(struct worker *worker, const char *request, const struct key *key,
                    struct record *rec, void (*done)(void *arg, bool stored), void *arg)
 {
@@ -98,38 +198,14 @@ bool rewrite_start(struct worker *worker, const char *request, const struct key 
     struct rewrite *rewrite = is_sidecar || key_is_settings(key) ? malloc(sizeof *rewrite) : NULL;
     if (!rewrite)
         return false;
-    *rewrite = (struct rewrite){.request = request, .rec = rec, .done = done, .arg = arg};
-    for (size_t i = 0; i < rec->place_count; i++) {
-        enum volume_state state = volumes_state(worker->master->volumes, rec->places[i]);
-        /* These objects may use the reserve of a full disk. */
-        if (record_bad_bits(rec) >> i & 1 && (volume_writable(state) || state == VOLUME_FULL))
-            rewrite->targets[rewrite->count++] = rec->places[i];
-    }
-    read_content(worker->master, key, rec, &rewrite->body);
-    if (rewrite->count && has_md5(&rewrite->body, rec->md5) &&
-        !name_path(&rewrite->path, key, rec->generation, rec->naming)) {
-        bool fits = rewrite->body.len <= STORED_HEADERS_MAX;
-        rewrite->rep = replicate_start(
-            &(struct replicate_spec){.worker = worker,
-                                     .request = request,
-                                     .path = buf_text(&rewrite->path),
-                                     .candidates = rewrite->targets,
-                                     .candidate_count = rewrite->count,
-                                     .wanted = rewrite->count,
-                                     .minimum = 1,
-                                     .length = (int64_t)rewrite->body.len,
-                                     .type = is_sidecar ? NULL : "application/json",
-                                     .headers = is_sidecar && fits ? rewrite->body.data : NULL,
-                                     .digest = true,
-                                     .expected_md5 = rec->md5,
-                                     .resume = send_body,
-                                     .done = written,
-                                     .arg = rewrite});
-    }
-    if (!rewrite->rep) {
-        rewrite_free(rewrite);
-        return false;
-    }
-    send_body(rewrite);
-    return true;
+    *rewrite = (struct rewrite){.worker = worker,
+                                .request = request,
+                                .is_sidecar = is_sidecar,
+                                .rec = rec,
+                                .done = done,
+                                .arg = arg};
+    if (begin(rewrite, key))
+        return true;
+    rewrite_free(rewrite);
+    return false;
 }

@@ -14,6 +14,8 @@ struct record;
 struct worker;
 
 /* Rewrites the replicas that `rec` lists as bad, and clears the marks of those that were stored.
+ * If their volumes are gone, it adds another location to `rec`, and writes there.
+ *
  * The caller holds the key's lock, and commits the record after `done` has been called. Returns
  * false, and never calls `done`, if the index lacks the content or nothing can be written now. */
 bool rewrite_start(struct worker *worker, const char *request, const struct key *key,
