@@ -58,6 +58,13 @@ struct target {
     struct client *lease_client;
 };
 
+/* The version that the restored index has under a key. `key` is empty if it has none. */
+struct indexed {
+    struct key key;
+    uint64_t generation;
+    char md5[MD5_HEX + 1];
+};
+
 struct reconciler {
     struct reconcile_options options;
     struct target targets[SHARDS_MAX];
@@ -67,6 +74,9 @@ struct reconciler {
     /* The remaining members are used by reconcile_run(). */
     struct client *client; /* The current target's client. */
     struct history history;
+    /* These are the keys for which the history can store an entry next: the one being visited, and
+     * the two that it holds back until an object's last version. */
+    struct indexed visited, own, null;
     struct metadata *metadata;
     struct progress *progress;
 
@@ -334,6 +344,33 @@ static void add_text(struct buf *out, const char *name, bool present, struct buf
     buf_free(text);
 }
 
+static void set_indexed(struct indexed *indexed, const struct key *key, const struct record *record)
+{
+    indexed->key.len = 0;
+    if (!info_is_visible(record))
+        return;
+    indexed->key = *key;
+    indexed->generation = record->generation;
+    memcpy(indexed->md5, record->md5, sizeof indexed->md5);
+}
+
+static bool is_indexed(const struct indexed *indexed, const struct history_entry *entry)
+{
+    const struct key *key = entry->key;
+    return key_order(indexed->key.bytes, indexed->key.len, key->bytes, key->len) == 0 &&
+           indexed->generation == entry->record->generation &&
+           strcmp(indexed->md5, entry->record->md5) == 0;
+}
+
+/* Returns whether the master keeps its metadata, so that it does not matter what the replicas have
+ * lost. */
+static bool keeps_metadata(const struct reconciler *reconciler, const struct history_entry *entry)
+{
+    return !entry->reread &&
+           (is_indexed(&reconciler->visited, entry) || is_indexed(&reconciler->own, entry) ||
+            is_indexed(&reconciler->null, entry));
+}
+
 /* Adds a record to the batch, and sends the batch if it is full. */
 static enum status add_record(void *arg, const struct history_entry *entry)
 {
@@ -350,7 +387,9 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     add_text(out, "work", present, &work);
     if (entry->reread)
         json_put_bool(out, "reread", true);
-    enum status st = metadata_put_json(reconciler->metadata, key, record, out);
+    enum status st = keeps_metadata(reconciler, entry)
+                         ? ST_OK
+                         : metadata_put_json(reconciler->metadata, key, record, out);
     if (st)
         return st;
     json_close_object(out);
@@ -399,7 +438,15 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     /* Other shards' keys are skipped. The master drops them from this index at the end. */
     if (!history_is_held(reconciler->history.map, &group->key))
         return interrupt_seen() ? ST_CLOSED : ST_OK;
+    set_indexed(&reconciler->visited, &group->key, records.home);
     enum status st = history_add(&reconciler->history, group, &records, &resolution);
+    struct version_parts parts;
+    struct key null_key;
+    if (!version_key_split(group->key.bytes, group->key.len, &parts)) {
+        bool has_null_key = history_alternate_key(&null_key, &group->key);
+        reconciler->own = reconciler->visited;
+        set_indexed(&reconciler->null, &null_key, has_null_key ? records.alternate : NULL);
+    }
     /* An object's key is visited even if the object never had a null version. */
     bool exists = resolution.change != RESOLVE_SAME || history_find(&group->key, records);
     if (!st && resolution.quarantined)
@@ -478,6 +525,7 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
                           struct scan *scan)
 {
     reconciler->client = target->client;
+    reconciler->own.key.len = reconciler->null.key.len = 0;
     reconciler->history = (struct history){.store = add_record, .arg = reconciler};
     reconciler->history.map =
         target->shard ? topology_report(reconciler->options.topology, target->shard)->map : NULL;

@@ -1,0 +1,87 @@
+"""What the index knows of locks and settings outlasts the loss of attributes and of volumes."""
+import os
+
+from harness import SLOW, poll
+from healing import wait_state
+from locks import LATE, MODE, UNTIL, versioning
+from rebuilds import RebuildTest
+from s3 import files_of, text
+
+LOCKED = {MODE: "COMPLIANCE", UNTIL: LATE}
+FIELDS = "user.larder.fields"
+
+
+def paths(c, volume):
+    return [os.path.join(volume.dir, name) for name in c.files(volume)]
+
+
+def with_lock(c, volume):
+    return [path for path in paths(c, volume)
+            if FIELDS in os.listxattr(path) and b"COMPLIANCE" in os.getxattr(path, FIELDS)]
+
+
+class RepairedMetadata(RebuildTest):
+    def add_volume(self, c):
+        volume = c.new_volume()
+        self.run_tool(c, 0, "add-volume", c.names()[-1])
+        wait_state(c, volume, "up")
+
+    def test_a_new_replica_gets_the_lock_that_its_source_has_lost(self):
+        c = self.store(volumes=1)
+        keys = []
+        for size in (5, 100000):  # The target fetches a large object directly from the source.
+            for damage in ("lost", "altered"):
+                keys.append("%s/%s-%d" % (self.b, damage, size))
+                self.ok(self.s3.put(keys[-1], b"x" * size, LOCKED))
+                path, = with_lock(c, c.volumes[0])
+                if damage == "lost":
+                    os.removexattr(path, FIELDS)
+                else:
+                    os.setxattr(path, FIELDS, os.getxattr(path, FIELDS).replace(b"COMPLIANCE", b"GOVERNANCE"))
+        self.add_volume(c)
+        self.run_tool(c, 0, "drain", c.names()[0])
+        poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
+        self.rebuild(c)
+        self.read_back(keys[0])
+        self.assertEqual([self.lock_of(key) for key in keys], [("COMPLIANCE", LATE, None)] * 4)
+
+    def test_sidecars_and_settings_are_rewritten_to_another_volume(self):
+        c = self.store(volumes=1)
+        self.put()
+        self.ok(self.hold("ON"))
+        other = self.plain_bucket("/other")
+        self.ok(self.s3.put(other, versioning("Enabled"), versioning=""))
+        c.settle()
+        lost = c.volumes[0]
+        contents = set(map(self.read, files_of(c, "/admin/s3/h") + files_of(c, "/admin/s3/c/")))
+        self.assertEqual(len(contents), 3)
+        self.add_volume(c)
+        lost.kill()
+        self.run_tool(c, 0, "remove-volume", "--lost", c.names()[0])
+        poll("the other volume has them", 30 * SLOW,
+             lambda: contents <= set(map(self.read, paths(c, c.volumes[1]))))
+        self.ok(self.s3.put(other + "/k", b"value"))
+        self.lose_index(c)
+        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1",
+                      "--subvolumes", str(c.subvolumes), "--volumes", c.names()[1])
+        c.volumes.remove(lost)
+        c.start_master()
+        self.assertEqual(text(self.read_back(other, versioning=""), "Status"), "Enabled")
+
+    def test_a_restore_reports_no_loss_of_what_the_backup_has(self):
+        c = self.store(volumes=2)
+        versions = [self.put(LOCKED) for _ in range(2)]
+        c.settle()
+        backup, _ = self.backup(c)
+        self.lose_index(c)
+        for path in with_lock(c, c.volumes[0]):
+            for name in os.listxattr(path):
+                os.removexattr(path, name)
+        for path in with_lock(c, c.volumes[1]):
+            os.remove(path)
+        self.start_restored(c, backup)
+        said = self.repair(c)
+        self.assertRegex(said, r"moved +2 ")
+        self.assertNotIn("metadata lost", said)
+        for version in versions:
+            self.assertEqual(self.lock_of(self.k, versionId=version), ("COMPLIANCE", LATE, None))
