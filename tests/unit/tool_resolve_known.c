@@ -313,11 +313,41 @@ START_TEST(started_again_below_a_generation_from_a_clock_that_was_ahead)
     index_says(_i ? "L1 live 900 larder " MD5_A " a:1,b:1" : "",
                _i ? "" : "W1;tombstone 900;garbage 900 larder c:1;");
     made = MADE;
-    add_copy(0, 7, MD5_B);
+    add_copy(0, 7, MD5_B)->created = AFTER;
     add_mark(&group.tombstones, 1, 3);
     reconciles_to(_i ? RESOLVE_OVERWRITTEN : RESOLVE_NEW, KEY_LIVE, 7, 1, 0);
     ck_assert_uint_eq(got.record.tombstone, 3);
     ck_assert(!got.may_be_old);
+}
+END_TEST
+
+START_TEST(a_lower_generation_that_may_be_an_orphan_is_reported)
+{
+    index_says("L1 live 900 larder " MD5_A " a:1,b:1", "");
+    made = MADE;
+    add_copy(0, 7, MD5_B)->created = BEFORE;
+    reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 7, 1, 0);
+    ck_assert(got.may_be_old);
+}
+END_TEST
+
+/* Loop: the version is in quarantine; its volume was excluded. */
+START_TEST(only_a_newer_file_displaces_a_version_in_doubt)
+{
+    index_says("L1 live 900 larder " MD5_A " c:1", "");
+    made = MADE;
+    if (_i)
+        unseen = "c:1";
+    else
+        add_mark(&group.quarantined, 2, 900);
+    add_copy(0, 7, MD5_B)->created = BEFORE;
+    reconcile();
+    ck_assert_int_eq(got.change, RESOLVE_KEPT);
+    record_free(&got.record);
+    group.files.items[0].created = AFTER;
+    reconcile();
+    ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
+    ck_assert_uint_eq(got.record.generation, 7);
 }
 END_TEST
 
@@ -393,6 +423,7 @@ int main(void)
                                   a_tombstone_on_a_volume_counts_always,
                                   an_older_version_beside_the_one_put_again,
                                   a_generation_that_the_index_lists_as_garbage_stays_obsolete,
+                                  a_lower_generation_that_may_be_an_orphan_is_reported,
                                   in_doubt_it_stays,
                                   a_tombstone_leaves_no_doubt,
                                   unseen_copies_count,
@@ -403,5 +434,6 @@ int main(void)
     tcase_add_loop_test(tcase, its_last_copies_are_in_quarantine, 0, 3);
     tcase_add_loop_test(tcase, a_quarantine_that_does_not_count, 0, 4);
     tcase_add_loop_test(tcase, started_again_below_a_generation_from_a_clock_that_was_ahead, 0, 2);
+    tcase_add_loop_test(tcase, only_a_newer_file_displaces_a_version_in_doubt, 0, 2);
     return suite_run(suite);
 }

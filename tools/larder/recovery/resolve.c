@@ -290,12 +290,31 @@ static bool was_garbage(const struct record *known, uint64_t generation)
     return false;
 }
 
+/* Returns whether the times of all files of a generation show that it was written after the earlier
+ * index was saved. A WebDAV volume reports whole seconds. On a larder-volume, a file without
+ * attributes shows only when it was copied. */
+static bool is_dated_later(const struct resolver *resolver, uint64_t generation)
+{
+    const struct scan_list *files = &resolver->group->files;
+    for (size_t i = 0; i < files->count; i++) {
+        const struct scan_file *file = &files->items[i];
+        bool on_larder = inventory_volume(resolver->options.inventory, file->volume)->is_larder;
+        if (file->generation == generation &&
+            ((on_larder && !file->md5[0] && !file->has_expected) ||
+             file->created + (on_larder ? 0 : 999) < resolver->options.index_ms))
+            return false;
+    }
+    return true;
+}
+
 /*
  * Returns whether a generation that the earlier index had passed may have been written after it,
- * because the key has started again. This does not depend on any clock:
+ * because the key has started again:
  *
  * - A key starts again only after all its files are gone.
- * - An index knows of every file before it exists. A generation that it does not list is thus new.
+ * - An index knows of every file before it exists. A generation that it does not list is thus new,
+ *   or is an orphan, for example on an older copy of a disk. Unless its time shows that it is new,
+ *   it must not displace a version that is in quarantine or may be on an excluded volume.
  * - Generation 0 may be new even if it is listed. If it were old, an acknowledged deletion would
  *   have left a tombstone, provided that the volumes can store one and all were scanned.
  */
@@ -308,10 +327,11 @@ static bool may_be_later(const struct resolver *resolver, uint64_t generation)
     if (!resolver->options.index_ms ||
         (has_version && find_generation(&group->files, known->generation)))
         return false;
+    bool in_doubt = inventory_has_exclusions(inventory) ||
+                    (has_version && find_generation(&group->quarantined, known->generation));
     if (!was_garbage(known, generation))
-        return true;
-    return generation == 0 && !inventory_has_exclusions(inventory) &&
-           !(has_version && find_generation(&group->quarantined, known->generation)) &&
+        return !in_doubt || is_dated_later(resolver, generation);
+    return generation == 0 && !in_doubt &&
            inventory_volume(inventory, find_generation(&group->files, 0)->volume)->is_larder;
 }
 
@@ -733,7 +753,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     st = assign_files(resolver, &group->files, chosen, resolution);
     if (chosen && was_passed(known, chosen->generation)) {
         forget_earlier_tombstone(&group->tombstones, record);
-        resolution->may_be_old = was_garbage(known, chosen->generation) && !resolver->recreated;
+        resolution->may_be_old = !is_dated_later(resolver, chosen->generation);
     }
     if (!st)
         st = add_excluded_garbage(resolver, &group->key, record);

@@ -45,10 +45,12 @@
  *   written at the time of the backup is on that list, but may be the only replica by now.
  * - A key that was completely removed starts again at generation 0, and then continues with the
  *   time, which may be lower than before. A generation that the earlier record does not list is
- *   therefore a new object, whatever its number.
+ *   therefore kept, whatever its number. If its files seem older than the earlier index, it may be
+ *   an orphan. It is then reported, or is obsolete if a volume was excluded or the earlier index's
+ *   version is in quarantine.
  * - If the key has no tombstone on any volume, a generation 0 file that is newer than the earlier
- *   index is a new object too, and the earlier record does not apply to it. If the file seems
- * older, a clock may be wrong. On a larder-volume, it is then kept, and reported.
+ *   index is a new object too, and the earlier record does not apply to it. If the file
+ *   seems older, a clock may be wrong. On a larder-volume, it is then kept, and reported.
  *
  * The last rule has a limitation. Moving a replica creates a new file. If all replicas of a
  * generation 0 object were moved after the backup, the object is mistaken for a new one, and its
