@@ -28,11 +28,11 @@ class RestartedKeys(S3Test, BackupTest):
         self.c.settle()
         return backup
 
-    def check_restore(self, backup, *keys):
+    def check_restore(self, backup, *keys, status=0):
         self.c.settle()
         self.lose_index(self.c)
         self.start_restored(self.c, backup)
-        self.repair(self.c)
+        self.repair(self.c, status=status)
         self.verify(self.c)
         for key in keys:
             self.has(key, b"last")
@@ -78,4 +78,4 @@ class RestartedKeys(S3Test, BackupTest):
         backup = self.back_up_and_delete(overwritten, unlinked)
         for key in (overwritten, unlinked):
             self.write(key, b"last")
-        self.check_restore(backup, overwritten, unlinked)
+        self.check_restore(backup, overwritten, unlinked, status=1)
