@@ -335,7 +335,9 @@ static const struct {
      "Check which server is running there; see 'A volume is foreign' in larder-recovery(7)", NULL},
     {VOLUME_READ_ONLY, "read-only",
      "Check the volume server's log. Remount or replace the disk, then restart the server", NULL},
-    {VOLUME_FULL, "full", ADD_VOLUME_ADVICE ", or free up space", NULL},
+    {VOLUME_FULL, "full",
+     ADD_VOLUME_ADVICE ", or free up space. Uploads cannot use the reserve of a disk (--reserve)",
+     NULL},
     {VOLUME_DRAINING, "being drained", NULL, NULL},
     {GIVEN_UP, "given up", NULL, NULL},
 };

@@ -90,11 +90,17 @@ bool s3_check_inherited_tags(struct s3 *s3, const struct stored *original)
            s3_check(s3, ST_DENIED, access_why(s3->worker->master, &access, decision));
 }
 
-bool s3_allows_with_upload(const struct s3 *s3, enum action action)
+static struct access describe_with_upload(const struct s3 *s3, enum action action)
 {
     struct access access = describe(s3, action, s3->key.bytes, s3->key.len);
     access.object = "";
     access.with_upload = true;
+    return access;
+}
+
+bool s3_allows_with_upload(const struct s3 *s3, enum action action)
+{
+    const struct access access = describe_with_upload(s3, action);
     return is_allowed(s3, &access);
 }
 
@@ -181,16 +187,24 @@ static bool is_exempt(const struct s3 *s3)
             settings->text[SETTING_ACL]);
 }
 
-/* Returns whether an upload may give its object the tags and the lock that it asks for. */
-static bool allows_extras(const struct s3 *s3)
+static bool check_extra(struct s3 *s3, enum action action)
+{
+    const struct access access = describe_with_upload(s3, action);
+    enum access_decision decision = access_decide(s3->worker->master, &access);
+    return decision == ACCESS_ALLOWED ||
+           s3_check(s3, ST_DENIED, access_why(s3->worker->master, &access, decision));
+}
+
+/* Fails the request and returns false unless the upload may give its object the tags and the lock
+ * that it asks for. */
+static bool check_extras(struct s3 *s3)
 {
     const char *tags = s3_header(s3, "x-amz-tagging");
     const char *mode = s3_header(s3, "x-amz-object-lock-mode");
     const char *hold = s3_header(s3, "x-amz-object-lock-legal-hold");
-    return (!tags || !*tags || s3_allows_with_upload(s3, ACTION_PutObjectTagging)) &&
-           (!mode || !*mode || s3_allows_with_upload(s3, ACTION_PutObjectRetention)) &&
-           (!hold || strcasecmp(hold, "ON") != 0 ||
-            s3_allows_with_upload(s3, ACTION_PutObjectLegalHold));
+    return (!tags || !*tags || check_extra(s3, ACTION_PutObjectTagging)) &&
+           (!mode || !*mode || check_extra(s3, ACTION_PutObjectRetention)) &&
+           (!hold || strcasecmp(hold, "ON") != 0 || check_extra(s3, ACTION_PutObjectLegalHold));
 }
 
 void s3_authorize_eager(struct s3 *s3, void (*allowed)(struct s3 *s3))
@@ -204,10 +218,8 @@ void s3_authorize_eager(struct s3 *s3, void (*allowed)(struct s3 *s3))
         s3_refuse(s3, S3_NotImplemented, NULL);
         return;
     }
-    if (action == ACTION_PutObject && !allows_extras(s3)) {
-        s3_fail(s3, ST_DENIED, NULL);
+    if (action == ACTION_PutObject && !check_extras(s3))
         return;
-    }
     struct access access = describe(s3, action, s3->key.bytes, s3->key.len);
     char listed[KEY_BUCKET_MAX + 2 + 4096];
     if (actions[action].scope == SCOPE_LISTING) {

@@ -293,6 +293,27 @@ static void note_if_down(void *arg, const char *name UNUSED, const struct json *
         *good = false;
 }
 
+struct fullness {
+    bool any_full, any_up;
+};
+
+static void note_fullness(void *arg, const char *name, const struct json *disk)
+{
+    struct fullness *fullness = arg;
+    const char *state = text_of(disk, "state");
+    fullness->any_full |= strcmp(state, "full") == 0;
+    fullness->any_up |= strcmp(state, "up") == 0 && *name;
+}
+
+/* Returns the state for a volume's line. A running volume is full if no disk has space left. */
+static const char *shown_state(const struct json *volume)
+{
+    struct fullness fullness = {false, false};
+    const char *state = text_of(volume, "state");
+    json_each(json_member(volume, "subvolumes"), note_fullness, &fullness);
+    return strcmp(state, "up") == 0 && fullness.any_full && !fullness.any_up ? "full" : state;
+}
+
 /* Prints a line for a disk, unless it is up or has the same state as its volume. The volume's
  * own directory, which has no name, is listed only if it is down. */
 static void print_disk(void *arg, const char *name, const struct json *disk)
@@ -379,7 +400,8 @@ static bool print_volumes(const struct json *volumes)
         struct json *volume = json_item(volumes, i);
         const char *state = text_of(volume, "state");
         good = good && strcmp(state, "up") == 0;
-        say("%-33s %-10s %-8s", text_of(volume, "name"), state, text_of(volume, "kind"));
+        say("%-33s %-10s %-8s", text_of(volume, "name"), shown_state(volume),
+            text_of(volume, "kind"));
         print_space(volume, wide ? (int)strlen("ERRORS") : 0);
         if (wide)
             print_weight_and_zone(volume);
