@@ -28,6 +28,7 @@
 #include "common/format/key.h"
 #include "common/format/meta.h"
 #include "common/format/record.h"
+#include "common/format/version.h"
 #include "common/http/http_server.h"
 #include "master/admin/admin.h"
 #include "master/context.h"
@@ -252,6 +253,29 @@ static enum status update_meta(struct reconcile *reconcile, const struct key *ke
     return ST_OK;
 }
 
+/* Keeps the metadata that the index has for a version, which may be moving between the object's key
+ * and its version key. */
+static enum status keep_meta(struct reconcile *reconcile, const struct key *key,
+                             const struct record *rec)
+{
+    struct index *index = reconcile->worker->master->index;
+    struct buf text = BUF_INIT;
+    struct meta meta;
+    struct key other;
+    enum status st = index_get_meta(index, key, rec, &text, &meta);
+    if (st == ST_NOT_FOUND) {
+        bool has_other =
+            key_is_internal(key->bytes, key->len)
+                ? version_key_object(&other, key).kind != VERSION_SIDECAR
+                : !version_key(&other, key, version_id_of(rec->generation, rec->naming));
+        if (has_other)
+            st = index_get_meta(index, &other, rec, &text, &meta);
+        index_change_meta(&reconcile->change, key, rec, st ? NULL : &meta);
+    }
+    buf_free(&text);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
 /* Adds one record to the index change. "value" and "work" are the record's two encoded index
  * entries, and either may be null. */
 static enum status add_record(struct reconcile *reconcile, const struct json *json)
@@ -270,7 +294,9 @@ static enum status add_record(struct reconcile *reconcile, const struct json *js
         record_decode(&rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0);
     if (!st)
         index_change_record(&reconcile->change, &key, &rec);
-    if (!st)
+    if (!st && value && json_bool(json_member(json, "known"), false))
+        st = keep_meta(reconcile, &key, &rec);
+    else if (!st)
         st = update_meta(reconcile, &key, &rec, value ? json_text(json_member(json, "meta")) : NULL,
                          !value || json_bool(json_member(json, "reread"), false));
     record_free(&rec);

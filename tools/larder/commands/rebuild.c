@@ -287,10 +287,6 @@ static enum status store_record(void *arg, const struct history_entry *entry)
 static void count_problems(struct rebuild *rebuild, const struct key *key,
                            const struct resolution *resolution)
 {
-    /* An empty file without attributes looks truncated, but a bucket's marker has nothing to lose.
-     */
-    if (metadata_is_bucket_marker(key) && resolution->none_intact)
-        return;
     rebuild->corrupt += resolution->corrupt;
     rebuild->conflicts += resolution->conflict;
     rebuild->fell_back += resolution->fell_back;

@@ -67,7 +67,8 @@ struct verify {
     struct reconciler *reconciler; /* The reconciliation in progress, or NULL if none is needed. */
     struct throttle *throttle;
     struct progress *progress;
-    uint64_t keys; /* The number of live and unlinked keys, counting each version. */
+    uint64_t keys;               /* The number of live and unlinked keys, counting each version. */
+    uint64_t without_attributes; /* The number of replicas that lack their attributes. */
 
     struct workers *workers;  /* The threads that read replicas in the first check, with --deep. */
     struct findings findings; /* The main thread's findings for the current key. */
@@ -166,6 +167,7 @@ static void finish_json(const struct verify *verify, bool complete)
     json_put_uint(&out, "files", verify->found.files);
     json_put_uint(&out, "bytes", verify->found.bytes);
     json_put_uint(&out, "strays", verify->found.strays);
+    json_put_uint(&out, "without_attributes", verify->without_attributes);
     json_put_uint(&out, "unchecked", verify->unchecked);
     json_put_uint(&out, "repaired", verify->repaired);
     json_put_bool(&out, "deep", verify->deep);
@@ -184,6 +186,11 @@ static void finish_json(const struct verify *verify, bool complete)
 static void finish_text(const struct verify *verify, bool complete)
 {
     struct buf text = BUF_INIT;
+    if (verify->without_attributes)
+        progress_counts(&text,
+                        "Extended attributes are missing from # replica~; 'larder scrub --wait' "
+                        "restores them if the file system supports them.\n",
+                        &verify->without_attributes);
     progress_counts(&text, "# key~, # file~, # byte~; ",
                     (uint64_t[]){verify->keys, verify->found.files, verify->found.bytes});
     buf_adds(&text, verify->deep && complete ? "every replica was read; " : "");
@@ -368,6 +375,7 @@ static enum status compare_key(void *arg, struct version_records records, struct
     else if (!st && verify->deep && visible)
         st = workers_submit_copy(verify->workers, &group->key, sizeof group->key);
     verify->keys += visible;
+    verify->without_attributes += verify->findings.without_attributes;
     progress_add(verify->progress, group->files.count);
     return st ? st : record_failure(verify, ST_OK);
 }

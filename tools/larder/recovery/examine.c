@@ -187,6 +187,9 @@ static void check_replicas(struct comparison *comparison)
             bad->corrupt |= bit;
         } else {
             intact[intact_count++] = file;
+            comparison->findings->without_attributes +=
+                record->md5[0] && !file->md5[0] && !file->has_expected && !file->unreadable &&
+                inventory_volume(comparison->inventory, file->volume)->is_larder;
         }
     }
     /* A difference between two replicas does not show which is corrupt, so neither is marked as

@@ -57,6 +57,8 @@ struct findings {
     char fingerprint[MD5_HEX + 1]; /* The result of record_fingerprint() for the examined record. */
     struct bad_replicas bad;
     bool differs_from_record;
+    /* The number of replicas without attributes, which a scrub can restore from the record. */
+    unsigned without_attributes;
     bool at_alternate; /* Whether the examined record is under the alternate key. */
 };
 

@@ -147,6 +147,7 @@ static enum status displace_null(struct history *history)
     }
     history->null.changed = history->own.changed || !history->had_null;
     history->null.reread = history->own.reread || !history->had_null;
+    history->null.is_known = history->own.is_known;
     history->own.changed |= !history->had_null;
     return move_version(&history->null.record, &history->own.record);
 }
@@ -164,11 +165,11 @@ static enum status store_held(struct history *history)
                    (struct history_entry){&history->vacated, &(struct record){0}, .more = true});
     struct key key;
     if (!st && null->changed && !(st = version_key(&key, &history->object, null_id)))
-        st =
-            store(history, (struct history_entry){&key, &null->record, null->reread, own->changed});
+        st = store(history, (struct history_entry){&key, &null->record, null->reread, own->changed,
+                                                   null->is_known});
     if (!st && own->changed)
-        st = store(history,
-                   (struct history_entry){&history->object, &own->record, own->reread, false});
+        st = store(history, (struct history_entry){&history->object, &own->record, own->reread,
+                                                   false, own->is_known});
     return st;
 }
 
@@ -264,11 +265,13 @@ static enum status place(struct history *history, const struct key *home,
             history->vacated = *home;
         own->changed |= version->changed || !was_current || stored.home;
         own->reread = version->reread || !was_current;
+        own->is_known = version->is_known;
         return move_version(&own->record, record);
     }
     own->changed |= was_current;
     if (version->changed || was_current)
-        st = store(history, (struct history_entry){home, record, version->reread, false});
+        st = store(history,
+                   (struct history_entry){home, record, version->reread, false, version->is_known});
     return st;
 }
 
@@ -287,6 +290,9 @@ enum status history_add(struct history *history, struct scan_group *group,
                                   .changed = !earlier || resolution->change != RESOLVE_SAME ||
                                              resolution->reread,
                                   .reread = resolution->reread};
+    version.is_known = !resolution->reread && info_is_visible(&known) &&
+                       has_generation(&version.record, known.generation) &&
+                       strcmp(known.md5, version.record.md5) == 0;
     record_init(&resolution->record);
     if (!st && resolution->change == RESOLVE_KEPT) {
         record_free(&version.record);

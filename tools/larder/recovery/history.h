@@ -50,12 +50,15 @@ struct history_entry {
     const struct record *record;
     bool reread; /* Whether metadata that the index has for the key may be outdated. */
     bool more;   /* Whether the next entry must be committed together with this one. */
+    /* Whether the earlier index has this version, under either of its keys, so that its metadata
+     * there still applies. */
+    bool is_known;
 };
 
 /* A record that cannot be stored until the newest version is known. */
 struct held_record {
     struct record record;
-    bool changed, reread;
+    bool changed, reread, is_known;
 };
 
 /* Turns the versions of a scan into the entries of an index, in constant memory. The caller zeroes

@@ -66,12 +66,6 @@ void metadata_free(struct metadata *metadata)
     free(metadata);
 }
 
-bool metadata_is_bucket_marker(const struct key *key)
-{
-    static const char prefix[] = KEY_INTERNAL "b/";
-    return strncmp(key->bytes, prefix, strlen(prefix)) == 0;
-}
-
 /* A truncated file gets no vote, and neither does an empty one without a size attribute, which a
  * crash may have left. */
 static void add_vote(void *arg, const struct scan_file *file)
@@ -146,7 +140,7 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
     *meta = NULL;
     meta_votes_free(&metadata->votes);
     metadata->evidence = (struct evidence){0};
-    metadata->is_empty = naming_is_marker(record->naming) || metadata_is_bucket_marker(key);
+    metadata->is_empty = strcmp(record->md5, MD5_OF_EMPTY) == 0;
     enum status st = scan_each_replica(metadata->reader, key, record, add_vote, metadata);
     if (!st)
         st = meta_votes_count(&metadata->votes, record, &metadata->text, &metadata->meta, &verdict);

@@ -29,9 +29,6 @@ struct metadata *metadata_new(const struct inventory *inventory,
 /* Accepts NULL. */
 void metadata_free(struct metadata *metadata);
 
-/* Returns whether the key is that of a bucket's marker, which is always empty. */
-bool metadata_is_bucket_marker(const struct key *key) MUST_CHECK;
-
 /* Sets *meta to the metadata of the version in `record`, or to NULL if the scan does not have it.
  * `key` is the key under which the index keeps the record. *meta is valid until the next call. */
 enum status metadata_find(struct metadata *metadata, const struct key *key,

@@ -25,8 +25,10 @@
 #include "common/format/key.h"
 #include "common/format/record.h"
 #include "common/http/http_client.h"
+#include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/recovery/copied_files.h"
 #include "tools/larder/recovery/history.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/merge.h"
@@ -58,13 +60,6 @@ struct target {
     struct client *lease_client;
 };
 
-/* The version that the restored index has under a key. `key` is empty if it has none. */
-struct indexed {
-    struct key key;
-    uint64_t generation;
-    char md5[MD5_HEX + 1];
-};
-
 struct reconciler {
     struct reconcile_options options;
     struct target targets[SHARDS_MAX];
@@ -74,10 +69,8 @@ struct reconciler {
     /* The remaining members are used by reconcile_run(). */
     struct client *client; /* The current target's client. */
     struct history history;
-    /* These are the keys for which the history can store an entry next: the one being visited, and
-     * the two that it holds back until an object's last version. */
-    struct indexed visited, own, null;
     struct metadata *metadata;
+    struct http_fetcher *fetcher;
     struct progress *progress;
 
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
@@ -344,33 +337,6 @@ static void add_text(struct buf *out, const char *name, bool present, struct buf
     buf_free(text);
 }
 
-static void set_indexed(struct indexed *indexed, const struct key *key, const struct record *record)
-{
-    indexed->key.len = 0;
-    if (!info_is_visible(record))
-        return;
-    indexed->key = *key;
-    indexed->generation = record->generation;
-    memcpy(indexed->md5, record->md5, sizeof indexed->md5);
-}
-
-static bool is_indexed(const struct indexed *indexed, const struct history_entry *entry)
-{
-    const struct key *key = entry->key;
-    return key_order(indexed->key.bytes, indexed->key.len, key->bytes, key->len) == 0 &&
-           indexed->generation == entry->record->generation &&
-           strcmp(indexed->md5, entry->record->md5) == 0;
-}
-
-/* Returns whether the master keeps its metadata, so that it does not matter what the replicas have
- * lost. */
-static bool keeps_metadata(const struct reconciler *reconciler, const struct history_entry *entry)
-{
-    return !entry->reread &&
-           (is_indexed(&reconciler->visited, entry) || is_indexed(&reconciler->own, entry) ||
-            is_indexed(&reconciler->null, entry));
-}
-
 /* Adds a record to the batch, and sends the batch if it is full. */
 static enum status add_record(void *arg, const struct history_entry *entry)
 {
@@ -387,9 +353,11 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     add_text(out, "work", present, &work);
     if (entry->reread)
         json_put_bool(out, "reread", true);
-    enum status st = keeps_metadata(reconciler, entry)
-                         ? ST_OK
-                         : metadata_put_json(reconciler->metadata, key, record, out);
+    /* If the master keeps its metadata, it does not matter what the replicas have lost. */
+    if (entry->is_known)
+        json_put_bool(out, "known", true);
+    enum status st =
+        entry->is_known ? ST_OK : metadata_put_json(reconciler->metadata, key, record, out);
     if (st)
         return st;
     json_close_object(out);
@@ -438,15 +406,9 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     /* Other shards' keys are skipped. The master drops them from this index at the end. */
     if (!history_is_held(reconciler->history.map, &group->key))
         return interrupt_seen() ? ST_CLOSED : ST_OK;
-    set_indexed(&reconciler->visited, &group->key, records.home);
+    copied_files_recognize(reconciler->fetcher, reconciler->options.inventory,
+                           history_find(&group->key, records), group);
     enum status st = history_add(&reconciler->history, group, &records, &resolution);
-    struct version_parts parts;
-    struct key null_key;
-    if (!version_key_split(group->key.bytes, group->key.len, &parts)) {
-        bool has_null_key = history_alternate_key(&null_key, &group->key);
-        reconciler->own = reconciler->visited;
-        set_indexed(&reconciler->null, &null_key, has_null_key ? records.alternate : NULL);
-    }
     /* An object's key is visited even if the object never had a null version. */
     bool exists = resolution.change != RESOLVE_SAME || history_find(&group->key, records);
     if (!st && resolution.quarantined)
@@ -525,7 +487,6 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
                           struct scan *scan)
 {
     reconciler->client = target->client;
-    reconciler->own.key.len = reconciler->null.key.len = 0;
     reconciler->history = (struct history){.store = add_record, .arg = reconciler};
     reconciler->history.map =
         target->shard ? topology_report(reconciler->options.topology, target->shard)->map : NULL;
@@ -550,7 +511,9 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
     bool writes = true;
     reconciler->progress = progress_new("comparing", "files", files * reconciler->count + 1);
     reconciler->metadata = metadata_new(reconciler->options.inventory, scan);
-    enum status st = reconciler->progress && reconciler->metadata ? ST_OK : ST_NO_MEMORY;
+    reconciler->fetcher = http_fetcher_new();
+    enum status st =
+        reconciler->progress && reconciler->metadata && reconciler->fetcher ? ST_OK : ST_NO_MEMORY;
     for (size_t i = 0; i < reconciler->count && !st; i++)
         st = repair(reconciler, &reconciler->targets[i], scan);
     progress_free(reconciler->progress);
@@ -562,6 +525,7 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
     metadata_report(reconciler->metadata);
     *healthy = *healthy && !metadata_any_lost(reconciler->metadata);
     metadata_free(reconciler->metadata);
+    http_fetcher_free(reconciler->fetcher);
     buf_free(&reconciler->batch);
     return st;
 }

@@ -128,9 +128,47 @@ static int compare_files(const void *a, const void *b, void *arg)
  * content. */
 static bool is_intact(const struct scan_file *file)
 {
-    if (naming_is_marker(file->naming))
+    if (naming_is_marker(file->naming) || file->is_empty_object)
         return file->size == 0;
     return file->has_expected ? file->expected == file->size : file->size > 0;
+}
+
+static bool is_marker_key(const struct key *key)
+{
+    static const char buckets[] = KEY_INTERNAL "b/", uploads[] = KEY_UPLOADS "/";
+    return strncmp(key->bytes, buckets, strlen(buckets)) == 0 ||
+           strncmp(key->bytes, uploads, strlen(uploads)) == 0;
+}
+
+/* Returns whether an empty file without attributes is an empty object rather than a truncated one.
+ * The markers of buckets and uploads are always empty. Other internal objects may be, and a
+ * larder-volume never leaves an empty file after a crash. */
+static bool is_empty_object(const struct resolver *resolver, const struct scan_file *file)
+{
+    const struct scan_group *group = resolver->group;
+    const struct record *known = resolver->known;
+    struct key object;
+    if (is_marker_key(&group->key))
+        return true;
+    for (size_t i = 0; i < group->files.count; i++) {
+        const struct scan_file *other = &group->files.items[i];
+        if (other->generation == file->generation && (other->size || other->expected))
+            return false;
+    }
+    if (info_is_visible(known) && known->generation == file->generation && known->md5[0])
+        return strcmp(known->md5, MD5_OF_EMPTY) == 0;
+    bool is_sidecar = version_key_object(&object, &group->key).kind == VERSION_SIDECAR;
+    return (is_sidecar || key_is_internal(object.bytes, object.len)) &&
+           inventory_volume(resolver->options.inventory, file->volume)->is_larder;
+}
+
+static void recognize_empty_objects(const struct resolver *resolver, struct scan_list *files)
+{
+    for (size_t i = 0; i < files->count; i++) {
+        struct scan_file *file = &files->items[i];
+        file->is_empty_object = !file->size && !file->has_expected && !file->unreadable &&
+                                is_empty_object(resolver, file);
+    }
 }
 
 /* The evidence that a replica's content is the correct one. The members are in order of importance.
@@ -423,8 +461,8 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     for (size_t i = 0; i < version->count; i++)
         resolution->reread &= is_newer(&version->files[i], resolver->options.index_ms);
     const char *md5 = chosen->md5[0] || !known ? chosen->md5 : known->md5;
-    if (naming_is_marker(record->naming))
-        md5 = MD5_OF_EMPTY; /* A WebDAV volume does not report it. */
+    if (naming_is_marker(record->naming) || chosen->is_empty_object)
+        md5 = MD5_OF_EMPTY; /* The file may have no attributes. */
     memcpy(record->md5, md5, strlen(md5) + 1);
     record->md5_pending =
         known && known->md5_pending ? known->md5_pending : md5_pending_since(version);
@@ -747,6 +785,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     if (group->files.count)
         qsort_r(group->files.items, group->files.count, sizeof *group->files.items, compare_files,
                 resolver);
+    recognize_empty_objects(resolver, &group->files);
     struct version version = choose_version(resolver, &group->files, resolution);
     if (version.count)
         chosen = apply_version(resolver, &version, resolution);

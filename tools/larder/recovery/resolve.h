@@ -9,7 +9,8 @@
  * 1. All generations up to that of the newest tombstone are deleted, and their files are garbage.
  * 2. Of the remaining generations, the highest with an intact replica is the visible version. Files
  *    of other generations are garbage. A replica is corrupt if its size differs from the size in
- *    its extended attribute, or if it is empty and has no such attribute.
+ *    its extended attribute, or if it is empty and has no such attribute. The exceptions are
+ *    internal objects that may be empty, and objects that are empty according to an earlier index.
  * 3. If the version's replicas differ, the majority decides. Replicas without an MD5 get a vote
  *    only if no replica has an MD5. In a tie, the newer content wins, or failing that, the replica
  *    that is first in placement order. The losing replicas are corrupt and become garbage. The

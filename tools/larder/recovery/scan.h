@@ -62,6 +62,7 @@ struct scan_file {
     enum naming naming;
     bool has_expected;
     bool unlinked;
+    bool is_empty_object; /* Set by resolve() if the file lacks attributes but is rightly empty. */
     bool bad_headers, unreadable; /* See struct listing_item. */
     char md5[MD5_HEX + 1];        /* The MD5 according to the file's attribute, or "". */
 };

@@ -1,0 +1,112 @@
+"""A store whose disks were copied without extended attributes becomes healthy again."""
+import os
+
+from corruption import strip
+from locks import LATE, MODE, UNTIL
+from rebuilds import RebuildTest
+from s3 import texts
+
+DESCRIBED = {"x-amz-meta-m": "kept", "x-amz-tagging": "t=kept"}
+NAMES = ("etag", "last-modified", "x-amz-meta-m", "x-amz-tagging-count", MODE, UNTIL)
+
+
+class CopiedDisks(RebuildTest):
+    def copy(self, c, volumes, later=0):
+        """Leaves the files as `cp -r` would, if it ran `later` seconds after they were written."""
+        for volume in volumes:
+            for name in c.files(volume):
+                path = os.path.join(volume.dir, name)
+                strip(path)
+                os.utime(path, (os.path.getmtime(path) + later,) * 2)
+
+    def restore_copies(self, c, backup, status=0):
+        c.settle()
+        self.lose_index(c)
+        self.copy(c, c.volumes, later=60)
+        self.start_restored(c, backup)
+        return self.repair(c, status=status)
+
+    def described(self, key, **query):
+        headers = self.patiently(lambda: self.s3.head(key, **query), 200).headers
+        return [headers.get(name) for name in NAMES]
+
+    def verify(self, c):
+        lines = self.run_tool(c, 0, "verify").stdout.decode().splitlines()
+        self.assertTrue(lines[-1].endswith("all is well"), lines)
+        return lines[:-1]
+
+    def write_empty_internals(self):
+        """Writes a bucket marker, an upload marker, an empty sidecar and a delete marker."""
+        bucket = self.plain_bucket("/plain")
+        self.upload(bucket + "/open")
+        self.ok(self.s3.put(bucket + "/untagged", b"v", DESCRIBED))
+        self.expect(self.s3.delete(bucket + "/untagged", tagging=""), 204)
+        self.expect(self.s3.delete(self.b + "/marked"), 204)
+
+    def check_empty_internals(self, c):
+        self.verify(c)
+        self.assertEqual(texts(self.read_back("/plain", uploads=""), "Upload/Key"), ["open"])
+        self.assertEqual(self.tags("/plain/untagged"), [])
+
+    def test_empty_internal_objects_survive_a_rebuild(self):
+        c = self.store(volumes=1)
+        self.write_empty_internals()
+        c.settle()
+        self.copy(c, c.volumes)
+        self.assertNotIn("corrupt", self.rebuild(c))
+        self.check_empty_internals(c)
+
+    def test_empty_internal_objects_survive_a_restore(self):
+        c = self.store(volumes=1)
+        backup, _ = self.backup(c)
+        self.write_empty_internals()
+        self.assertNotIn("corrupt", self.restore_copies(c, backup))
+        self.check_empty_internals(c)
+
+    def test_a_restore_keeps_the_metadata_in_the_backup(self):
+        c = self.store(volumes=1)
+        bucket = self.plain_bucket("/plain")
+        locked = {**DESCRIBED, MODE: "COMPLIANCE", UNTIL: LATE}
+        plain = [bucket + name for name in ("/k", "/empty", "/null")]
+        for key, value in zip(plain, (b"v", b"", b"v")):
+            self.ok(self.s3.put(key, value, DESCRIBED))
+        hidden = self.put(locked)
+        uncovered, removed = (self.ok(self.s3.put(self.b + "/two", b"v", fields)).headers["x-amz-version-id"]
+                              for fields in (locked, None))
+        versions = [(key, "null") for key in plain] + [(self.k, hidden), (self.b + "/two", uncovered)]
+        expected = [self.described(key, versionId=version) for key, version in versions]
+        c.settle()
+        backup, _ = self.backup(c)
+        self.expect(self.s3.delete(self.k), 204)
+        self.expect(self.s3.delete(self.b + "/two", versionId=removed), 204)
+        self.ok(self.s3.put(bucket, b"<VersioningConfiguration><Status>Enabled</Status>"
+                                    b"</VersioningConfiguration>", versioning=""))
+        self.expect(self.s3.delete(bucket + "/null"), 204)
+        self.assertNotIn("corrupt", self.restore_copies(c, backup))
+        self.assertEqual([self.described(key, versionId=version) for key, version in versions], expected)
+        self.is_locked(hidden)
+        self.verify(c)
+
+    def test_a_key_that_was_written_again_does_not_get_the_old_md5(self):
+        c = self.store(volumes=1)
+        key = self.plain_bucket("/plain") + "/k"
+        self.ok(self.s3.put(key, b"old", DESCRIBED))
+        backup, _ = self.backup(c)
+        self.expect(self.s3.delete(key), 204)
+        c.settle()
+        self.ok(self.s3.put(key, b"new"))
+        self.restore_copies(c, backup)
+        self.assertEqual(self.read_back(key).body, b"new")
+        self.assertEqual(self.tags(key), [])
+        self.run_tool(c, 0, "verify", "--deep")
+
+    def test_verify_counts_the_replicas_without_attributes(self):
+        c = self.store(volumes=2, replicas=2)
+        self.put()
+        c.settle()
+        self.assertEqual(self.verify(c), [])
+        self.copy(c, c.volumes[:1])
+        line, = self.verify(c)
+        self.assertIn("from %d replicas; 'larder scrub --wait'" % len(c.files(c.volumes[0])), line)
+        self.run_tool(c, 0, "scrub", "--wait")
+        self.assertEqual(self.verify(c), [])

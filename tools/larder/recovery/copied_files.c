@@ -1,0 +1,49 @@
+/* Compares files that have no attributes with a restored index (copied_files.h). */
+#include "tools/larder/recovery/copied_files.h"
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "tools/larder/api/volume.h"
+#include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/scan.h"
+
+static bool are_copies(const struct inventory *inventory, const struct scan_list *files)
+{
+    for (size_t i = 0; i < files->count; i++) {
+        const struct scan_file *file = &files->items[i];
+        if (file->generation || file->md5[0] || file->has_expected ||
+            !inventory_volume(inventory, file->volume)->is_larder)
+            return false;
+    }
+    return true;
+}
+
+static bool has_other_content(struct http_fetcher *fetcher, const struct inventory *inventory,
+                              const struct scan_group *group, const char *md5)
+{
+    bool differs = false;
+    for (size_t i = 0; i < group->files.count; i++) {
+        const struct scan_file *file = &group->files.items[i];
+        struct volume_copy copy;
+        char address[INVENTORY_PLACE], why[VOLUME_WHY];
+        inventory_address(inventory, file->place, address);
+        if (volume_read(fetcher, address, &group->key, 0, file->naming, &copy, NULL, NULL, why) ||
+            !copy.exists)
+            continue;
+        if (strcmp(copy.md5, md5) == 0)
+            return false;
+        differs = true;
+    }
+    return differs;
+}
+
+void copied_files_recognize(struct http_fetcher *fetcher, const struct inventory *inventory,
+                            const struct record *known, struct scan_group *group)
+{
+    if (!known || known->generation || !known->md5[0] || !are_copies(inventory, &group->files) ||
+        has_other_content(fetcher, inventory, group, known->md5))
+        return;
+    for (size_t i = 0; i < group->files.count; i++)
+        group->files.items[i].created = 0;
+}
