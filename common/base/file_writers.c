@@ -65,6 +65,7 @@ static void read_events(void)
 {
     alignas(struct inotify_event) char events[4096];
     ssize_t len;
+    /* NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): it does not block. */
     for (int i = 0; i < READS_MAX && (len = read(inotify, events, sizeof events)) > 0; i++)
         for (size_t at = 0; at < (size_t)len;) {
             const struct inotify_event *event = (const void *)(events + at);
