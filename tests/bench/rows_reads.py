@@ -32,7 +32,7 @@ class Reader:
         os.unlink(source)
         self.url = subprocess.run(["curl", "-sSf", "-w", "%{redirect_url}", self.store.url + "/large"],
                                   check=True, capture_output=True, text=True).stdout
-        self.path = self.store.volumes[0].dir + "/" + self.url.split("/", 3)[3]
+        self.path = self.store.volumes[0].dir + "/" + self.url.split("/", 3)[3].partition("?")[0]
 
     def whole_read_cpu(self, first):
         """Returns the volume server's CPU time for one GET, in milliseconds."""
