@@ -48,7 +48,9 @@ static uint64_t limit_by_volumes(const struct master *master, uint64_t time_ms)
 uint64_t clock_earliest_ms(const struct master *master)
 {
     struct clock_reading now = clock_read(master);
-    bool is_ahead = now.trusted_ms && now.trusted_ms < now.system_ms && !planted("trust-clock");
+    if (planted("trust-clock"))
+        return now.system_ms;
+    bool is_ahead = now.trusted_ms && now.trusted_ms < now.system_ms;
     return limit_by_volumes(master, is_ahead ? now.trusted_ms : now.system_ms);
 }
 

@@ -12,6 +12,7 @@ from harness import poll
 from lossy_relay import LossyRelay
 
 import secure
+from ledger import COMPLIANCE
 from power import disks_for
 from versioned import VersionedStore
 from versioned_test import VersionedTest
@@ -27,8 +28,14 @@ class BadDaysTest(VersionedTest):
         clock = Clock(store.path("clock"))
         clock.govern(*store.servers())
         rounds = self.begin(store, 1, 10)
+
+        def locked_for_good():
+            return next((version for version in store.ledger if version.id and not version.may_be_gone
+                         and not version.deleted
+                         and (version.acknowledged["retention"] or [None])[0] == COMPLIANCE), None)
         with store.workload(self.seed) as load:
             self.work(load)
+            locked = poll("a version is in compliance mode", 60, locked_for_good)
             store.back_up()
             for _ in range(rounds):
                 for shift in self.rng.sample((150 * YEAR, 2 * YEAR, -400 * DAY, -600), 4):
@@ -38,6 +45,7 @@ class BadDaysTest(VersionedTest):
                         store.master.kill()
                         store.start_again()
                     self.work(load)
+                    store.ask("DELETE", locked.key, statuses=(403,), versionId=locked.id)
             clock.shift(0)
             self.work(load)
         self.end(store, "the clock jumps ahead and back", rounds)
