@@ -16,6 +16,7 @@
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/options.h"
+#include "common/format/json_key.h"
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
@@ -23,7 +24,6 @@
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/json_key.h"
 #include "tools/larder/terminal/output.h"
 
 struct ls {
@@ -48,7 +48,7 @@ static void add_json(const struct ls *ls, const struct info *info, struct buf *o
 {
     const struct record *record = &info->record;
     json_begin(out);
-    json_key_put(out, info->key.bytes, info->key.len);
+    json_put_key(out, "key", info->key.bytes, info->key.len);
     json_put_text(out, "state", key_state_text(record->state));
     if (ls->has_records)
         json_put_uint(out, "generation", record->generation);
@@ -85,7 +85,7 @@ static void add_version_json(const struct listed_object *object, struct buf *out
 {
     char id[VERSION_ID_TEXT];
     json_begin(out);
-    json_key_put(out, object->key.bytes, object->key.len);
+    json_put_key(out, "key", object->key.bytes, object->key.len);
     json_put_text(out, "version", version_id_text(object->version, id));
     json_put_bool(out, "latest", object->latest);
     json_put_bool(out, "marker", object->marker);

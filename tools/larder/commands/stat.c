@@ -14,6 +14,7 @@
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/options.h"
+#include "common/format/json_key.h"
 #include "common/format/key.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
@@ -26,7 +27,6 @@
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/json_key.h"
 #include "tools/larder/terminal/output.h"
 
 /* The result of probing one replica. */
@@ -222,7 +222,7 @@ static void add_record_json(const struct info *info, struct buf *out)
     char id[VERSION_ID_TEXT];
     bool in_history = version_key_split(info->key.bytes, info->key.len, &parts);
     json_begin(out);
-    json_key_put(out, parts.key, parts.len);
+    json_put_key(out, "key", parts.key, parts.len);
     json_put_text(out, "state", key_state_text(record->state));
     if (!info_is_visible(record))
         return;

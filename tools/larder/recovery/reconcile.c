@@ -22,6 +22,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
+#include "common/format/json_key.h"
 #include "common/format/key.h"
 #include "common/format/record.h"
 #include "common/http/http_client.h"
@@ -37,7 +38,6 @@
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/recovery/topology.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/json_key.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
@@ -346,7 +346,7 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     struct buf *out = &reconciler->batch;
     struct buf value = BUF_INIT, work = BUF_INIT;
     json_open_object(out, NULL);
-    json_key_put(out, key->bytes, key->len);
+    json_put_key(out, "key", key->bytes, key->len);
     bool present = record_encode(record, key, &value);
     add_text(out, "value", present, &value);
     present = record_encode_work(record, &work);
