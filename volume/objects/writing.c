@@ -30,9 +30,9 @@
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/base/planted.h"
+#include "common/format/guard_keys.h"
 #include "common/format/name.h"
 #include "common/format/properties.h"
-#include "common/format/version.h"
 #include "volume/disk/compact_attribute.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
@@ -261,11 +261,9 @@ static enum status set_attribute(struct writing *w, const char *name, const char
 static bool is_sidecar(const char *file)
 {
     struct key key;
-    struct version_parts parts;
     uint64_t generation;
     enum naming naming;
-    return !name_parse(file, strlen(file), &key, &generation, &naming) &&
-           version_key_split(key.bytes, key.len, &parts) && parts.id.kind == VERSION_SIDECAR;
+    return !name_parse(file, strlen(file), &key, &generation, &naming) && key_is_sidecar(&key);
 }
 
 /* Returns true if the object must not be stored without its headers. It cannot be decoded without

@@ -19,6 +19,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/options.h"
+#include "common/format/guard_keys.h"
 #include "common/format/index_keys.h"
 #include "common/format/key.h"
 #include "common/format/owner.h"
@@ -222,12 +223,6 @@ static void add_note(struct rebuild *rebuild, const struct key *key, const char 
     buf_addf(&rebuild->notes, "%s%s: %s\n", id[0] ? ", version " : "", id, note);
 }
 
-static bool is_settings(const struct key *key)
-{
-    return key->len > strlen(KEY_SETTINGS) &&
-           !memcmp(key->bytes, KEY_SETTINGS, strlen(KEY_SETTINGS));
-}
-
 /* Writes the copy of a bucket's settings. If they cannot be read now, the master keeps trying. */
 static enum status store_settings(struct rebuild *rebuild, const struct key *key,
                                   const struct record *record)
@@ -253,7 +248,7 @@ static enum status store_details(struct rebuild *rebuild, const struct key *key,
     enum status st = metadata_find(rebuild->metadata, key, record, &meta);
     if (!st && meta)
         st = newindex_add_meta(rebuild->index, key, record, meta);
-    return st || !is_settings(key) ? st : store_settings(rebuild, key, record);
+    return st || !key_is_settings(key) ? st : store_settings(rebuild, key, record);
 }
 
 /* Writes a record to the new index, and counts it. */
@@ -333,7 +328,7 @@ static enum status rebuild_write(struct rebuild *rebuild)
         struct resolution resolution;
         files += group.files.count;
         if (!history_is_held(history.map, &group.key)) {
-            lacks_settings |= is_settings(&group.key);
+            lacks_settings |= key_is_settings(&group.key);
             continue;
         }
         st = history_add(&history, &group, NULL, &resolution);
