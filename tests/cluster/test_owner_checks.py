@@ -16,7 +16,7 @@ class OwnerChecks(ClusterTest):
         url, path = c.volumes[0].url + file_path("/k"), c.volumes[0].dir + file_path("/k")
         self.expect(fetch("DELETE", url), 403)
         for name in os.listxattr(path):
-            os.setxattr(path, name, b"1" * 1000)  # Reading so long an attribute fails with ERANGE.
+            os.setxattr(path, name, b"1" * 1000)  # Too long to read: getxattr() fails with ERANGE.
         self.expect(fetch("DELETE", url), 500)
         self.expect(fetch("PUT", url, b"w"), 500)
         with open(path) as file:

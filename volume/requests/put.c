@@ -452,8 +452,7 @@ static void put_refuse(const struct put *put)
             is_framed(req)
                 ? "aws-chunked encoding is not supported here; send the object without it"
                 : "cannot store a Content-Encoding, lock, tags or ACL: this volume's file system "
-                  "has "
-                  "no extended attributes");
+                  "has no extended attributes");
     else if (put->failure == ST_METADATA_TOO_LARGE && put->end.headers)
         http_reply_status(req, put->failure,
                           "the stored headers are too large for the extended attributes of this "
