@@ -89,6 +89,16 @@ def server_command(program, *options):
     return [BIN + "/" + program, *default_options(program), *options]
 
 
+def build_release(commit):
+    """Builds a commit and returns the directory of its programs. Skips the test in a shallow clone."""
+    built = subprocess.run([ROOT + "/tools/build-commit.sh", commit, "quick"],
+                           stdout=subprocess.PIPE, text=True)
+    if built.returncode == 2:
+        raise unittest.SkipTest("this clone does not have commit " + commit)
+    built.check_returncode()
+    return built.stdout.strip()
+
+
 def from_release(programs, argv):
     """Returns a command line for the programs in another directory, without the defaults that they lack."""
     program = os.path.basename(argv[0])

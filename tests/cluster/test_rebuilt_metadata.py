@@ -7,7 +7,7 @@ import time
 import unittest
 
 from clocks import DAY, YEAR, Clock
-from harness import BIN, ROOT, SLOW, fetch, from_release, poll, start_together
+from harness import BIN, SLOW, build_release, fetch, from_release, poll, start_together
 from locks import LATE, MODE, UNTIL, LockTest
 from s3 import files_of, texts, with_door
 from tool_cases import BackupTest
@@ -63,14 +63,10 @@ class LostAttributes(MetadataTest):
         self.check(c, lambda: [copy_without_attributes(volume) for volume in c.volumes[:2]])
 
     def test_the_master_compares_the_replicas_of_older_volume_servers(self):
-        built = subprocess.run([ROOT + "/tools/build-commit.sh", "d51e1cb", "quick"],
-                               stdout=subprocess.PIPE, text=True)
-        if built.returncode == 2:
-            raise unittest.SkipTest("this clone does not have commit d51e1cb")
-        built.check_returncode()
+        earlier = build_release("d51e1cb")
         c = self.new_cluster(**with_door(volumes=3), start=False)
         for volume in c.volumes:
-            volume.argv = from_release(built.stdout.strip(), volume.argv)
+            volume.argv = from_release(earlier, volume.argv)
         start_together(c.volumes)
         c.start_master()
         self.enter(c.master)

@@ -3,7 +3,7 @@ import subprocess
 import unittest
 
 from batches import Objects
-from harness import BIN, ROOT, SLOW, free_port, from_release, poll, start_together
+from harness import BIN, SLOW, build_release, free_port, from_release, poll, start_together
 from histories import HistoryTest
 from masters import have_etcd
 from s3 import door_of, joined_etag, text, with_door
@@ -19,12 +19,7 @@ class EveryRelease:
 
     @classmethod
     def setUpClass(cls):
-        built = subprocess.run([ROOT + "/tools/build-commit.sh", cls.EARLIER, "quick"],
-                               stdout=subprocess.PIPE, text=True)
-        if built.returncode == 2:
-            raise unittest.SkipTest("this clone does not have commit " + cls.EARLIER)
-        built.check_returncode()
-        cls.earlier = built.stdout.strip()
+        cls.earlier = build_release(cls.EARLIER)
 
     def start(self, store, programs):
         for server in store.master, *store.volumes:

@@ -3,7 +3,7 @@ import shutil
 import subprocess
 import unittest
 
-from harness import BIN, ROOT, SLOW, fetch, from_release, poll
+from harness import BIN, SLOW, build_release, fetch, from_release, poll
 from histories import HistoryTest, files_by_version, versioning
 from masters import have_etcd
 from s3 import text, with_door
@@ -13,12 +13,7 @@ from shards import Groups, ShardsTest
 class GuardTest(HistoryTest, ShardsTest):
     @classmethod
     def setUpClass(cls):
-        built = subprocess.run([ROOT + "/tools/build-commit.sh", "d0d497b", "quick"],
-                               stdout=subprocess.PIPE, text=True)
-        if built.returncode == 2:
-            raise unittest.SkipTest("this clone does not have commit d0d497b")
-        built.check_returncode()
-        cls.earlier = built.stdout.strip()
+        cls.earlier = build_release("d0d497b")
 
     def open_store(self, *kind, **options):
         store = self.new_store(*kind, **with_door(replicas=1, **options))
