@@ -65,7 +65,8 @@ enum status put_choose_candidates(struct put *put)
         full = full || put->ranked[i].state == VOLUME_FULL;
     if (put->candidate_count >= master->config->min_replicas)
         return ST_OK;
-    return full ? ST_NO_SPACE : ST_UNAVAILABLE;
+    /* A file that may use the reserve is not held up by full volumes, so others must be offline. */
+    return full && put->edit.adds_data ? ST_NO_SPACE : ST_UNAVAILABLE;
 }
 
 /* Adds every candidate to the record as garbage. The record must be committed before any file of

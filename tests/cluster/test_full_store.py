@@ -28,6 +28,19 @@ class LargeReserve(LockTest, LifecycleTest):
         self.patiently(lambda: self.s3.put(self.b, policy, policy=""), 200, 204)
         self.denied(door_of(c.master, account=READER).get(self.b + "/secret"))
 
+    def test_a_delete_waits_for_an_offline_volume(self):
+        """Clients retry after a 503, but not after a 507."""
+        c = self.store(volumes=2)
+        self.put()
+        full, offline = c.volumes
+        offline.stop()
+        self.make_full([full])
+        for state in ('"full"', '"down"'):
+            poll("a volume is " + state, 20 * SLOW, lambda s=state: s in json.dumps(c.admin("/admin/volumes")))
+        self.expect(self.s3.delete(self.k), 503)
+        offline.start()
+        self.patiently(lambda: self.s3.delete(self.k), 204)
+
     def make_full(self, servers):
         for server in servers:
             server.stop()
