@@ -454,29 +454,43 @@ enum status scan_lookup(struct scan_reader *reader, const struct key *key, struc
     return check_read(read_group(reader, group));
 }
 
+/* Returns true if the iterator is at an entry with the same GROUP, kind and generation as `first`.
+ */
+static bool is_at_generation(const struct scan_reader *reader, const unsigned char *first,
+                             size_t first_len)
+{
+    enum { PLACE_AND_NAMING = 4 + 1 };
+    const char *entry;
+    size_t len;
+    return !current_entry(reader, &entry, &len) && len == first_len &&
+           memcmp(entry, first, len - PLACE_AND_NAMING) == 0;
+}
+
+/* A reader always stops at the first entry of a generation. Callers ask in key order, so that is
+ * usually the one they want next, which saves a seek. */
 enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
                               const struct record *record,
                               void (*visit)(void *arg, const struct scan_file *file), void *arg)
 {
-    enum { PLACE_AND_NAMING = 4 + 1 };
     unsigned char first[ENTRY_MAX];
     struct key home;
-    struct scan_file file;
-    const char *entry;
-    size_t len;
-    enum status st;
     if (!naming_is_null(record->naming) && !key_is_internal(key->bytes, key->len) &&
         !version_key(&home, key, version_id_of(record->generation, record->naming)))
         key = &home;
     size_t first_len = write_entry(first, key, SCAN_FILE, record->generation, 0, 0);
-    for (ldb_iter_seek(reader->iter, first, first_len);
-         !(st = current_entry(reader, &entry, &len)) && len == first_len &&
-         memcmp(entry, first, len - PLACE_AND_NAMING) == 0 &&
-         !(st = read_file(reader, entry + len - TAIL, TAIL, &file));
-         ldb_iter_next(reader->iter))
+    if (!is_at_generation(reader, first, first_len))
+        ldb_iter_seek(reader->iter, first, first_len);
+    for (; is_at_generation(reader, first, first_len); ldb_iter_next(reader->iter)) {
+        struct scan_file file;
+        size_t len;
+        const char *entry = ldb_iter_key(reader->iter, &len);
+        enum status st = read_file(reader, entry + len - TAIL, TAIL, &file);
+        if (st)
+            return check_read(st);
         if (file.naming == record->naming && record_has_place(record, file.place))
             visit(arg, &file);
-    return st == ST_NOT_FOUND ? ST_OK : check_read(st);
+    }
+    return check_read(ldb_iter_status(reader->iter));
 }
 
 /* Suspects sort first, so the first entry without their prefix ends the list. */

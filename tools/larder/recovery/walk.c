@@ -16,6 +16,7 @@
 #include "tools/larder/recovery/walk.h"
 
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -399,6 +400,16 @@ static enum status walk_starts(struct walk *walk, unsigned threads)
     return workers ? walk_status(walk) : ST_NO_MEMORY;
 }
 
+/* Each listing is parsed into thousands of small blocks, which are then freed together. By default,
+ * malloc() returns that memory to the kernel after every listing, and merges the small blocks only
+ * much later, when they are no longer cached. That took a fifth of a rebuild's CPU time. */
+static void keep_freed_memory(void)
+{
+    (void)mallopt(M_MXFAST, 0);
+    (void)mallopt(M_TOP_PAD, 4 << 20);
+    (void)mallopt(M_TRIM_THRESHOLD, 8 << 20);
+}
+
 enum status walk_run(const struct inventory *inventory, unsigned threads, bool with_headers,
                      struct scan *scan, struct walk_result *result)
 {
@@ -409,6 +420,7 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, bool w
                         .result = result};
     walk.places = inventory_places(inventory, &walk.place_count);
     memset(result, 0, sizeof *result);
+    keep_freed_memory();
     enum status st = walk.progress ? find_starts(&walk) : ST_NO_MEMORY;
     if (!st)
         st = walk_starts(&walk, threads);
