@@ -1,7 +1,8 @@
 /*
  * Handles the requests that stream a JSON listing: GET /dir/, /admin/tombstones and
  * /admin/quarantine. For a directory, `?meta` adds the attributes of each file, and `?meta&below`
- * also adds the contents of subdirectories. `&headers` adds each file's time and stored headers.
+ * also adds the contents of subdirectories. `&headers` adds each file's stored headers, and
+ * replaces `mtime` with `time` (listing.c).
  *
  *   list_fill      (on the pool) produces the next piece
  *   list_filled    sends the piece

@@ -147,7 +147,7 @@ enum status listing_begin(struct listing **listing, const struct store_op *op,
 
 void listing_include_headers(struct listing *l)
 {
-    l->with_headers = true;
+    l->with_headers = l->form != LISTING_PLAIN;
 }
 
 void listing_free(struct listing *l)
@@ -316,23 +316,22 @@ static void add_meta(const struct details *details, struct buf *out)
         buf_addf(out, ", \"expected\":%" PRIu64, attributes->size);
 }
 
-/* Adds the file's time and its well-formed headers, which are percent-encoded because they need not
- * be UTF-8. Changes `headers`. */
+/* Adds the file's well-formed headers, if it has any. They are percent-encoded because they need
+ * not be UTF-8. Changes `headers`. */
 static void add_headers(const struct details *details, char *headers, struct buf *out)
 {
-    const struct timespec *time = &details->info.st_mtim;
     struct buf type = BUF_INIT, lines = BUF_INIT;
     size_t len = strlen(headers);
     for (const char *name, *value; stored_headers_next(&headers, &name, &value);)
         if (store_is_header_value(name) && store_is_header_value(value))
             stored_headers_collect(&lines, name, value);
     meta_add_type(&type, details->attributes.type);
-    buf_addf(out, ", \"time\":%" PRIu64 ", \"headers\":\"",
-             time->tv_sec > 0 ? (uint64_t)time->tv_sec * 1000 + (uint64_t)time->tv_nsec / 1000000
-                              : 0);
-    key_encode(out, buf_text(&type), type.len);
-    key_encode(out, buf_text(&lines), lines.len);
-    buf_addc(out, '"');
+    if (type.len || lines.len) {
+        buf_adds(out, ", \"headers\":\"");
+        key_encode(out, buf_text(&type), type.len);
+        key_encode(out, buf_text(&lines), lines.len);
+        buf_addc(out, '"');
+    }
     if (lines.len != len)
         buf_adds(out, ", \"bad_headers\":true");
     out->failed |= !buf_ok(&type) || !buf_ok(&lines);
@@ -362,6 +361,23 @@ static void begin_below(struct listing *l, const char *name, struct buf *out)
         buf_adds(out, ", \"below\":[\r\n");
 }
 
+/* A listing with headers has `time` in milliseconds instead of nginx's `mtime`, and only for files.
+ * Parsing the listings is a large part of a rebuild, so they leave out what it does not need. */
+static void add_time(const struct listing *l, const struct stat *info, struct buf *out)
+{
+    const struct timespec *time = &info->st_mtim;
+    if (!l->with_headers) {
+        char date[DATE_SIZE];
+        date_format(time->tv_sec, date);
+        buf_addf(out, ", \"mtime\":\"%s\"", date);
+    } else if (S_ISREG(info->st_mode)) {
+        buf_addf(out, ", \"time\":%" PRIu64,
+                 time->tv_sec > 0
+                     ? (uint64_t)time->tv_sec * 1000 + (uint64_t)time->tv_nsec / 1000000
+                     : 0);
+    }
+}
+
 /* Writes one entry in nginx's format, without the closing brace. larder's additional members follow
  * those of nginx. */
 static void add_details(struct listing *l, struct level *level, const char *name,
@@ -369,16 +385,15 @@ static void add_details(struct listing *l, struct level *level, const char *name
 {
     static const char *const kinds[] = {"directory", "file", "other"};
     enum kind kind = kind_of(&details->info);
-    char date[DATE_SIZE];
-    date_format(details->info.st_mtime, date);
     buf_adds(out, level->has_output ? ",\r\n{ \"name\":" : "{ \"name\":");
     json_add_string(out, name, strlen(name));
-    buf_addf(out, ", \"type\":\"%s\", \"mtime\":\"%s\"", kinds[kind], date);
+    buf_addf(out, ", \"type\":\"%s\"", kinds[kind]);
+    add_time(l, &details->info, out);
     if (kind == KIND_FILE)
         buf_addf(out, ", \"size\":%" PRIu64, (uint64_t)details->info.st_size);
     if (kind == KIND_FILE && l->form != LISTING_PLAIN)
         add_meta(details, out);
-    if (kind == KIND_FILE && l->form != LISTING_PLAIN && l->with_headers && !details->unreadable)
+    if (kind == KIND_FILE && l->with_headers && !details->unreadable)
         add_headers(details, l->headers, out);
     level->has_output = true;
     l->entries++;
@@ -391,7 +406,11 @@ static enum status add_text(struct listing *l, struct level *level, const struct
     const char *name = name_of(level, entry);
     int dir = dirfd(level->dir);
     struct details details = {.attributes = {.has_size = false}};
-    enum status st = stat_entry(l, dir, name, &details.info);
+    enum status st = ST_OK;
+    if (l->with_headers && entry->kind == KIND_DIRECTORY) /* It has no time; see add_time(). */
+        details.info.st_mode = S_IFDIR;
+    else
+        st = stat_entry(l, dir, name, &details.info);
     if (!st && l->form != LISTING_PLAIN && S_ISREG(details.info.st_mode))
         st = read_attributes(l, dir, name, &details);
     if (st)

@@ -242,10 +242,13 @@ static void parse_attributes(const struct json *entry, struct listing_item *item
     item->unlinked = json_bool(json_member(entry, "unlinked"), false);
     item->unreadable = json_bool(json_member(entry, "unreadable"), false);
     item->created = json_unsigned(entry, "created");
+    bool with_headers = json_member(entry, "time");
     item->headers = json_text(json_member(entry, "headers"));
+    if (with_headers && !item->headers && !item->unreadable)
+        item->headers = "";
     item->bad_headers = json_bool(json_member(entry, "bad_headers"), false);
-    item->modified = item->headers ? json_unsigned(entry, "time")
-                                   : parse_date(json_text(json_member(entry, "mtime")));
+    item->modified = with_headers ? json_unsigned(entry, "time")
+                                  : parse_date(json_text(json_member(entry, "mtime")));
     if (!item->created)
         item->created = item->modified;
 }
