@@ -24,6 +24,7 @@
 
 #include "common/access/secret.h"
 #include "common/format/key.h"
+#include "common/format/roster.h"
 #include "common/http/http_latency.h"
 #include "common/http/http_server.h"
 #include "master/admin/admin.h"
@@ -135,6 +136,8 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, "/admin/versions", .start = list_versions_part},
     {GET, PERMIT_ADMIN, "/admin/events", .start = watch_feed},
     {GET, PERMIT_ADMIN, "/admin/shards", .start = shards_show},
+    {GET, PERMIT_ADMIN, ROSTER_PATH, .start = machines_show},
+    {POST, PERMIT_ADMIN, ROSTER_PATH, machines_change, ON_ADMIN("log revision ")},
     {POST, PERMIT_ADMIN, "/admin/shards", admin_shards, ON_ADMIN("join? remove? ")},
     {POST, PERMIT_ADMIN, "/admin/add-volume", membership_add, ON_ADMIN("replace? zone weight ")},
     {POST, PERMIT_ADMIN, "/admin/drain", membership_drain, ON_ADMIN("stop? ")},

@@ -116,6 +116,8 @@
  */
 #define INDEX_OUTDATED "{}"
 
+#define INDEX_ROSTER "!roster" /* The machines of `larder server` (roster.h). */
+
 /* An empty entry that sorts after all internal entries and before the keys of objects. It gives a
  * scan of INDEX_WORK an entry to stop at. Without it, LevelDB would search among the objects for
  * the next entry that is not deleted. That search is slow after many keys have moved to another

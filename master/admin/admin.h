@@ -24,6 +24,8 @@ admin_handler admin_take;          /* POST /admin/take */
 admin_handler status_page_start;   /* GET /admin/status */
 admin_handler status_page_metrics; /* GET /admin/metrics */
 admin_handler keys_start;          /* GET /admin/keys */
+admin_handler machines_show;       /* GET /admin/machines */
+admin_handler machines_change;     /* PUT /admin/machines */
 admin_handler checkpoint_start;    /* GET /admin/checkpoint */
 admin_handler findings_start;      /* POST /admin/findings */
 admin_handler reconcile_start;     /* POST /admin/reconcile */

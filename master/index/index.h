@@ -107,6 +107,9 @@ void index_recheck_suspects(struct index *index);
 enum status index_get_meta(struct index *index, const struct key *key, const struct record *rec,
                            struct buf *text, struct meta *meta) MUST_CHECK;
 
+/* Reads the roster (roster.h). Returns ST_NOT_FOUND if there is none. May block on a disk read. */
+enum status index_get_roster(struct index *index, struct buf *text) MUST_CHECK;
+
 /* Returns true once the index has received a version, or a bucket's versioning setting. Releases
  * without versioning cannot open it from then on. Thread-safe, and reads only memory. */
 bool index_has_versions(const struct index *index);
@@ -181,6 +184,8 @@ void index_change_restored(struct index_change *change, bool restored);
 /* Marks the index as restored (index_restored()) because an operator has asked to reconcile it with
  * the volumes. index_outdated() returns false for this mark. An existing mark is kept instead. */
 void index_change_reconciling(struct index_change *change);
+/* Sets the roster, which is JSON. */
+void index_change_roster(struct index_change *change, const char *roster);
 /* Sets the shard map, which is JSON. */
 void index_change_shards(struct index_change *change, const char *map);
 

@@ -127,6 +127,11 @@ void index_change_reconciling(struct index_change *change)
     add_text(change, INDEX_RESTORED, "", "{\"requested\":true}");
 }
 
+void index_change_roster(struct index_change *change, const char *roster)
+{
+    add_text(change, INDEX_ROSTER, "", roster);
+}
+
 void index_change_shards(struct index_change *change, const char *map)
 {
     add_text(change, SHARD_MAP_ENTRY, "", map);

@@ -1,0 +1,309 @@
+/* Converts the roster to and from JSON, and answers questions about it. */
+#include "common/format/roster.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/json_writer.h"
+#include "common/format/address.h"
+
+enum { PORT_MAX = 65535 };
+
+const char *const roster_option_names[ROSTER_OPTIONS] = {
+    [SHARED_NAME] = "name",
+    [SHARED_OVERWRITE] = "overwrite",
+    [SHARED_RELAY] = "relay",
+    [SHARED_PROTECT] = "protect",
+    [SHARED_MD5SUM] = "md5sum",
+    [SHARED_CORS] = "cors",
+    [SHARED_TRUSTED_PROXY] = "trusted-proxy",
+    [SHARED_S3_DOMAIN] = "s3-domain",
+    [SHARED_MIN_REPLICAS] = "min-replicas",
+    [SHARED_MAX_VALUE] = "max-value",
+    [SHARED_FALLBACK] = "fallback",
+    [SHARED_ABANDON_AFTER] = "abandon-after",
+    [SHARED_LIFECYCLE_DAY] = "lifecycle-day",
+    [SHARED_DOWN_AFTER] = "down-after",
+};
+
+static const char *const mode_names[] = {[ROSTER_SINGLE] = "single",
+                                         [ROSTER_FORMING] = "forming",
+                                         [ROSTER_CLUSTER] = "cluster",
+                                         [ROSTER_DISSOLVING] = "dissolving"};
+
+/* --- Questions --- */
+
+bool roster_is_newer(const struct roster *a, const struct roster *b)
+{
+    return a && (!b || a->log > b->log || (a->log == b->log && a->revision > b->revision));
+}
+
+const char *roster_mode_name(enum roster_mode mode)
+{
+    return mode_names[mode];
+}
+
+bool roster_is_clustered(const struct roster *roster)
+{
+    return roster && (roster->mode == ROSTER_CLUSTER || roster->mode == ROSTER_DISSOLVING);
+}
+
+struct roster_machine *roster_find(const struct roster *roster, const char *id)
+{
+    for (size_t i = 0; roster && i < roster->count; i++)
+        if (strcmp(roster->machines[i].id, id) == 0)
+            return &roster->machines[i];
+    return NULL;
+}
+
+bool roster_has_seat(const struct roster *roster, const char *id)
+{
+    for (size_t i = 0; roster && i < ROSTER_SEATS; i++)
+        if (strcmp(roster->seats[i], id) == 0)
+            return true;
+    return false;
+}
+
+bool roster_can_seat(const struct roster_machine *machine)
+{
+    return !machine->no_master[0] && !machine->no_etcd[0];
+}
+
+bool roster_runs_master(const struct roster *roster, const struct roster_machine *machine)
+{
+    return roster->mode == ROSTER_CLUSTER ? !machine->no_master[0]
+                                          : strcmp(roster->founder, machine->id) == 0;
+}
+
+bool roster_has_volume(const struct roster_machine *machine, const char *name)
+{
+    for (const char *at = machine->volumes; *at; at += strspn(at, ",")) {
+        size_t len = strcspn(at, ",");
+        if (len == strlen(name) && memcmp(at, name, len) == 0)
+            return true;
+        at += len;
+    }
+    return false;
+}
+
+void roster_add_etcd_url(const struct roster_machine *machine, enum etcd_port port, struct buf *out)
+{
+    const char *colon = strrchr(machine->address, ':');
+    buf_addf(out, "https://%.*s:%ld", (int)(colon - machine->address), machine->address,
+             strtol(colon + 1, NULL, 10) - (long)port);
+}
+
+/* --- Changes --- */
+
+bool roster_put(struct roster *roster, const struct roster_machine *machine)
+{
+    struct roster_machine copy = *machine, *entry = roster_find(roster, machine->id);
+    if (!(copy.volumes = strdup(machine->volumes)))
+        return false;
+    if (entry) {
+        free(entry->volumes);
+        *entry = copy;
+        return true;
+    }
+    struct roster_machine *more = realloc(roster->machines, (roster->count + 1) * sizeof *more);
+    if (!more) {
+        free(copy.volumes);
+        return false;
+    }
+    roster->machines = more;
+    more[roster->count++] = copy;
+    return true;
+}
+
+void roster_remove(struct roster *roster, struct roster_machine *machine)
+{
+    free(machine->volumes);
+    size_t after = --roster->count - (size_t)(machine - roster->machines);
+    memmove(machine, machine + 1, after * sizeof *machine);
+}
+
+bool roster_set_option(struct roster *roster, enum roster_option option, const char *value)
+{
+    char *copy = value ? strdup(value) : NULL;
+    if (value && !copy)
+        return false;
+    free(roster->options[option]);
+    roster->options[option] = copy;
+    return true;
+}
+
+void roster_free(struct roster *roster)
+{
+    if (!roster)
+        return;
+    for (size_t i = 0; i < roster->count; i++)
+        free(roster->machines[i].volumes);
+    for (size_t i = 0; i < ROSTER_OPTIONS; i++)
+        free(roster->options[i]);
+    free(roster->machines);
+    free(roster);
+}
+
+/* --- Reading --- */
+
+static bool read_id(const struct json *value, char id[IDENTITY_SIZE + 1])
+{
+    const char *text = json_text(value);
+    if (!text || strlen(text) != IDENTITY_SIZE || strspn(text, "0123456789abcdef") != IDENTITY_SIZE)
+        return false;
+    memcpy(id, text, IDENTITY_SIZE + 1);
+    return true;
+}
+
+static bool read_text(const struct json *object, const char *name, char *to, size_t size)
+{
+    return (size_t)snprintf(to, size, "%s", string_member(object, name)) < size;
+}
+
+static bool read_number(const struct json *object, const char *name, int64_t min, int64_t max,
+                        unsigned *to)
+{
+    int64_t number = json_int(json_member(object, name), 0);
+    *to = (unsigned)number;
+    return number >= min && number <= max;
+}
+
+static bool read_machine(struct roster *roster, const struct json *json)
+{
+    struct roster_machine m = {.volumes = (char *)string_member(json, "volumes"),
+                               .stopped = json_bool(json_member(json, "stopped"), false)};
+    const char *address = string_member(json, "address");
+    return read_id(json_member(json, "id"), m.id) && !roster_find(roster, m.id) &&
+           !address_volume_name(address, strlen(address), m.address) && !strchr(m.address, '/') &&
+           strchr(m.address, ':') && read_number(json, "s3", 0, PORT_MAX, &m.s3_port) &&
+           read_number(json, "console", 0, PORT_MAX, &m.console_port) &&
+           read_text(json, "release", m.release, sizeof m.release) &&
+           read_text(json, "etcd", m.etcd, sizeof m.etcd) &&
+           read_text(json, "no_master", m.no_master, sizeof m.no_master) &&
+           read_text(json, "no_etcd", m.no_etcd, sizeof m.no_etcd) && roster_put(roster, &m);
+}
+
+static bool read_mode(struct roster *roster, const struct json *json)
+{
+    const struct json *seats = json_member(json, "seats");
+    while (strcmp(mode_names[roster->mode], string_member(json, "mode")) != 0)
+        if (roster->mode++ == ROSTER_DISSOLVING)
+            return false;
+    bool ok = json_count(seats) == (roster->mode == ROSTER_SINGLE ? 0 : ROSTER_SEATS);
+    for (size_t i = 0; i < json_count(seats) && ok; i++)
+        ok = read_id(json_item(seats, i), roster->seats[i]);
+    return ok;
+}
+
+struct roster *roster_read(const struct json *json)
+{
+    const struct json *machines = json_member(json, "machines");
+    const struct json *failover = json_member(json, "failover");
+    int64_t log = json_int(json_member(json, "log"), 0);
+    int64_t revision = json_int(json_member(json, "revision"), 0);
+    struct roster *roster = log > 0 && revision > 0 ? calloc(1, sizeof *roster) : NULL;
+    if (!roster)
+        return NULL;
+    roster->log = (uint64_t)log;
+    roster->revision = (uint64_t)revision;
+    if (failover)
+        roster->failover = json_bool(failover, false) ? FAILOVER_ON : FAILOVER_OFF;
+    roster->fixed_replicas = json_bool(json_member(json, "fixed_replicas"), false);
+    roster->remembers_options = json_bool(json_member(json, "remembers_options"), false);
+    bool ok = read_id(json_member(json, "store"), roster->store) &&
+              read_id(json_member(json, "founder"), roster->founder) && read_mode(roster, json) &&
+              read_text(json, "failure", roster->failure, sizeof roster->failure) &&
+              read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &roster->replicas);
+    for (enum roster_option i = 0; i < ROSTER_OPTIONS && ok; i++)
+        ok = roster_set_option(
+            roster, i,
+            json_text(json_member(json_member(json, "options"), roster_option_names[i])));
+    for (size_t i = 0; i < json_count(machines) && ok; i++)
+        ok = read_machine(roster, json_item(machines, i));
+    if (ok && (roster->mode == ROSTER_CLUSTER || roster_find(roster, roster->founder)))
+        return roster;
+    roster_free(roster);
+    return NULL;
+}
+
+struct roster *roster_parse(const char *text, size_t len)
+{
+    struct json *json = text && len <= ROSTER_TEXT_MAX ? json_parse(text, len, NULL) : NULL;
+    struct roster *roster = roster_read(json);
+    json_free(json);
+    return roster;
+}
+
+struct roster *roster_copy(const struct roster *roster)
+{
+    struct buf text = BUF_INIT;
+    if (roster)
+        roster_format(roster, NULL, &text);
+    struct roster *copy = buf_ok(&text) ? roster_parse(buf_text(&text), text.len) : NULL;
+    buf_free(&text);
+    return copy;
+}
+
+/* --- Writing --- */
+
+static void add_text(struct buf *out, const char *name, const char *text)
+{
+    if (*text)
+        json_put_text(out, name, text);
+}
+
+static void add_machine(struct buf *out, const struct roster_machine *machine)
+{
+    json_break(out);
+    json_open_object(out, NULL);
+    json_put_text(out, "id", machine->id);
+    json_put_text(out, "address", machine->address);
+    json_put_uint(out, "s3", machine->s3_port);
+    json_put_uint(out, "console", machine->console_port);
+    json_put_text(out, "volumes", machine->volumes);
+    add_text(out, "release", machine->release);
+    add_text(out, "etcd", machine->etcd);
+    add_text(out, "no_master", machine->no_master);
+    add_text(out, "no_etcd", machine->no_etcd);
+    if (machine->stopped)
+        json_put_bool(out, "stopped", true);
+    json_close_object(out);
+}
+
+void roster_format(const struct roster *roster, const char *name, struct buf *out)
+{
+    if (name)
+        json_open_object(out, name);
+    else
+        json_begin(out);
+    json_put_text(out, "store", roster->store);
+    json_put_uint(out, "log", roster->log);
+    json_put_uint(out, "revision", roster->revision);
+    json_put_text(out, "mode", mode_names[roster->mode]);
+    if (roster->failover != FAILOVER_UNSET)
+        json_put_bool(out, "failover", roster->failover == FAILOVER_ON);
+    add_text(out, "failure", roster->failure);
+    json_break(out);
+    json_put_text(out, "founder", roster->founder);
+    json_open_array(out, "seats");
+    for (size_t i = 0; i < ROSTER_SEATS; i++)
+        add_text(out, NULL, roster->seats[i]);
+    json_close_array(out);
+    json_break(out);
+    json_put_uint(out, "replicas", roster->replicas);
+    json_put_bool(out, "fixed_replicas", roster->fixed_replicas);
+    json_put_bool(out, "remembers_options", roster->remembers_options);
+    json_open_object(out, "options");
+    for (size_t i = 0; i < ROSTER_OPTIONS; i++)
+        if (roster->options[i])
+            json_put_text(out, roster_option_names[i], roster->options[i]);
+    json_close_object(out);
+    json_open_array(out, "machines");
+    for (size_t i = 0; i < roster->count; i++)
+        add_machine(out, &roster->machines[i]);
+    json_close_array(out);
+    json_close_object(out);
+}

@@ -1,0 +1,131 @@
+/*
+ * The roster lists the machines of a store that `larder server` runs, and says which of them run a
+ * master and etcd. It is one JSON entry in the index (larder-files(5), 'Roster'). The machines read
+ * and change it at /admin/machines, and keep copies in their membership records and tokens.
+ */
+#ifndef LARDER_COMMON_ROSTER_H
+#define LARDER_COMMON_ROSTER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/durable.h"
+#include "common/format/placement.h"
+
+struct buf;
+struct json;
+
+#define ROSTER_PATH "/admin/machines"
+
+enum {
+    ROSTER_SEATS = 3,
+    ROSTER_TEXT_MAX = 512 * 1024, /* The JSON must fit into one entry of a cluster's log. */
+    ROSTER_VERSION_SIZE = 32,
+    ROSTER_REASON_SIZE = 400
+};
+
+enum roster_mode {
+    ROSTER_SINGLE,    /* The founder runs the only master. */
+    ROSTER_FORMING,   /* The same, while the machines with seats start a new etcd. */
+    ROSTER_CLUSTER,   /* All machines run masters. */
+    ROSTER_DISSOLVING /* The other masters stop, so that the founder's can go on alone. */
+};
+
+enum roster_failover {
+    FAILOVER_UNSET, /* The store is older than failover, and its operator has not chosen. */
+    FAILOVER_ON,
+    FAILOVER_OFF
+};
+
+/* The options that are equal on all machines. All but the first are options of larder-master. */
+enum roster_option {
+    SHARED_NAME,
+    SHARED_OVERWRITE,
+    SHARED_RELAY,
+    SHARED_PROTECT,
+    SHARED_MD5SUM,
+    SHARED_CORS,
+    SHARED_TRUSTED_PROXY,
+    SHARED_S3_DOMAIN,
+    SHARED_MIN_REPLICAS,
+    SHARED_MAX_VALUE,
+    SHARED_FALLBACK,
+    SHARED_ABANDON_AFTER,
+    SHARED_LIFECYCLE_DAY,
+    SHARED_DOWN_AFTER,
+    ROSTER_OPTIONS
+};
+extern const char *const roster_option_names[ROSTER_OPTIONS];
+
+struct roster_machine {
+    char id[IDENTITY_SIZE + 1];
+    char address[VOLUME_NAME_MAX + 1]; /* The HOST:PORT of its master, even if it runs none. */
+    unsigned s3_port, console_port;    /* 0 if the service is turned off. */
+    char release[ROSTER_VERSION_SIZE], etcd[ROSTER_VERSION_SIZE]; /* `etcd` is "" if unknown. */
+    /* Why the machine cannot run a master, or etcd, and what to do. They are "" if it can. */
+    char no_master[ROSTER_REASON_SIZE], no_etcd[ROSTER_REASON_SIZE];
+    bool stopped;  /* While the cluster dissolves, the machine has stopped its master. */
+    char *volumes; /* The names of its volumes, separated by commas. The roster owns the string. */
+};
+
+struct roster {
+    char store[IDENTITY_SIZE + 1]; /* The ID in the membership records. */
+    /* `log` rises with each new cluster or sole master, and `revision` with each change. */
+    uint64_t log, revision;
+    enum roster_mode mode;
+    enum roster_failover failover;
+    char
+        founder[IDENTITY_SIZE + 1]; /* The machine whose index is the only one, or began the log. */
+    char seats[ROSTER_SEATS][IDENTITY_SIZE + 1]; /* The machines that run etcd, or all "". */
+    char failure[ROSTER_REASON_SIZE]; /* Why the last attempt to form a cluster failed, or "". */
+    unsigned replicas;
+    bool fixed_replicas;
+    /* More than one machine has run a master. From then on, leaving out an option does not reset
+     * it. */
+    bool remembers_options;
+    char *options[ROSTER_OPTIONS]; /* NULL for an option that was not given. */
+    struct roster_machine *machines;
+    size_t count;
+};
+
+/* These three return NULL if the roster is invalid or memory runs out. They accept NULL. */
+struct roster *roster_read(const struct json *json) MUST_CHECK;
+struct roster *roster_parse(const char *text, size_t len) MUST_CHECK;
+struct roster *roster_copy(const struct roster *roster) MUST_CHECK;
+/* Adds the roster to the open JSON object as the member `name`, or begins a text if that is NULL.
+ */
+void roster_format(const struct roster *roster, const char *name, struct buf *out);
+void roster_free(struct roster *roster); /* Accepts NULL. */
+
+/* Returns true if `a` supersedes `b`. NULL is older than any roster. */
+bool roster_is_newer(const struct roster *a, const struct roster *b) MUST_CHECK;
+const char *roster_mode_name(enum roster_mode mode);
+/* Returns true if the masters use etcd. */
+bool roster_is_clustered(const struct roster *roster) MUST_CHECK;
+
+/* Returns the machine with this ID, or NULL. */
+struct roster_machine *roster_find(const struct roster *roster, const char *id);
+/* Adds a machine, or replaces the one with its ID. `volumes` is copied. */
+bool roster_put(struct roster *roster, const struct roster_machine *machine) MUST_CHECK;
+/* Removes a machine, but not its seat. */
+void roster_remove(struct roster *roster, struct roster_machine *machine);
+bool roster_set_option(struct roster *roster, enum roster_option option,
+                       const char *value) MUST_CHECK;
+
+bool roster_has_seat(const struct roster *roster, const char *id) MUST_CHECK;
+/* Returns true if the machine could be given a seat. */
+bool roster_can_seat(const struct roster_machine *machine) MUST_CHECK;
+/* Returns true if the machine should be running a master that serves clients. */
+bool roster_runs_master(const struct roster *roster,
+                        const struct roster_machine *machine) MUST_CHECK;
+bool roster_has_volume(const struct roster_machine *machine, const char *name) MUST_CHECK;
+
+/* etcd uses the two ports below that of the master. */
+enum etcd_port { ETCD_PEER_PORT = 1, ETCD_CLIENT_PORT = 2 };
+/* Appends the URL of the machine's etcd. */
+void roster_add_etcd_url(const struct roster_machine *machine, enum etcd_port port,
+                         struct buf *out);
+
+#endif

@@ -1,0 +1,158 @@
+/*
+ * Handles /admin/machines, where `larder server` keeps its roster (common/format/roster.h).
+ *
+ * A GET reads this master's own index, so it works without a leader. A PUT is a compare-and-swap:
+ * `log` and `revision` must be those of the stored roster, or 0 if there is none. Neither depends
+ * on whether the index is trusted, because the roster is needed to recover from that state.
+ */
+#include <stdlib.h>
+
+#include "common/access/secret.h"
+#include "common/base/pool.h"
+#include "common/format/roster.h"
+#include "common/http/http_server.h"
+#include "common/http/http_text.h"
+#include "master/admin/admin.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/index/index.h"
+
+struct exchange {
+    struct worker *worker;
+    struct http_request *req;
+    struct pool_job job;
+    enum status st;
+    struct buf stored;
+    /* The remaining members are for a PUT. */
+    struct buf given;
+    uint64_t term;
+    struct index_change change;
+};
+
+/* Only one PUT at a time may be between its read and its commit. */
+static atomic_flag is_changing = ATOMIC_FLAG_INIT;
+
+static void finish(struct exchange *exchange)
+{
+    buf_free(&exchange->stored);
+    buf_free(&exchange->given);
+    index_change_free(&exchange->change);
+    free(exchange);
+}
+
+static void read_stored(void *arg)
+{
+    struct exchange *exchange = arg;
+    exchange->st = index_get_roster(exchange->worker->master->index, &exchange->stored);
+}
+
+/* Reads the stored roster on the thread pool, and then calls `done`. */
+static void begin(struct exchange *exchange, void (*done)(void *arg))
+{
+    struct worker *worker = exchange->worker;
+    exchange->job =
+        (struct pool_job){.run = read_stored, .done = done, .arg = exchange, .loop = worker->loop};
+    if (!pool_submit(worker->master->pool, &exchange->job)) {
+        exchange->st = ST_BUSY;
+        done(exchange);
+    }
+}
+
+static struct exchange *exchange_new(struct worker *worker, struct http_request *req)
+{
+    struct exchange *exchange = malloc(sizeof *exchange);
+    if (exchange)
+        *exchange = (struct exchange){.worker = worker, .req = req};
+    else
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+    return exchange;
+}
+
+/* --- GET --- */
+
+static void show(void *arg)
+{
+    struct exchange *exchange = arg;
+    if (exchange->st)
+        http_reply_status(exchange->req, exchange->st,
+                          exchange->st == ST_NOT_FOUND ? "this index has no roster" : NULL);
+    else
+        http_text_reply(exchange->req, 200, HTTP_TEXT_JSON, &exchange->stored);
+    finish(exchange);
+}
+
+void machines_show(struct worker *worker, struct http_request *req)
+{
+    struct exchange *exchange = exchange_new(worker, req);
+    if (exchange)
+        begin(exchange, show);
+}
+
+/* --- PUT --- */
+
+static void respond(void *arg, enum status st)
+{
+    struct exchange *exchange = arg;
+    atomic_flag_clear(&is_changing);
+    if (st)
+        http_reply_status(exchange->req, st,
+                          st == ST_CONFLICT ? "the roster has changed; read it again" : NULL);
+    else
+        http_reply(exchange->req, 204, NULL, 0);
+    finish(exchange);
+}
+
+static bool is_expected(const struct exchange *exchange)
+{
+    uint64_t log = 0, revision = 0;
+    struct roster *stored = roster_parse(buf_text(&exchange->stored), exchange->stored.len);
+    bool matches = input_number(exchange->req, "log", &log) &&
+                   input_number(exchange->req, "revision", &revision) &&
+                   log == (stored ? stored->log : 0) && revision == (stored ? stored->revision : 0);
+    roster_free(stored);
+    return matches;
+}
+
+static void compare(void *arg)
+{
+    struct exchange *exchange = arg;
+    enum status st = exchange->st == ST_NOT_FOUND ? ST_OK : exchange->st;
+    if (st || !is_expected(exchange)) {
+        respond(exchange, st ? st : ST_CONFLICT);
+        return;
+    }
+    index_change_begin(&exchange->change, exchange->worker->loop, respond, exchange);
+    index_change_roster(&exchange->change, buf_text(&exchange->given));
+    exchange->change.term = exchange->term;
+    exchange->change.uses_reserve = true;
+    index_commit(exchange->worker->master->index, &exchange->change);
+}
+
+static void body_read(struct worker *worker, struct http_request *req, enum status st,
+                      const struct buf *text, int context UNUSED)
+{
+    struct roster *roster = st ? NULL : roster_parse(buf_text(text), text->len);
+    struct exchange *exchange = roster ? exchange_new(worker, req) : NULL;
+    if (!roster)
+        http_reply_status(req, st ? st : ST_BAD_REQUEST, st ? NULL : "the body is not a roster");
+    roster_free(roster);
+    if (!exchange)
+        return;
+    buf_add(&exchange->given, text->data, text->len);
+    if (!buf_ok(&exchange->given) || atomic_flag_test_and_set(&is_changing)) {
+        http_reply_status(req, buf_ok(&exchange->given) ? ST_BUSY : ST_NO_MEMORY, NULL);
+        finish(exchange);
+        return;
+    }
+    exchange->term = index_reading_term(worker->master->index);
+    begin(exchange, compare);
+}
+
+void machines_change(struct worker *worker, struct http_request *req)
+{
+    /* The roster decides where the machines send their requests, so no access key may change it. */
+    if (secret_has_signed(http_request_head(req)))
+        input_body(worker, req, ROSTER_TEXT_MAX, body_read, 0, "send the new roster as the body");
+    else
+        http_reply_status(req, ST_DENIED, "only the cluster secret may change the roster");
+}
