@@ -42,6 +42,9 @@ struct config {
     unsigned long long reserve_bytes;   /* Writes fail if the index disk has less free space. */
     struct option_list cluster; /* The URLs of etcd. The list is empty for a single master. */
     char *cluster_prefix;
+    struct http_tls_files cluster_tls; /* The client certificate for etcd, and etcd's CA. */
+    bool cluster_join;                 /* This master never creates the log. */
+    bool cluster_maintain;             /* etcd belongs to this store, which may defragment it. */
     char *advertise; /* The HOST:PORT at which clients and other masters reach this one, or NULL. */
     unsigned session_ttl_ms;
     unsigned long long log_retain_bytes;
@@ -56,6 +59,7 @@ struct config {
     unsigned abandon_after_ms;
     bool relay;
     struct option_list cors;
+    struct option_list trusted_proxies;
     char *credentials;  /* The path of the credentials file, or NULL. */
     char *secret;       /* The path of the cluster secret, or NULL. */
     unsigned log_level; /* An enum log_level. */

@@ -113,6 +113,15 @@ static bool split_ticket(const char *query, size_t *len, char proof[PROOF_SIZE])
     return true;
 }
 
+/* No text that prove() signs begins with this prefix. */
+bool secret_derive(const char *purpose, unsigned char derived[SECRET_DERIVED_SIZE])
+{
+    char text[128];
+    size_t len = (size_t)snprintf(text, sizeof text, "derive %s", purpose);
+    return is_set && len < sizeof text &&
+           crypto_hmac(CRYPTO_SHA256, key, sizeof key, text, len, derived);
+}
+
 /* --- Signing --- */
 
 static void sign_request(struct buf *lines, const struct http_head *head)

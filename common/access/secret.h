@@ -40,6 +40,11 @@ bool secret_is_set(void) MUST_CHECK;
  * appends it to `failures` as an indented line. `path` may be NULL. This function blocks. */
 void secret_check_file(const char *path, struct buf *failures);
 
+/* Derives a key for another purpose from the secret. The key reveals nothing about the secret or
+ * about other purposes. Returns false if there is no secret. */
+enum { SECRET_DERIVED_SIZE = 32 };
+bool secret_derive(const char *purpose, unsigned char derived[SECRET_DERIVED_SIZE]) MUST_CHECK;
+
 /* Appends a ticket to `url`, to which `request` is being redirected. Does nothing if there is no
  * secret. If `request` has a ticket itself, the new ticket expires no later than that one. On
  * failure, marks `url` as failed. */

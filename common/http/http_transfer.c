@@ -460,6 +460,9 @@ static CURLcode on_tls_setup(CURL *easy UNUSED, void *context, void *arg)
     uint64_t began_ms = loop_now_ms();
     if (!http_tls_trust(context, transfer->host))
         return CURLE_OUT_OF_MEMORY;
+    const struct http_tls_files *files = transfer->call->spec.tls_files;
+    if (files && !http_tls_use_files(context, files))
+        return CURLE_SSL_CERTPROBLEM;
     if (transfer->call->deadline_ms)
         transfer->call->deadline_ms += loop_now_ms() - began_ms;
     enter(transfer, HANDSHAKING);
