@@ -15,6 +15,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/address.h"
+#include "common/http/http_tls.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 #include "master/cluster/own_address.h"
@@ -92,11 +93,16 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     cluster->config = config;
     cluster->master = master;
     cluster->log = (struct index_log){append, read_index_applied, apply_volume, cluster};
-    cluster->etcd = etcd_new(endpoints->items, endpoints->count);
+    cluster->etcd = etcd_new(endpoints->items, endpoints->count, &config->cluster_tls);
     enum status st = cluster->etcd ? ST_OK : ST_NO_MEMORY;
     if (!st && !oplog_keys_init(&cluster->keys, config->cluster_prefix)) {
         log_event(LOG_ERROR, "cluster",
                   "event=bad-prefix advice=\"use a shorter --cluster-prefix\"");
+        st = ST_BAD_REQUEST;
+    }
+    char why[HTTP_TLS_WHY_SIZE];
+    if (!st && !http_tls_check_files(&config->cluster_tls, "--cluster-cert", "--cluster-ca", why)) {
+        log_event(LOG_ERROR, "cluster", "event=bad-certificate error=\"%s\"", why);
         st = ST_BAD_REQUEST;
     }
     if (st)
@@ -116,7 +122,8 @@ static enum status start_threads(struct cluster *cluster)
                                             [FOLLOWER] = follower_run};
     const struct option_list *endpoints = &cluster->config->cluster;
     for (int i = THREAD_COUNT; i--;) {
-        struct etcd *etcd = etcd_new(endpoints->items, endpoints->count);
+        struct etcd *etcd =
+            etcd_new(endpoints->items, endpoints->count, &cluster->config->cluster_tls);
         cluster->etcds[i] = etcd;
         if (etcd && thread_spawn(&cluster->threads[i], runs[i], cluster))
             continue;
@@ -244,6 +251,9 @@ const char *cluster_why_no_index(struct cluster *cluster)
     if (cluster->state == FOLLOWER_REFUSED)
         return "this master's index does not match the history in etcd; see the index-refused "
                "event in the master's log";
+    if (cluster->awaits_log)
+        return "this master is waiting for another master to create the log in etcd "
+               "(--cluster-join)";
     return cluster->state == FOLLOWER_EMPTY ? "this master has no index of the store yet" : NULL;
 }
 

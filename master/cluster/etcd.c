@@ -29,13 +29,14 @@ enum {
 struct etcd {
     char *const *endpoints;
     size_t count, current;
+    const struct http_tls_files *tls;
     struct http_fetcher *fetcher;
     struct buf request;
     struct buf body; /* the response body */
     struct etcd_response response;
 };
 
-struct etcd *etcd_new(char *const *endpoints, size_t count)
+struct etcd *etcd_new(char *const *endpoints, size_t count, const struct http_tls_files *tls)
 {
     struct etcd *etcd = calloc(1, sizeof *etcd);
     if (!etcd || !(etcd->fetcher = http_fetcher_new())) {
@@ -44,6 +45,7 @@ struct etcd *etcd_new(char *const *endpoints, size_t count)
     }
     etcd->endpoints = endpoints;
     etcd->count = count;
+    etcd->tls = tls;
     return etcd;
 }
 
@@ -224,6 +226,7 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
         .url = buf_text(&url),
         .headers = headers,
         .no_signing = true,
+        .tls_files = etcd->tls,
         .has_body = true,
         .body_length = (int64_t)etcd->request.len,
         .body = etcd->request.data,

@@ -15,10 +15,12 @@
 #include "common/format/etcd_response.h"
 
 struct etcd;
+struct http_tls_files;
 
-/* Creates a client. Each endpoint is a URL without a trailing slash, and the strings must outlive
- * the client. Returns NULL if memory runs out. */
-struct etcd *etcd_new(char *const *endpoints, size_t count) MUST_CHECK;
+/* Creates a client. Each endpoint is a URL without a trailing slash. The strings and `tls`
+ * must outlive the client. Returns NULL if memory runs out. */
+struct etcd *etcd_new(char *const *endpoints, size_t count,
+                      const struct http_tls_files *tls) MUST_CHECK;
 void etcd_free(struct etcd *etcd);
 /* Makes the current request and all later ones fail at once: reads with ST_UNAVAILABLE, and changes
  * with ST_OUTCOME_UNKNOWN. Any thread may call it. The client's own thread can then call

@@ -208,7 +208,13 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
         uint64_t head = index_sequence(index);
         st = etcd_range(etcd, &range, REQUEST_MS);
         const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), keys->store);
-        if (!st && !kv) {
+        if (!st && !kv && cluster->config->cluster_join) {
+            if (!atomic_exchange(&cluster->awaits_log, true))
+                log_event(LOG_INFO, "cluster",
+                          "event=waiting-for-log advice=\"start the master that has the index, "
+                          "without --cluster-join\"");
+            st = ST_UNAVAILABLE;
+        } else if (!st && !kv) {
             *state = FOLLOWER_ACTIVE;
             st = publish(index, keys, etcd);
         } else if (!st) {
@@ -233,6 +239,7 @@ static void attach(struct follower *follower)
         return;
     }
     (void)change_state(cluster, FOLLOWER_ATTACHING, state);
+    cluster->awaits_log = false;
     log_event(LOG_INFO, "follow", "event=%s sequence=%" PRIu64, follower_role(cluster),
               index_sequence(cluster->master->index));
 }

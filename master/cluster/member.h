@@ -59,6 +59,8 @@ struct cluster {
     _Atomic uint64_t head;           /* the highest sequence number known to be in the log */
     _Atomic size_t member_count;     /* the number of masters in `members` */
     _Atomic enum follower_state state;
+    _Atomic bool
+        awaits_log; /* true while etcd has no log, and --cluster-join forbids creating it */
     /* true if the index has reached the head since the last change of state */
     _Atomic bool caught_up;
     _Atomic uint64_t synced; /* the sequence number up to which the index is on disk */
@@ -89,8 +91,9 @@ void *log_gc_run(void *arg);
 /* Returns this master's lease, or 0 if there is none or it may have expired. */
 int64_t election_lease(struct cluster *cluster);
 /* Compares the index with PREFIX/store, and sets *state to the result. If that key does not exist,
- * creates the log from this index. An empty index adopts the store's ID if the store also began
- * empty. A refusal is logged with advice. Returns ST_UNAVAILABLE if etcd does not respond. */
+ * creates the log from this index, or returns ST_UNAVAILABLE with --cluster-join. An empty index
+ * adopts the store's ID if the store also began empty. A refusal is logged with advice. Returns
+ * ST_UNAVAILABLE if etcd does not respond. */
 enum status follower_attach(struct cluster *cluster, struct etcd *etcd,
                             enum follower_state *state) MUST_CHECK;
 /* Refuses the index permanently, because etcd was rolled back and the log now ends at `head`,

@@ -6,6 +6,10 @@
  * The term is still needed for rolling upgrades, because older volume servers ignore epochs and
  * older masters send only terms. Those volume servers also predate shards, and would confuse the
  * terms of different shards, so only shard 1 sends its term.
+ *
+ * A new log starts with low terms, and for a minute a volume server refuses every change that
+ * carries one. A change therefore carries the term only if the volume server may lack epochs.
+ * Health checks always carry it. They are never refused, and they shut out an older master.
  */
 #include "master/volumes/reach.h"
 
@@ -35,7 +39,7 @@ static void add(struct headers *headers, const char *line)
 
 /* Fills the zeroed `headers` with the caller's `lines` and those that identify the sender. */
 static void add_all(struct headers *headers, struct master *master, const char *const *lines,
-                    const char *identity, enum reach_sender sender)
+                    const char *identity, enum reach_sender sender, bool with_term)
 {
     struct epoch epoch;
     add(headers, "Larder-Internal: 1");
@@ -49,7 +53,7 @@ static void add_all(struct headers *headers, struct master *master, const char *
     }
     if (sender != REACH_AS_OWNER)
         return;
-    if (shards_self(master->shards) == 1)
+    if (with_term && shards_self(master->shards) == 1)
         add(headers, master_term_header(master, headers->term));
     if (index_epoch(master->index, &epoch)) {
         (void)snprintf(headers->epoch, sizeof headers->epoch, "Larder-Turn: %s %" PRIu64, epoch.id,
@@ -74,7 +78,9 @@ struct http_call *reach_call(struct worker *worker, const char *place, const cha
     buf_adds(&url, url_scheme());
     const char *identity = volumes_reach(master->volumes, place, &url, line, &batch_base);
     buf_adds(&url, path);
-    add_all(&headers, master, spec->headers, identity, REACH_AS_OWNER);
+    /* Every release that announces features has epochs. */
+    bool with_term = master->cluster && !volumes_support(master->volumes, place, FEATURE_TRAILERS);
+    add_all(&headers, master, spec->headers, identity, REACH_AS_OWNER, with_term);
     full.url = buf_text(&url);
     full.headers = headers.lines;
     /* A PUT, DELETE or UNLINK may be repeated, because the master holds the key's lock until the
@@ -98,7 +104,8 @@ struct http_call *reach_address(struct worker *worker, const char *address, cons
     struct buf url = BUF_INIT;
 
     url_begin(&url, address, path);
-    add_all(&headers, worker->master, spec->headers, NULL, sender);
+    add_all(&headers, worker->master, spec->headers, NULL, sender,
+            strcmp(spec->method, "GET") == 0);
     full.url = buf_text(&url);
     full.headers = headers.lines;
     struct http_call *call = buf_ok(&url) ? http_call_start(worker->client, &full) : NULL;
