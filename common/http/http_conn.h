@@ -27,6 +27,8 @@
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/http/http_chunk.h"
+#include "common/http/http_head.h"
+#include "common/http/http_proxies.h"
 #include "common/http/http_server.h"
 #include "common/http/http_tls.h"
 
@@ -78,6 +80,8 @@ struct http_request {
     struct http_head head; /* Points into `bytes`. */
     char id[HTTP_ID_MAX + 1];
     uint64_t started_ms;
+    char client[HTTP_CLIENT_SIZE]; /* The client that a trusted proxy has named, or "". */
+    bool hides_client;             /* A trusted proxy has sent a malformed address. */
 
     enum http_body body;
     uint64_t left;           /* The unread bytes of a body of known length. */

@@ -375,7 +375,8 @@ static void send_failed(struct http_conn *conn, int err)
     if (err != EPIPE && err != ECONNRESET && err != ETIMEDOUT && err != ENOTCONN)
         log_event(LOG_WARN, "http",
                   "request=%s peer=%s error=\"response aborted with %llu bytes unsent: %s\"",
-                  conn->request.id, conn->peer, (unsigned long long)out->left,
+                  conn->request.id, http_request_peer(&conn->request),
+                  (unsigned long long)out->left,
                   err ? strerror(err) : "the file shrank while it was being sent");
     if (!err || err == EIO || err == EUCLEAN || err == EBADMSG || err == ENODATA ||
         err == EREMOTEIO)

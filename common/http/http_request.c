@@ -63,7 +63,12 @@ const char *http_request_id(const struct http_request *req)
 
 const char *http_request_peer(const struct http_request *req)
 {
-    return req->conn->peer;
+    return req->client[0] ? req->client : req->conn->peer;
+}
+
+bool http_request_hides_client(const struct http_request *req)
+{
+    return req->hides_client;
 }
 
 /* `peer` is "IPV4:PORT" or "[IPV6]:PORT". An IPv6 socket shows an IPv4 client as "::ffff:IPV4". */

@@ -42,8 +42,8 @@ static uint64_t paused_ms(const struct http_conn *conn, uint64_t now)
 
 static void abort_paused(struct http_conn *conn, const char *why)
 {
-    log_event(LOG_INFO, "http", "request=%s peer=%s error=\"%s\"", conn->request.id, conn->peer,
-              why);
+    log_event(LOG_INFO, "http", "request=%s peer=%s error=\"%s\"", conn->request.id,
+              http_request_peer(&conn->request), why);
     if (conn->blocked)
         http_conn_abort(conn);
     else

@@ -1,7 +1,6 @@
 /* Parses and evaluates the conditions of a bucket policy. The two tables list all that exist. */
 #include "master/buckets/condition.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,6 +10,7 @@
 
 #include "common/base/json.h"
 #include "common/format/key.h"
+#include "common/format/network.h"
 #include "common/format/query.h"
 #include "common/http/http_head.h"
 
@@ -124,44 +124,16 @@ bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ig
 /* --- Networks --- */
 
 /* An IPv4 network is represented by its IPv4-mapped IPv6 form. */
-struct network {
-    struct in6_addr address;
-    unsigned bits;
-};
-
 static bool is_number(const char *text)
 {
     return *text && !text[strspn(text, DIGITS)];
 }
 
-/* Parses "ADDRESS" or "ADDRESS/BITS". */
-static bool parse_network(const char *text, struct network *network)
-{
-    char address[INET6_ADDRSTRLEN + sizeof "::ffff:"];
-    size_t len = strcspn(text, "/");
-    bool is_v4 = !memchr(text, ':', len);
-    unsigned long most = is_v4 ? 32 : 128, bits = most;
-    if (len >= INET6_ADDRSTRLEN)
-        return false;
-    if (text[len] &&
-        (!is_number(text + len + 1) || (bits = strtoul(text + len + 1, NULL, 10)) > most))
-        return false;
-    (void)snprintf(address, sizeof address, "%s%.*s", is_v4 ? "::ffff:" : "", (int)len, text);
-    network->bits = (unsigned)(128 - most + bits);
-    return (!is_v4 || memchr(text, '.', len)) &&
-           inet_pton(AF_INET6, address, &network->address) == 1;
-}
-
 static bool is_in_network(const char *address, const char *range)
 {
     struct network client, network;
-    if (!parse_network(address, &client) || !parse_network(range, &network) ||
-        IN6_IS_ADDR_V4MAPPED(&client.address) != IN6_IS_ADDR_V4MAPPED(&network.address))
-        return false;
-    for (unsigned bit = 0; bit < network.bits; bit++)
-        if ((client.address.s6_addr[bit / 8] ^ network.address.s6_addr[bit / 8]) & 0x80 >> bit % 8)
-            return false;
-    return true;
+    return network_parse(address, &client) && network_parse(range, &network) &&
+           network_contains(&network, &client.address);
 }
 
 /* Like S3, this counts a network as public if it is larger than a /8 in IPv4 or a /32 in IPv6. */
@@ -171,7 +143,7 @@ bool condition_limits_network(const struct condition *condition)
     if (condition->comparison->test != IN_NETWORK || condition->comparison->negated)
         return false;
     for (const char *at = NULL; (at = strings_next(&condition->values, at));)
-        if (!parse_network(at, &network) ||
+        if (!network_parse(at, &network) ||
             network.bits < (IN6_IS_ADDR_V4MAPPED(&network.address) ? 96 + 8 : 32))
             return false;
     return true;
@@ -231,7 +203,7 @@ static bool add_value(struct condition *condition, const struct json *value)
     case NUMBER:
         return is_number(text);
     case ADDRESS:
-        return parse_network(text, &network);
+        return network_parse(text, &network);
     default:
         return !strcasecmp(text, "true") || !strcasecmp(text, "false");
     }

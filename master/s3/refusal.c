@@ -56,7 +56,7 @@ static void log_refusal(const struct s3 *s3, enum s3_error error, const char *me
     log_event(LOG_INFO, "s3",
               "request=%s peer=%s event=refused account=%s method=%s path=%.*s status=%d code=%s "
               "skipped=%" PRIu64 " error=\"%s\"",
-              http_request_id(s3->req), http_request_peer(s3->req),
+              http_request_id(s3->req), s3->peer ? s3->peer : http_request_peer(s3->req),
               s3->signer.account ? account_name(s3->signer.account) : "-", head->method_name,
               head->path_len < LOG_PATH_MAX ? (int)head->path_len : LOG_PATH_MAX, head->path,
               s3_errors[error].http, s3_errors[error].code, skipped, text);

@@ -1,0 +1,21 @@
+/* A network is a range of IP addresses in CIDR notation. A single address is a network too. */
+#ifndef LARDER_COMMON_NETWORK_H
+#define LARDER_COMMON_NETWORK_H
+
+#include <netinet/in.h>
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+/* An IPv4 network is stored as a mapped one, so 10.0.0.0/8 is the same as ::ffff:10.0.0.0/104. */
+struct network {
+    struct in6_addr address;
+    unsigned bits;
+};
+
+/* Parses "ADDRESS" or "ADDRESS/BITS". */
+bool network_parse(const char *text, struct network *network) MUST_CHECK;
+/* No IPv6 network, not even ::/0, contains an IPv4 address. */
+bool network_contains(const struct network *network, const struct in6_addr *address) MUST_CHECK;
+
+#endif
