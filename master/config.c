@@ -17,6 +17,7 @@
 #include "common/format/address.h"
 #include "common/format/origin.h"
 #include "common/format/placement.h"
+#include "common/http/http_proxies.h"
 
 enum { DAY_MS = 86400000, ABANDON_AFTER_MS = 7 * DAY_MS };
 
@@ -328,6 +329,12 @@ static bool finish_config(struct config *config)
     for (size_t i = 0; i < config->cors.count; i++)
         if (!read_origin(config->cors.items[i]))
             return false;
+    for (size_t i = 0; i < config->trusted_proxies.count; i++) {
+        const char *proxy = config->trusted_proxies.items[i];
+        if (!check_address("trusted-proxy", proxy, http_proxies_trust(proxy),
+                           "ADDRESS or ADDRESS/BITS, such as 10.0.0.5 or fd00::/64"))
+            return false;
+    }
     if (drop_if_empty(&config->s3_domain) && !read_s3_domain(config->s3_domain))
         return false;
     char secret_error[SECRET_WHY];
