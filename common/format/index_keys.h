@@ -110,11 +110,13 @@
  *
  * - {"made":MS,"sequence":N} if the index was restored from a backup with that time and sequence
  *   number.
- * - {"requested":true} during `larder verify --repair --adopt`.
+ * - INDEX_REQUESTED during `larder verify --repair --adopt`, or after `larder server
+ * --sole-master`.
  * - INDEX_OUTDATED if a master found the index to be an outdated copy. `larder rebuild` also writes
  *   this value if it rebuilds a shard while another shard is down or outdated.
  */
-#define INDEX_OUTDATED "{}"
+#define INDEX_OUTDATED  "{}"
+#define INDEX_REQUESTED "{\"requested\":true}"
 
 #define INDEX_ROSTER "!roster" /* The machines of `larder server` (roster.h). */
 

@@ -124,7 +124,7 @@ void index_change_restored(struct index_change *change, bool restored)
 
 void index_change_reconciling(struct index_change *change)
 {
-    add_text(change, INDEX_RESTORED, "", "{\"requested\":true}");
+    add_text(change, INDEX_RESTORED, "", INDEX_REQUESTED);
 }
 
 void index_change_roster(struct index_change *change, const char *roster)

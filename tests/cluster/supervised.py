@@ -12,7 +12,7 @@ import tempfile
 import http11
 from access import basic
 from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, default_options, fetch, file_path,
-                     free_port, patience, poll)
+                     free_port, from_release, patience, poll)
 from s3 import S3
 
 LARDER = BIN + "/larder"
@@ -67,7 +67,8 @@ class Endpoint(S3):
 class Machine:
     """One `larder server` at a time. Its working directory is `top`, so disks have short names.
 
-    `options` are given at every start, and `prefix` is a command that runs it in a namespace.
+    `options` are given at every start, and `prefix` is a command that runs it in a namespace. A test may
+    also change `program`, `env`, and `more`, the further options of the master and the volume servers.
     """
 
     def __init__(self, options=(), prefix=()):
@@ -75,6 +76,7 @@ class Machine:
         self.top = self.root / "disks"
         self.top.mkdir()
         self.options, self.prefix = list(options), list(prefix)
+        self.program, self.env, self.more = LARDER, [], {"master": [], "volume": []}
         self.server, self.runs, self.home, self.mounts = None, 0, None, ""
 
     def __truediv__(self, name):
@@ -89,13 +91,14 @@ class Machine:
     def defaults(self, part):
         """Writes the harness's default options to a file, and returns the option that names it."""
         path = self.root / f"{part}-defaults.conf"
-        path.write_text("".join(option[2:] + "\n" for option in default_options("larder-" + part)))
+        options = from_release(os.path.dirname(self.program), [f"larder-{part}", *default_options("larder-" + part)])
+        path.write_text("".join(option[2:] + "\n" for option in options[1:] + self.more[part]))
         return [f"--{part}-config", path]
 
     def launch(self, *args, env=()):
         self.runs += 1
-        argv = [*self.prefix, "env", "-C", self.top, *env, LARDER, "server", *self.defaults("master"),
-                *self.defaults("volume"), *self.options, *args]
+        argv = [*self.prefix, "env", "-C", self.top, *self.env, *env, self.program, "server",
+                *self.defaults("master"), *self.defaults("volume"), *self.options, *args]
         self.server = Server("larder server", list(map(str, argv)), 0, None, self.root / f"{self.runs}.log")
         self.server.start(wait=False)
 
@@ -109,17 +112,24 @@ class Machine:
     def await_banner(self, count=1):
         self.await_output(" status\n", count)
         self.home = pathlib.Path(re.findall(r"--store (\S+) status\n", self.output())[-1])
+        self.read_settings()
+        return self.output()
+
+    def read_settings(self):
+        """Reads client.conf, which changes when the machine gets or loses a master."""
         text = self.seen(self.home / "client.conf").read_text()
         self.settings = dict(re.findall(r'(?m)^([\w-]+) = "?(.*?)"?$', text))
-        self.url = self.settings["master"]
+        self.url = self.settings["master"].split(",")[0]
         if "tls-ca" in self.settings:
             http11.TLS.load_verify_locations(self.seen(self.settings["tls-ca"]))
-        return self.output()
 
     def start(self, *args, **how):
         """Returns the output up to the end of the banner."""
         self.launch(*args, **how)
         return self.await_banner()
+
+    def running(self):
+        return bool(self.server and self.server.running())
 
     def restart(self, *args):
         self.stop()
@@ -154,7 +164,7 @@ class Machine:
         return list(map(int, pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()))
 
     def parts(self):
-        """Returns the process IDs by name: "master", "console", a job's name or a disk's name."""
+        """Returns the process IDs by name: "master", "console", "etcd", a job's name or a disk's name."""
         found = {}
         for child in self.children():
             try:
@@ -163,7 +173,7 @@ class Machine:
                 continue
             if len(argv) > 1:
                 name = argv[1].split("/")[-2] if argv[1].startswith("--dir=") else argv[1]
-                found["master" if name.startswith("--db=") else name] = child
+                found[{"--db": "master", "--data-dir": "etcd"}.get(name.partition("=")[0], name)] = child
         return found
 
     def logs(self):
@@ -173,7 +183,7 @@ class Machine:
     def close(self):
         """The supervisor relays its programs' output, so this also sees their sanitizers' reports."""
         try:
-            if self.server and self.server.running():
+            if self.running():
                 self.stop()
             assert not COMPLAINTS.search(self.logs()), self.logs()
         finally:

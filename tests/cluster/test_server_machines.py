@@ -43,6 +43,7 @@ class MachinesTest(NetworkTest):
 
     def test_equal_host_names_and_lost_machines(self):
         first, second, third = self.host(), self.host(), self.host()
+        first.options.append("--no-failover")
         first.run("a", "--listen", "0.0.0.0", "--setup-only")
         first.home = first / "a"
         self.copy_token(first, second, third)
@@ -90,4 +91,11 @@ class MachinesTest(NetworkTest):
         (first / "a/index").rename(first / "old-index")
         self.assertIn("could not be rebuilt", first.run("--replace", "a", status=1))
         self.assertIn("2 disks and 3 replicas", first.start("a", "--forget", "10.9.0.3:3001"))
+        self.assert_readable(first, stored)
+
+        # The package passes the old token at every start, but the disk that was given up stays gone.
+        first.until("the record has forgotten the disk", lambda: len(first.record()["volumes"]) == 2)
+        first.stop()
+        (first / "a/index").rename(first / "older-index")
+        self.assertIn("2 disks and 3 replicas", first.start("--token", "token", "--replace", "a"))
         self.assert_readable(first, stored)

@@ -12,11 +12,14 @@
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/banner.h"
 #include "tools/larder/server/directories.h"
+#include "tools/larder/server/etcd_program.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/join.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/monitor.h"
 #include "tools/larder/server/security.h"
+#include "tools/larder/server/shared_options.h"
+#include "tools/larder/server/sole_master.h"
 #include "tools/larder/server/state_file.h"
 #include "tools/larder/server/supervisor.h"
 #include "tools/larder/terminal/commands.h"
@@ -64,7 +67,8 @@ static bool apply_settings(struct machine *machine)
 {
     const struct server_options *options = machine->options;
     struct membership *members = machine->members;
-    if (members->joined &&
+    if (members->joined && !options->sole_master &&
+        !(members->roster && members->roster->remembers_options) &&
         (options->replicas || options->automatic_replicas ||
          options->settings[SETTING_CREDENTIALS] || options->settings[SETTING_SECRET])) {
         output_error("--replicas, --credentials and --secret apply to the whole store, so give "
@@ -94,7 +98,7 @@ static int run_machine(struct machine *machine)
 {
     if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine))
         return EXIT_FAILED;
-    if (!join_load_token(machine) || !apply_settings(machine) ||
+    if (!shared_options_read(machine) || !join_load_token(machine) || !apply_settings(machine) ||
         !security_check_files(machine->members))
         return EXIT_TROUBLE;
     if (!addresses_choose(machine))
@@ -104,7 +108,8 @@ static int run_machine(struct machine *machine)
     if (!addresses_check_ports(machine) ||
         (machine->is_new && machine->members->joined && !join_contact_master(machine)) ||
         !directories_initialize(machine) || !security_prepare(machine) ||
-        !master_client_open(machine))
+        !master_client_open(machine) ||
+        (machine->options->sole_master && !sole_master_begin(machine)))
         return EXIT_FAILED;
     state_file_create(machine);
     if (machine->options->setup_only) {
@@ -128,6 +133,7 @@ static void clear_environment(void)
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         (void)unsetenv(names[i]);
     (void)setenv("LARDER_CONFIG_DIR", "", 1);
+    etcd_program_clear_environment();
 }
 
 static int run(const struct server_options *options)
@@ -139,6 +145,7 @@ static int run(const struct server_options *options)
         result = run_machine(&machine);
         master_client_close(&machine);
         security_free(&machine);
+        shared_options_free(&machine);
         directories_close(&machine);
         if (result == EXIT_AGAIN)
             say("\nThe store now has a credentials file, so it restarts to require access keys.\n");
@@ -179,20 +186,63 @@ static bool add_directories(struct option_list *dirs, char *const *args, size_t 
     return ok;
 }
 
+/* Sets `*text` to the items, separated by commas, if the option was given. */
+static bool join_list(const struct option_program *program, const char *name,
+                      const struct option_list *list, char **text)
+{
+    struct buf joined = BUF_INIT;
+    if (!options_was_set(program, name))
+        return true;
+    for (size_t i = 0; i < list->count; i++)
+        buf_addf(&joined, "%s%s", i ? "," : "", list->items[i]);
+    *text = buf_ok(&joined) ? strdup(buf_text(&joined)) : NULL;
+    buf_free(&joined);
+    if (!*text)
+        output_error("out of memory");
+    return *text != NULL;
+}
+
+static bool check_names(const struct option_list *names)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        address_trim_host(names->items[i]);
+        if (!network_is_valid_host(names->items[i])) {
+            output_error("--name: '%s' is not valid. Give a host name or IP address, without a "
+                         "scheme or a port",
+                         options_redact(names->items[i]));
+            return false;
+        }
+    }
+    return true;
+}
+
+/* In a file, the option would apply at every start, and could split the store. */
+static bool check_sole_master(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++)
+        if (argv[i][0] == '-' && strncmp(argv[i] + strspn(argv[i], "-"), "so", 2) == 0)
+            return true;
+    output_error("sole-master cannot be set in a configuration file. Give --sole-master on the "
+                 "command line, once");
+    return false;
+}
+
 static const char summary[] =
     "Runs a whole store on this machine: the master, one volume server for each DIR, the S3\n"
     "endpoint and the console. Put each DIR on a disk of its own. The store keeps one replica\n"
     "per disk, up to three. To add a disk, start it again with one more DIR.\n\n"
     "On loopback, a new store is open to all users of the machine. With --listen 0.0.0.0, it\n"
     "creates credentials, TLS certificates and a token, with which other machines can add their\n"
-    "disks. Ctrl-C or SIGTERM stops everything. See larder-server(8).";
+    "disks. From three machines on, if etcd is installed, every machine serves clients, and any\n"
+    "one may fail. Ctrl-C or SIGTERM stops everything. See larder-server(8).";
 
 int server_run(int argc, char **argv)
 {
     static const char *const levels[] = {"debug", "info", "warn", "error"};
     struct server_options o = {
-        .port = 3000, .s3_port = 9000, .console_port = 3080, .overwrite = true, .rebalance = true};
+        .port = 3000, .s3_port = 9000, .console_port = 3080, .rebalance = true};
     char *s3 = NULL, *console = NULL, *replicas = NULL, **settings = o.settings;
+    struct option_list names = {0}, proxies = {0};
     unsigned level = 2;
     const struct option_spec options[] = {
         {"dir", 0, OPTION_LIST, &o.dirs, 0, 0, NULL, "DIR",
@@ -209,10 +259,18 @@ int server_run(int argc, char **argv)
          "replicas of each object (default: auto, one per disk up to 3)"},
         {"zone", 0, OPTION_TEXT, &settings[SETTING_ZONE], 0, 0, NULL, "NAME",
          "zone of this machine's disks (default: the host name)"},
+        {"failover", 0, OPTION_SWITCH, &o.failover, 0, 0, NULL, NULL,
+         "run a master on all of 3 or more machines (default: on if new)"},
+        {"sole-master", 0, OPTION_FLAG, &o.sole_master, 0, 0, NULL, NULL,
+         "continue from this machine's index after the others are lost"},
         {"listen", 0, OPTION_TEXT, &settings[SETTING_LISTEN], 0, 0, NULL, "ADDRESS",
          "address to listen on; 0.0.0.0 for all (default: 127.0.0.1)"},
         {"advertise", 0, OPTION_TEXT, &settings[SETTING_ADVERTISE], 0, 0, NULL, "HOST",
          "name at which others reach this machine (default: its IP address)"},
+        {"name", 0, OPTION_LIST, &names, 0, 0, NULL, "HOST",
+         "name of the whole store, for every machine's certificate"},
+        {"trusted-proxy", 0, OPTION_LIST, &proxies, 0, 0, NULL, "ADDRESS[/BITS]",
+         "proxies whose X-Forwarded-For header names the client"},
         {"port", 'p', OPTION_UNSIGNED, &o.port, 1, PORT_MAX, NULL, "PORT",
          "port of the native API (default: 3000)"},
         {"volume-port", 0, OPTION_UNSIGNED, &o.volume_port, 1, PORT_MAX, NULL, "PORT",
@@ -233,9 +291,9 @@ int server_run(int argc, char **argv)
          "its private key (default: read from the certificate file)"},
         {"tls-ca", 0, OPTION_TEXT, &settings[SETTING_TLS_CA], 0, 0, NULL, "FILE",
          "CA certificates to trust with --tls-cert (default: the system's)"},
-        {"overwrite", 0, OPTION_FLAG, &o.overwrite, 0, 0, NULL, NULL,
+        {"overwrite", 0, OPTION_SWITCH, &o.overwrite, 0, 0, NULL, NULL,
          "let a PUT replace an existing object (default: on)"},
-        {"relay", 0, OPTION_FLAG, &o.relay, 0, 0, NULL, NULL,
+        {"relay", 0, OPTION_SWITCH, &o.relay, 0, 0, NULL, NULL,
          "respond to a GET with the object instead of a redirect"},
         {"rebalance", 0, OPTION_FLAG, &o.rebalance, 0, 0, NULL, NULL,
          "move objects to new disks automatically (default: on)"},
@@ -256,7 +314,10 @@ int server_run(int argc, char **argv)
               add_directories(&o.dirs, argv + rest, (size_t)(argc - rest)) &&
               parse_number("s3", s3, "off", PORT_MAX, &o.s3_port) &&
               parse_number("console", console, "off", PORT_MAX, &o.console_port) &&
-              parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas);
+              parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas) &&
+              check_names(&names) && join_list(&program, "name", &names, &o.name) &&
+              join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
+              (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {
         output_error("server: give at least one directory, as in 'larder server data'; see "
                      "'larder server --help'");
@@ -268,5 +329,7 @@ int server_run(int argc, char **argv)
     /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): options_free() frees the directories. */
     int result = ok ? run(&o) : parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     options_free(&program);
+    free(o.name);
+    free(o.trusted_proxies);
     return result;
 }

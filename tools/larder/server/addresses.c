@@ -17,6 +17,7 @@
 #include "common/http/http_listen.h"
 #include "tools/larder/server/certificates.h"
 #include "tools/larder/server/inspection.h"
+#include "tools/larder/server/role.h"
 #include "tools/larder/terminal/output.h"
 
 /* The programs of a run that was just killed release their ports within this time. */
@@ -110,9 +111,11 @@ static bool choose_host(const struct machine *machine, const char *master_host,
         set_host(host, machine->listen);
     else if (members->host[0] && !network_check_port(members->host, 0) && !was_on_loopback(members))
         set_host(host, members->host);
-    else if (!members->joined)
+    else if (members->joined && network_address_towards(master_host, host))
+        return true;
+    else if (role_of(members) != ROLE_VOLUMES || !members->joined || machine->options->sole_master)
         network_own_address(strchr(machine->listen, ':') != NULL, host);
-    else if (!network_address_towards(master_host, host)) {
+    else {
         output_error("cannot reach the master at %s: its name does not resolve, or there is no "
                      "route to it. Check the network",
                      machine->token.master);
@@ -159,10 +162,8 @@ bool addresses_choose(struct machine *machine)
         (members->settings[SETTING_TLS_CERT][0] && !fit_certificate(machine, host)))
         return false;
     memcpy(members->host, host, strlen(host) + 1);
-    if (members->joined)
-        memcpy(machine->master, machine->token.master, sizeof machine->master);
-    else
-        (void)address_format(machine->master, sizeof machine->master, host, machine->port);
+    (void)address_format(machine->own, sizeof machine->own, host, machine->port);
+    role_choose_master(machine, false);
     return true;
 }
 
@@ -171,20 +172,50 @@ bool addresses_choose(struct machine *machine)
 struct port_use {
     unsigned port;
     const char *user, *option;
+    char *obstacle; /* Receives the reason if the port cannot be used, or NULL if it is required. */
 };
 
-static bool check_port(const struct machine *machine, const struct port_use *use, uint64_t until_ms)
+static int check_free(const struct machine *machine, unsigned port, uint64_t until_ms)
 {
-    int error = use->port > PORT_MAX ? ERANGE : network_check_port(machine->listen, use->port);
+    int error = port < 1 || port > PORT_MAX ? ERANGE : network_check_port(machine->listen, port);
     while (error == EADDRINUSE && loop_now_ms() < until_ms) {
         (void)nanosleep(&(struct timespec){.tv_nsec = RELEASE_POLL_NS}, NULL);
-        error = network_check_port(machine->listen, use->port);
+        error = network_check_port(machine->listen, port);
     }
-    if (error)
-        output_error("cannot listen on port %u of %s for %s: %s (%s)", use->port, machine->listen,
-                     use->user, http_listen_advice(error),
-                     error == EADDRNOTAVAIL || error == EAFNOSUPPORT ? "--listen" : use->option);
-    return !error;
+    return error;
+}
+
+/* The roster's texts must be valid UTF-8, which a path need not be. */
+static void copy_reason(char to[ROSTER_REASON_SIZE], const char *reason)
+{
+    (void)snprintf(to, ROSTER_REASON_SIZE, "%.*s", ROSTER_REASON_SIZE - 1, reason);
+    for (; *to; to++)
+        if ((unsigned char)*to >= 0x80)
+            *to = '?';
+}
+
+/* Checks `use` and compares it with the uses before it. Returns false if the start must fail. */
+static bool check_port(const struct machine *machine, const struct port_use *first,
+                       const struct port_use *use, uint64_t until_ms)
+{
+    char why[2 * DISK_PATH_SIZE + ROSTER_REASON_SIZE];
+    while (first < use && first->port != use->port)
+        first++;
+    int error = first < use ? 0 : check_free(machine, use->port, until_ms);
+    if (first < use)
+        (void)snprintf(why, sizeof why, "both %s and %s would use port %u. Change %s or %s",
+                       first->user, use->user, use->port, first->option, use->option);
+    else if (error)
+        (void)snprintf(why, sizeof why, "cannot listen on port %u of %s for %s: %s (%s)", use->port,
+                       machine->listen, use->user, http_listen_advice(error),
+                       error == EADDRNOTAVAIL || error == EAFNOSUPPORT ? "--listen" : use->option);
+    else
+        return true;
+    if (!use->obstacle)
+        output_error("%s", why);
+    else if (!use->obstacle[0])
+        copy_reason(use->obstacle, why);
+    return use->obstacle != NULL;
 }
 
 /* A volume keeps its first address as its name. After a small change of --volume-port, a new disk
@@ -204,35 +235,46 @@ static bool check_name(const struct machine *machine, const struct disk *disk)
     return false;
 }
 
-bool addresses_check_ports(const struct machine *machine)
+static size_t list_master_ports(const struct machine *machine, char *obstacle,
+                                struct port_use *uses)
+{
+    const struct server_options *options = machine->options;
+    size_t count = 0;
+    uses[count++] = (struct port_use){machine->port, "the native API", "--port", obstacle};
+    if (options->s3_port)
+        uses[count++] = (struct port_use){options->s3_port, "S3", "--s3", obstacle};
+    if (options->console_port)
+        uses[count++] =
+            (struct port_use){options->console_port, "the console", "--console", obstacle};
+    return count;
+}
+
+bool addresses_check_ports(struct machine *machine)
 {
     const struct server_options *options = machine->options;
     const struct membership *members = machine->members;
-    struct port_use uses[DISKS_MAX + 3];
+    struct port_use uses[DISKS_MAX + 5];
     size_t count = 0;
     for (size_t i = 0; i < members->disk_count; i++)
         if (!check_name(machine, &members->disks[i]))
             return false;
-    if (!members->joined)
-        uses[count++] = (struct port_use){machine->port, "the native API", "--port"};
-    if (!members->joined && options->s3_port)
-        uses[count++] = (struct port_use){options->s3_port, "S3", "--s3"};
-    if (!members->joined && options->console_port)
-        uses[count++] = (struct port_use){options->console_port, "the console", "--console"};
+    char *no_master = role_of(members) == ROLE_VOLUMES ? machine->no_master : NULL;
+    if (!no_master)
+        count += list_master_ports(machine, NULL, uses);
     for (size_t i = 0; i < members->disk_count; i++)
         if (!inspection_is_listed(&options->without, members->disks[i].path))
             uses[count++] = (struct port_use){addresses_port(machine, &members->disks[i]),
-                                              members->disks[i].path, "--volume-port"};
+                                              members->disks[i].path, "--volume-port", NULL};
+    if (no_master)
+        count += list_master_ports(machine, no_master, uses + count);
+    for (enum etcd_port below = ETCD_PEER_PORT; below <= ETCD_CLIENT_PORT; below++)
+        uses[count++] =
+            (struct port_use){machine->port - below, "etcd", "--port", machine->no_etcd};
+    /* Only a port that the last run may have used is worth waiting for. */
     uint64_t until_ms = loop_now_ms() + RELEASE_MS;
-    for (size_t i = 0; i < count; i++) {
-        for (size_t j = 0; j < i; j++)
-            if (uses[j].port == uses[i].port) {
-                output_error("both %s and %s would use port %u. Change %s or %s", uses[j].user,
-                             uses[i].user, uses[i].port, uses[j].option, uses[i].option);
-                return false;
-            }
-        if (!check_port(machine, &uses[i], until_ms))
+    bool has_seat = roster_has_seat(members->roster, members->machine);
+    for (const struct port_use *use = uses; use < uses + count; use++)
+        if (!check_port(machine, uses, use, !use->obstacle || has_seat ? until_ms : 0))
             return false;
-    }
     return true;
 }

@@ -7,10 +7,11 @@
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
-/* Sets `listen`, `master` and `is_exposed` in the machine, and `host` in its record. */
+/* Sets `listen`, `own`, `master` and `is_exposed` in the machine, and `host` in its record. */
 bool addresses_choose(struct machine *machine) MUST_CHECK;
-/* Checks that the ports of all programs are free and differ from each other. */
-bool addresses_check_ports(const struct machine *machine) MUST_CHECK;
+/* Checks that the ports of all programs are free and differ from each other. For programs that the
+ * machine does not need to run, it notes the reason in `no_master` or `no_etcd` instead. */
+bool addresses_check_ports(struct machine *machine) MUST_CHECK;
 
 unsigned addresses_port(const struct machine *machine, const struct disk *disk);
 /* Writes the address of the disk's volume server, as HOST:PORT. */

@@ -11,6 +11,7 @@
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/programs.h"
+#include "tools/larder/server/role.h"
 #include "tools/larder/terminal/output.h"
 
 static const char *plural(size_t count)
@@ -53,12 +54,14 @@ static void say_state(const struct machine *machine, const struct json *status, 
         return;
     }
     say("larder %s, with %zu disk%s and %zu replica%s of each object.\n",
-        members->joined                               ? "has joined the store"
-        : machine->is_new && !machine->options->token ? "has created a new store"
-                                                      : "is running",
+        members->joined && role_of(members) != ROLE_SOLE ? "has joined the store"
+        : machine->is_new && !machine->options->token    ? "has created a new store"
+                                                         : "is running",
         disks, plural(disks), replicas, plural(replicas));
     if (strcmp(verdict, "ready") != 0)
         say("Status: %s. 'larder status' has the details.\n", verdict);
+    if (role_of(members) == ROLE_MEMBER)
+        say("Failover is on: every machine serves clients.\n");
     if (replicas == 1)
         say("With one replica, a disk failure loses data.%s\n",
             members->fixed_replicas ? "" : " Add directories on other disks to keep more.");
@@ -134,12 +137,12 @@ void banner_print(const struct machine *machine, const struct json *status, bool
 {
     say_state(machine, status, disks_up);
     say("\n  Native API  %s%s\n", url_scheme(), machine->master);
-    if (!machine->members->joined) {
+    if (role_of(machine->members) != ROLE_VOLUMES) {
         say_service(machine, "S3", machine->options->s3_port);
         say_service(machine, "Console", machine->options->console_port);
     }
     say_disks(machine);
-    if (!machine->members->joined)
+    if (!machine->members->joined || role_of(machine->members) != ROLE_VOLUMES)
         say_security(machine);
     say_examples(machine);
     (void)!output_flush();

@@ -108,15 +108,15 @@ static bool set_server_dates(X509 *certificate)
            X509_time_adj_ex(X509_getm_notAfter(certificate), SERVER_DAYS, 0, NULL);
 }
 
-/* Creates a key pair and its certificate, and appends both. If `issuer` is NULL, the certificate is
- * that of a CA, and signs itself. */
-static bool create(const char *name, const struct extension *extensions, X509 *issuer,
-                   EVP_PKEY *issuer_key, struct buf *certificate_out, struct buf *key_out)
+/* Appends a certificate for `key`, and the key, which it frees. If `issuer` is NULL, the
+ * certificate is that of a CA, and signs itself. */
+static bool create(const char *name, EVP_PKEY *key, bool expires,
+                   const struct extension *extensions, X509 *issuer, EVP_PKEY *issuer_key,
+                   struct buf *certificate_out, struct buf *key_out)
 {
-    EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *made = X509_new();
     bool ok = key && made && X509_set_version(made, X509_VERSION_3) && set_new_serial(made) &&
-              (issuer ? set_server_dates(made) : set_ca_dates(made)) &&
+              (expires ? set_server_dates(made) : set_ca_dates(made)) &&
               X509_NAME_add_entry_by_txt(X509_get_subject_name(made), "CN", MBSTRING_ASC,
                                          (const unsigned char *)name, -1, -1, 0) &&
               X509_set_issuer_name(made, X509_get_subject_name(issuer ? issuer : made)) &&
@@ -129,16 +129,21 @@ static bool create(const char *name, const struct extension *extensions, X509 *i
     return ok;
 }
 
-bool certificates_create_ca(const char *store, struct buf *ca, struct buf *ca_key)
+static bool create_ca(const char *name, EVP_PKEY *key, struct buf *ca, struct buf *ca_key)
 {
     static const struct extension extensions[] = {
         {NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
         {NID_key_usage, "critical,keyCertSign,cRLSign"},
         {NID_subject_key_identifier, "hash"},
         {NID_undef, NULL}};
+    return create(name, key, false, extensions, NULL, NULL, ca, ca_key);
+}
+
+bool certificates_create_ca(const char *store, struct buf *ca, struct buf *ca_key)
+{
     char name[32];
     (void)snprintf(name, sizeof name, CA_NAME "%.8s", store);
-    return create(name, extensions, NULL, NULL, ca, ca_key);
+    return create_ca(name, EVP_EC_gen("P-256"), ca, ca_key);
 }
 
 static bool has_own_name(const X509 *certificate)
@@ -189,26 +194,63 @@ static void add_alternative_names(struct buf *out, const char *hosts)
     }
 }
 
-bool certificates_issue(const struct buf *ca, const struct buf *ca_key, const char *hosts,
-                        struct buf *out)
+/* Whoever can read etcd's certificate can also read the cluster secret and issue another, so an
+ * expiry would only let a wrong clock stop the store. */
+static bool issue(const struct buf *ca, const struct buf *ca_key, const char *hosts, bool for_etcd,
+                  struct buf *out)
 {
     struct buf names = BUF_INIT;
     add_alternative_names(&names, hosts);
-    const struct extension extensions[] = {{NID_basic_constraints, "critical,CA:FALSE"},
-                                           {NID_key_usage, "critical,digitalSignature"},
-                                           {NID_ext_key_usage, "serverAuth"},
-                                           {NID_subject_key_identifier, "hash"},
-                                           {NID_authority_key_identifier, "keyid"},
-                                           {NID_subject_alt_name, buf_text(&names)},
-                                           {NID_undef, NULL}};
+    const struct extension extensions[] = {
+        {NID_basic_constraints, "critical,CA:FALSE"},
+        {NID_key_usage, "critical,digitalSignature"},
+        {NID_ext_key_usage, for_etcd ? "serverAuth,clientAuth" : "serverAuth"},
+        {NID_subject_key_identifier, "hash"},
+        {NID_authority_key_identifier, "keyid"},
+        {NID_subject_alt_name, buf_text(&names)},
+        {NID_undef, NULL}};
     X509 *issuer = read_certificate(ca);
     EVP_PKEY *issuer_key = read_key(ca_key);
     bool ok = buf_ok(&names) && issuer && issuer_key &&
               X509_check_private_key(issuer, issuer_key) == 1 &&
-              create("larder server", extensions, issuer, issuer_key, out, out);
+              create("larder server", EVP_EC_gen("P-256"), !for_etcd, extensions, issuer,
+                     issuer_key, out, out);
     X509_free(issuer);
     EVP_PKEY_free(issuer_key);
     buf_free(&names);
+    return ok;
+}
+
+bool certificates_issue(const struct buf *ca, const struct buf *ca_key, const char *hosts,
+                        struct buf *out)
+{
+    return issue(ca, ca_key, hosts, false, out);
+}
+
+/* Builds an ECPrivateKey (RFC 5915) on P-256, from which OpenSSL computes the public key. Clearing
+ * the first bit keeps the number below the order of the curve. */
+static EVP_PKEY *derive_key(const unsigned char *seed)
+{
+    enum { SEED_SIZE = 32 };
+    static const unsigned char head[] = {0x30, 0x31, 0x02, 0x01, 0x01, 0x04, SEED_SIZE};
+    static const unsigned char curve[] = {0xa0, 0x0a, 0x06, 0x08, 0x2a, 0x86,
+                                          0x48, 0xce, 0x3d, 0x03, 0x01, 0x07};
+    unsigned char der[sizeof head + SEED_SIZE + sizeof curve];
+    const unsigned char *at = der;
+    memcpy(der, head, sizeof head);
+    memcpy(der + sizeof head, seed, SEED_SIZE);
+    memcpy(der + sizeof head + SEED_SIZE, curve, sizeof curve);
+    der[sizeof head] &= 0x7f;
+    return d2i_PrivateKey(EVP_PKEY_EC, NULL, &at, sizeof der);
+}
+
+bool certificates_for_etcd(const unsigned char *seed, const char *hosts, struct buf *ca,
+                           struct buf *out)
+{
+    struct buf ca_key = BUF_INIT;
+    bool ok = create_ca("larder etcd CA", derive_key(seed), ca, &ca_key) &&
+              issue(ca, &ca_key, hosts, true, out);
+    buf_free(&ca_key);
     return ok;
 }
 

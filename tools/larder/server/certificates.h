@@ -26,6 +26,11 @@ bool certificates_renew_ca(struct buf *ca, const struct buf *ca_key) MUST_CHECK;
 bool certificates_issue(const struct buf *ca, const struct buf *ca_key, const char *hosts,
                         struct buf *out) MUST_CHECK;
 
+/* Appends the certificate of a CA whose private key follows from the 32 bytes of `seed`, and to
+ * `out` a certificate for servers and clients, followed by its private key. Neither expires. */
+bool certificates_for_etcd(const unsigned char *seed, const char *hosts, struct buf *ca,
+                           struct buf *out) MUST_CHECK;
+
 /* The following functions examine the first certificate in `pem`. They return false if there is
  * none. */
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -26,15 +27,21 @@ enum {
 
 /* --- The command line --- */
 
-void child_set_program(struct child *child, const char *label, const char *program)
+void child_set_path(struct child *child, const char *label, const char *path)
 {
-    char self[PATH_MAX];
-    ssize_t len = readlink("/proc/self/exe", self, sizeof self);
-    const char *slash = len > 0 ? memrchr(self, '/', (size_t)len) : NULL;
     child->label = label;
     child->hides_output = false;
     buf_clear(&child->arguments);
-    child_add(child, "%.*s%s", slash ? (int)(slash - self) + 1 : 0, self, program);
+    child_add(child, "%s", path);
+}
+
+void child_set_program(struct child *child, const char *label, const char *program)
+{
+    char self[PATH_MAX], path[PATH_MAX + NAME_MAX];
+    ssize_t len = readlink("/proc/self/exe", self, sizeof self);
+    const char *slash = len > 0 ? memrchr(self, '/', (size_t)len) : NULL;
+    (void)snprintf(path, sizeof path, "%.*s%s", slash ? (int)(slash - self) + 1 : 0, self, program);
+    child_set_path(child, label, path);
 }
 
 void child_add(struct child *child, const char *format, ...)
@@ -131,7 +138,8 @@ static void print_line(struct child *child, size_t len)
 {
     struct buf text = BUF_INIT;
     buf_addf(&text, "[%s] %.*s", child->label, (int)len, child->line);
-    output_note(buf_text(&text));
+    if (!child->noise || !strstr(buf_text(&text), child->noise))
+        output_note(buf_text(&text));
     buf_free(&text);
     len += len < child->line_len;
     child->line_len -= len;
@@ -167,6 +175,22 @@ bool child_poll(struct child *child)
     (void)close(child->output);
     child->pid = 0;
     return true;
+}
+
+const char *child_read_first_line(struct child *child, unsigned ms)
+{
+    ssize_t len = 0;
+    if (child_start(child)) {
+        if (poll(&(struct pollfd){.fd = child->output, .events = POLLIN}, 1, (int)ms) > 0)
+            len = read(child->output, child->line, sizeof child->line - 1);
+        child_signal(child, SIGKILL);
+        (void)waitpid(child->pid, &child->status, 0);
+        (void)close(child->output);
+        child->pid = 0;
+    }
+    child->line[len > 0 ? len : 0] = 0;
+    child->line[strcspn(child->line, "\n")] = 0;
+    return child->line;
 }
 
 bool child_exited_with(const struct child *child, int code)

@@ -20,6 +20,7 @@ struct child {
     const char *label;    /* Names the child in the log. The caller owns the string. */
     struct buf arguments; /* The program and its arguments, each followed by a NUL. */
     bool hides_output;    /* Standard output is discarded, and only standard error is copied. */
+    const char *noise;    /* Lines that contain this text are not copied. It may be NULL. */
     pid_t pid;            /* 0 unless the child is running. */
     int output;           /* The pipe, which is valid only while the child is running. */
     int status;           /* The result of waitpid() for the last run. */
@@ -31,12 +32,17 @@ struct child {
 /* Begins a new command line. `program` is the name of a program in the same directory as this
  * one. */
 void child_set_program(struct child *child, const char *label, const char *program);
+/* Works like that for a program at any path. */
+void child_set_path(struct child *child, const char *label, const char *path);
 /* Appends one argument. */
 void child_add(struct child *child, const char *format, ...) PRINTF_LIKE(2, 3);
 
 /* Starts the child. On failure, it prints an error and returns false. The kernel kills the child if
  * this process dies. */
 bool child_start(struct child *child) MUST_CHECK;
+/* Runs the child, and returns the first line of its output, which stays valid until the child is
+ * freed. The result is "" if there is none within `ms` milliseconds. The child is then killed. */
+const char *child_read_first_line(struct child *child, unsigned ms);
 /* Sends a signal if the child is running. */
 void child_signal(const struct child *child, int number);
 /* Copies the output that is waiting, without blocking. Returns true if the child has just

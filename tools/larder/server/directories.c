@@ -11,6 +11,7 @@
 #include "common/base/loop.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/inspection.h"
+#include "tools/larder/server/role.h"
 #include "tools/larder/terminal/output.h"
 
 struct matching {
@@ -56,6 +57,17 @@ static void give_up_volume(struct membership *members, struct disk *disk)
     disk->name[0] = 0;
 }
 
+/* A sole master must rebuild its index. Any other machine fetches a new one when it needs it. */
+static void give_up_index(struct membership *members, const struct disk *disk)
+{
+    if (!disk->has_index)
+        return;
+    if (role_of(members) == ROLE_SOLE)
+        members->needs_rebuild = true;
+    members->index_log = 0;
+    members->seat.address[0] = 0;
+}
+
 /* --- Directories that have a record --- */
 
 /* Checks that the volume and the index are still in the directory. */
@@ -65,7 +77,7 @@ static bool check_contents(struct membership *members, struct disk *disk, bool r
     bool lacks_volume = was_used && !files_exist(disk, VOLUME_EVIDENCE);
     bool lacks_index = was_used && disk->has_index && !members->needs_rebuild &&
                        !files_exist(disk, INDEX_EVIDENCE);
-    if ((lacks_volume || lacks_index) && !replace) {
+    if ((lacks_volume || (lacks_index && role_of(members) == ROLE_SOLE)) && !replace) {
         output_error("%s/%s is missing or empty. Put it back, or add '--replace %s' to %s",
                      disk->path, lacks_volume ? "volume" : "index", disk->path,
                      lacks_volume ? "refill it from the other disks"
@@ -76,8 +88,8 @@ static bool check_contents(struct membership *members, struct disk *disk, bool r
         give_up_volume(members, disk);
         disk->replaces = true;
     }
-    members->needs_rebuild = members->needs_rebuild || lacks_index;
-    if (replace && !disk->replaces && !members->needs_rebuild)
+    members->needs_rebuild |= lacks_index && role_of(members) == ROLE_SOLE;
+    if (replace && !disk->replaces && !members->needs_rebuild && !lacks_index)
         output_error("--replace %s has no effect, because the directory is intact. Leave the "
                      "option out, so that an unmounted disk is noticed in future",
                      disk->path);
@@ -107,6 +119,18 @@ static bool match_known(struct matching *matching, struct inspected *dir)
 
 /* --- Disks that the operator has excused --- */
 
+static bool is_indispensable(const struct membership *members, const struct disk *disk)
+{
+    return disk->has_index && role_of(members) == ROLE_SOLE;
+}
+
+/* Returns the advice for a disk that is missing. */
+static const char *suggest_without(const struct membership *members, const struct disk *disk)
+{
+    return is_indispensable(members, disk) ? ""
+                                           : " To run without it for now, use --without instead.";
+}
+
 static bool skip_disk(struct matching *matching, const char *typed)
 {
     char path[DISK_PATH_SIZE];
@@ -115,12 +139,14 @@ static bool skip_disk(struct matching *matching, const char *typed)
     struct disk *disk = find_missing(matching, path);
     if (!disk)
         output_error("--without %s: the store has no such disk on this machine", path);
-    else if (disk->has_index)
+    else if (is_indispensable(matching->members, disk))
         output_error("--without %s: the store cannot run without that disk, which holds the "
                      "index. If it is lost, use --replace or --forget, which rebuild the index",
                      path);
-    if (!disk || disk->has_index)
+    if (!disk || is_indispensable(matching->members, disk))
         return false;
+    give_up_index(matching->members, disk);
+    disk->has_index = false;
     matching->found[disk - matching->members->disks] = true;
     return true;
 }
@@ -147,7 +173,7 @@ static bool forget_disk(struct matching *matching, const char *typed)
     if (!disk)
         return true;
     give_up_volume(members, disk);
-    members->needs_rebuild = members->needs_rebuild || disk->has_index;
+    give_up_index(members, disk);
     size_t at = (size_t)(disk - members->disks), after = --members->disk_count - at;
     memmove(disk, disk + 1, after * sizeof *disk);
     memmove(&matching->found[at], &matching->found[at + 1], after * sizeof(bool));
@@ -160,7 +186,7 @@ static bool forget_disk(struct matching *matching, const char *typed)
 static bool replace_disk(struct matching *matching, struct disk *disk, struct inspected *dir)
 {
     give_up_volume(matching->members, disk);
-    matching->members->needs_rebuild = matching->members->needs_rebuild || disk->has_index;
+    give_up_index(matching->members, disk);
     disk->initialized = false;
     disk->replaces = true;
     assign(matching, disk, dir);
@@ -183,7 +209,7 @@ static bool match_same_path(struct matching *matching, struct inspected *dir)
     output_error("%s is a disk of this store, but it %s. If the disk is not mounted, mount it. If "
                  "you have put in a new disk, add '--replace %s' to refill it from the others.%s",
                  dir->path, dir->fd < 0 ? "does not exist" : "is empty", dir->path,
-                 disk->has_index ? "" : " To run without it for now, use --without instead.");
+                 suggest_without(matching->members, disk));
     return false;
 }
 
@@ -218,8 +244,7 @@ static bool check_none_missing(const struct matching *matching)
         output_error("the store has the disk %s, but it is not among the directories. Add it. If "
                      "the disk is gone, add '--replace DIR' to refill an empty directory in its "
                      "place, or '--forget %s' to give it up.%s",
-                     disk->path, disk->path,
-                     disk->has_index ? "" : " To run without it for now, use --without instead.");
+                     disk->path, disk->path, suggest_without(matching->members, disk));
     return !disk;
 }
 
@@ -263,6 +288,7 @@ static bool create_record(struct machine *machine)
         return false;
     }
     members->replicas = 1;
+    members->failover = !options->token;
     return new_id(members->store) && new_id(members->machine);
 }
 
@@ -319,20 +345,22 @@ static bool note_change(struct machine *machine)
 }
 
 /* Writes the record to the disks whose `initialized` flag is as given. Returns whether all writes
- * succeeded. */
+ * succeeded or, if `initialized` is set, whether any did. */
 static bool write_records(const struct membership *members, bool initialized)
 {
-    bool ok = true;
+    bool all = true, any = false;
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         struct buf text = BUF_INIT;
         if (!directories_uses(disk) || disk->initialized != initialized)
             continue;
         membership_format(members, disk->id, &text);
-        ok = files_write(disk, RECORD_FILE, &text, FILE_PUBLIC) && ok;
+        bool written = files_write(disk, RECORD_FILE, &text, FILE_PUBLIC);
+        all = all && written;
+        any = any || written;
         buf_free(&text);
     }
-    return ok;
+    return initialized ? any : all;
 }
 
 /* If the disk with the index was forgotten, or the store is new, the first disk gets the index. */
@@ -345,7 +373,7 @@ static void place_index(struct membership *members)
         if (!first && directories_uses(&members->disks[i]))
             first = &members->disks[i];
     }
-    if (first && !members->joined)
+    if (first && (!members->joined || role_of(members) == ROLE_SOLE))
         first->has_index = true;
 }
 
@@ -376,10 +404,14 @@ bool directories_initialize(struct machine *machine)
     return true;
 }
 
-void directories_save(struct machine *machine)
+bool directories_save(struct machine *machine)
 {
-    if (note_change(machine))
-        (void)write_records(machine->members, true);
+    return !note_change(machine) || write_records(machine->members, true);
+}
+
+void directories_keep_index_here(struct machine *machine)
+{
+    machine->members->disks[directories_home(machine) - machine->members->disks].has_index = true;
 }
 
 void directories_close(struct machine *machine)

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,6 +70,38 @@ bool files_write(const struct disk *disk, const char *name, const struct buf *co
     if (parent >= 0)
         (void)close(parent);
     return ok;
+}
+
+static int remove_entry(const char *path, const struct stat *info UNUSED, int kind UNUSED,
+                        struct FTW *position UNUSED)
+{
+    return remove(path);
+}
+
+bool files_remove_directory(const struct disk *disk, const char *name)
+{
+    enum { OPEN_DIRECTORIES = 8 };
+    char path[DISK_PATH_SIZE + NAME_MAX + 1];
+    (void)snprintf(path, sizeof path, "%s/%s", disk->path, name);
+    if (!files_exist(disk, name) ||
+        (!nftw(path, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS) && !fsync(disk->fd)))
+        return true;
+    output_error("cannot delete %s: %s", path, strerror(errno));
+    return false;
+}
+
+bool files_set_aside(const struct disk *disk, const char *name)
+{
+    char old[NAME_MAX + 1];
+    (void)snprintf(old, sizeof old, "%s.old", name);
+    if (!files_exist(disk, name))
+        return true;
+    if (!files_remove_directory(disk, old))
+        return false;
+    if (!renameat(disk->fd, name, disk->fd, old) && !fsync(disk->fd))
+        return true;
+    output_error("cannot rename %s/%s to %s: %s", disk->path, name, old, strerror(errno));
+    return false;
 }
 
 /* --- Paths --- */

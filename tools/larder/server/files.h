@@ -22,6 +22,12 @@ bool files_read(const struct disk *disk, const char *name, struct buf *out) MUST
 bool files_write(const struct disk *disk, const char *name, const struct buf *content,
                  enum file_access access) MUST_CHECK;
 
+/* Deletes a directory, if it exists, with everything in it. On failure, it prints an error and
+ * returns false. */
+bool files_remove_directory(const struct disk *disk, const char *name) MUST_CHECK;
+/* Works like that, but keeps the directory as NAME.old, in place of an earlier one. */
+bool files_set_aside(const struct disk *disk, const char *name) MUST_CHECK;
+
 /* Converts a path that the user typed to an absolute one. If `resolve` is set, symbolic links are
  * resolved as far as the path exists. On failure, it prints an error and returns false. */
 bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE]) MUST_CHECK;

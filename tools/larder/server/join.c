@@ -14,6 +14,8 @@
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/master_client.h"
+#include "tools/larder/server/role.h"
+#include "tools/larder/server/roster_client.h"
 #include "tools/larder/terminal/output.h"
 
 enum { WAIT_S = 30, LOOPBACK_WAIT_S = 2, RETRY_NS = 250 * 1000 * 1000, REJECTIONS_MAX = 4 };
@@ -77,22 +79,52 @@ static bool take_over(struct machine *machine, const char *host, unsigned port)
         members->disks[i].replaces = true;
     memcpy(members->host, host, strlen(host) + 1);
     machine->port = port;
-    members->needs_rebuild = true;
-    return true;
+    members->joined = false;
+    members->needs_rebuild = members->takes_over = true;
+    if (!members->roster)
+        return true;
+    memcpy(roster_find(members->roster, members->roster->founder)->id, members->machine,
+           sizeof members->machine);
+    return roster_client_make_sole(machine, true);
 }
 
-/* A machine without a record joins the store, unless it is replacing the disks of the machine that
- * the token names as the master. */
+/* A token that names another address for a sole master was written after that master had moved,
+ * but before the roster knew. */
+static void adopt_roster(struct machine *machine)
+{
+    struct roster *roster = machine->token.roster, *own = machine->members->roster;
+    machine->token.roster = NULL;
+    if (roster && roster_is_newer(own, roster)) {
+        roster_free(roster);
+        return;
+    }
+    bool has_sole_master = roster && !roster_is_clustered(roster);
+    roster_client_adopt(machine, roster);
+    own = machine->members->roster;
+    if (has_sole_master && machine->options->token && own && !roster_is_clustered(own))
+        memcpy(roster_find(own, own->founder)->address, machine->token.master,
+               sizeof machine->token.master);
+}
+
+/* A machine without a record joins the store, unless it is replacing the disks of the sole master.
+ * The token may be older than a cluster, so the other machines are asked first. */
 static bool start_record(struct machine *machine)
 {
     struct membership *members = machine->members;
     char host[NETWORK_HOST_SIZE];
-    unsigned port = addresses_split(machine->token.master, host);
     memcpy(members->store, machine->token.store, sizeof members->store);
     members->replicas = machine->token.replicas;
     members->fixed_replicas = machine->token.fixed_replicas;
-    members->joined = !machine->options->replace.count || network_check_port(host, port) != 0;
-    return members->joined || take_over(machine, host, port);
+    members->joined = true;
+    members->tls = machine->token.tls;
+    adopt_roster(machine);
+    if (!master_client_open(machine))
+        return false;
+    (void)roster_client_ask_all(machine);
+    if (!machine->options->replace.count || roster_is_clustered(members->roster))
+        return true;
+    unsigned port = addresses_split(role_founder(machine), host);
+    return network_check_port(host, port) != 0 || take_over(machine, host, port);
 }
 
 bool join_load_token(struct machine *machine)
@@ -102,23 +134,26 @@ bool join_load_token(struct machine *machine)
     const char *path = machine->options->token;
     if (!path && !members->joined)
         return true;
-    if (!(path ? token_read(token, path) : read_stored_token(machine)) ||
-        (machine->is_new && !start_record(machine)))
+    if (!(path ? token_read(token, path) : read_stored_token(machine)))
+        return false;
+    (void)!certificates_renew_ca(&token->ca, &token->ca_key);
+    if (machine->is_new && !start_record(machine))
         return false;
     if (strcmp(members->store, token->store) != 0) {
         output_error("the directories belong to a different store from the token. Leave out "
                      "--token, or give empty directories to join the token's store");
         return false;
     }
+    adopt_roster(machine);
     if (!members->joined && !members->needs_rebuild) {
         token_free(token); /* The first machine makes its own token. */
         return true;
     }
-    (void)!certificates_renew_ca(&token->ca, &token->ca_key);
     members->secured = true;
     members->tls = token->tls;
     members->tls_declined = !token->tls;
-    return members->joined || adopt_volumes(machine, NULL);
+    /* Any other record knows the volumes better than a token, which may be old. */
+    return !members->takes_over || adopt_volumes(machine, NULL);
 }
 
 /* --- The first contact --- */
@@ -173,12 +208,14 @@ static bool has_zones(const struct json *response)
  * time, and the master restarts when one of them joins, so this waits for it. If requests keep
  * failing although the port is open, the token is wrong, and waiting would not help. A
  * loopback address is usually a mistake, so it gets only the time that a restart takes. */
-static struct json *await_master(struct machine *machine, const char *host, unsigned port)
+static struct json *await_master(struct machine *machine)
 {
     unsigned rejections = 0;
-    bool is_loopback = network_is_loopback(host);
     uint64_t began_ms = loop_now_ms();
     for (bool has_said = false;;) {
+        char host[NETWORK_HOST_SIZE];
+        unsigned port = addresses_split(machine->master, host);
+        bool is_loopback = network_is_loopback(host);
         struct json *response = master_client_get(machine, "/admin/volumes");
         bool is_down = !response && !network_accepts(host, port);
         rejections = response || is_down ? 0 : rejections + 1;
@@ -191,6 +228,7 @@ static struct json *await_master(struct machine *machine, const char *host, unsi
             output_error("the master at %s does not respond yet; trying for %d seconds",
                          machine->master, WAIT_S);
         has_said = has_said || is_down;
+        role_choose_master(machine, true);
         (void)nanosleep(&(struct timespec){.tv_nsec = RETRY_NS}, NULL);
     }
 }
@@ -201,8 +239,8 @@ bool join_contact_master(struct machine *machine)
     if (!master_client_open(machine))
         return false;
     char host[NETWORK_HOST_SIZE];
+    struct json *response = await_master(machine);
     unsigned port = addresses_split(machine->master, host);
-    struct json *response = await_master(machine, host, port);
     const struct json *volumes = json_member(response, "volumes");
     bool ok = volumes != NULL;
     if (!ok && network_is_loopback(host) && !network_accepts(host, port))

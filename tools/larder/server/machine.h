@@ -1,6 +1,7 @@
 /*
- * The state of `larder server`, which runs this machine's part of a store. The machine that holds
- * the index is called the first machine, and the others have joined it.
+ * The state of `larder server`, which runs this machine's part of a store. The machine that created
+ * the store is called the first machine, and the others have joined it. role.h says which of them
+ * run a master.
  *
  * The command is a supervisor: the master, the volume servers and the console do all the work. It
  * has one thread and makes blocking calls. A start takes these steps, and nothing is written before
@@ -11,7 +12,8 @@
  * 3. join.c contacts the master, if this machine is new to the store.
  * 4. directories.c writes the records, and security.c the credentials and certificates.
  * 5. supervisor.c runs the programs, with the command lines from programs.c. Meanwhile, monitor.c
- *    keeps the record and the master's list of volumes in agreement.
+ *    keeps the record and the master's list of volumes in agreement, and roster_client.c follows
+ *    the roster. planner.c decides on failover, and services.c carries that out.
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
@@ -19,6 +21,7 @@
 #define LARDER_TOOLS_MACHINE_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "common/base/buf.h"
 #include "common/base/options.h"
@@ -39,9 +42,10 @@ struct server_options {
     unsigned port, volume_port;     /* These have their defaults filled in. */
     unsigned s3_port, console_port; /* 0 means that the service is turned off. */
     unsigned replicas;
-    bool automatic_replicas; /* --replicas auto was given. */
-    enum option_switch tls;
-    bool overwrite, relay, rebalance, setup_only;
+    bool automatic_replicas;      /* --replicas auto was given. */
+    char *name, *trusted_proxies; /* Lists, separated by commas. */
+    enum option_switch tls, overwrite, relay, failover;
+    bool rebalance, setup_only, sole_master;
     const char *log_level;
 };
 
@@ -49,6 +53,16 @@ struct server_options {
 struct security_paths {
     char credentials[FILE_PATH_SIZE], secret[FILE_PATH_SIZE];
     char ca[FILE_PATH_SIZE], cert[FILE_PATH_SIZE], key[FILE_PATH_SIZE];
+    char etcd_ca[FILE_PATH_SIZE], etcd_cert[FILE_PATH_SIZE];
+};
+
+/* The etcd that is installed (etcd_program.h). */
+struct etcd_program {
+    char path[FILE_PATH_SIZE], version[ROSTER_VERSION_SIZE];
+    unsigned long minor;              /* 4 for etcd 3.4, and so on. */
+    char problem[ROSTER_REASON_SIZE]; /* Why it cannot be used, or "". */
+    ino_t inode;                      /* These two show when the program has been replaced. */
+    time_t changed;
 };
 
 struct machine {
@@ -62,9 +76,21 @@ struct machine {
     struct buf token_text; /* The token as it was last written. */
 
     char listen[NETWORK_HOST_SIZE];
-    char master[VOLUME_NAME_MAX + 1]; /* The master's address, as HOST:PORT. */
-    unsigned port;                    /* The master's port. */
+    char own[VOLUME_NAME_MAX + 1];    /* The HOST:PORT that a master on this machine has. */
+    unsigned port;                    /* Its port. */
+    char master[VOLUME_NAME_MAX + 1]; /* The master to which requests go (role.h). */
     bool is_exposed;                  /* The servers listen beyond loopback. */
+    /* Why the ports for a master, or for etcd, cannot be used. They are "" if they can. */
+    char no_master[ROSTER_REASON_SIZE], no_etcd[ROSTER_REASON_SIZE];
+    struct etcd_program etcd;
+
+    /* The shared options that this start was given, or NULL (shared_options.h). The roster has yet
+     * to receive --name and --failover if `has_new_choices` is set, and the others if
+     * `has_new_options` is. */
+    char *given[ROSTER_OPTIONS];
+    bool has_new_choices, has_new_options;
+    size_t asked;      /* How often another machine was asked for its roster. */
+    uint64_t asked_ms; /* When that last happened, from loop_now_ms(). */
 
     struct security_paths paths;
     struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */

@@ -62,34 +62,54 @@ void master_client_close(struct machine *machine)
     machine->fetcher = NULL;
 }
 
-static bool request(struct machine *machine, const char *path, struct http_call_spec spec)
+static int send_once(struct machine *machine, const char *address, const char *path,
+                     struct http_call_spec spec)
 {
     struct buf url = BUF_INIT;
-    url_begin(&url, machine->master, path);
+    url_begin(&url, address, path);
     spec.url = buf_text(&url);
     bool responded = buf_ok(&url) && http_fetch(machine->fetcher, &spec) == ST_OK;
     buf_free(&url);
-    return responded && http_fetch_status(machine->fetcher) / 100 == 2;
+    return responded ? http_fetch_status(machine->fetcher) : 0;
+}
+
+int master_client_send(struct machine *machine, const char *address, const char *method,
+                       const char *path, const char *text, unsigned timeout_ms)
+{
+    const struct http_call_spec spec = {.method = method,
+                                        .has_body = text != NULL,
+                                        .body = text,
+                                        .body_length = text ? (int64_t)strlen(text) : 0,
+                                        .timeout_ms = timeout_ms};
+    char leader[VOLUME_NAME_MAX + 1];
+    int status = send_once(machine, address, path, spec);
+    const char *location = status == 307 ? http_fetch_header(machine->fetcher, "Location") : NULL;
+    const char *slashes = location ? strstr(location, "://") : NULL;
+    if (!slashes)
+        return status;
+    (void)snprintf(leader, sizeof leader, "%.*s", (int)strcspn(slashes + 3, "/"), slashes + 3);
+    return send_once(machine, leader, path, spec);
+}
+
+const char *master_client_body(const struct machine *machine, size_t *len)
+{
+    return http_fetch_body(machine->fetcher, len);
 }
 
 struct json *master_client_get(struct machine *machine, const char *path)
 {
     size_t len;
-    if (!request(machine, path,
-                 (struct http_call_spec){.method = "GET", .timeout_ms = GET_TIMEOUT_MS}))
+    if (master_client_send(machine, machine->master, "GET", path, NULL, GET_TIMEOUT_MS) != 200)
         return NULL;
-    const char *body = http_fetch_body(machine->fetcher, &len);
+    const char *body = master_client_body(machine, &len);
     return json_parse(body, len, NULL);
 }
 
 bool master_client_post(struct machine *machine, const char *path, const char *text)
 {
-    return request(machine, path,
-                   (struct http_call_spec){.method = "POST",
-                                           .has_body = text != NULL,
-                                           .body = text,
-                                           .body_length = text ? (int64_t)strlen(text) : 0,
-                                           .timeout_ms = POST_TIMEOUT_MS});
+    return master_client_send(machine, machine->master, "POST", path, text, POST_TIMEOUT_MS) /
+               100 ==
+           2;
 }
 
 const char *master_client_why(const struct machine *machine)

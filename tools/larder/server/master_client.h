@@ -17,6 +17,16 @@ struct json;
 bool master_client_open(struct machine *machine) MUST_CHECK;
 void master_client_close(struct machine *machine);
 
+/* Sends a request to the master at `address`, with `text` as its body, or with none if that is
+ * NULL. It follows a redirect to the leader. Returns the HTTP status, or 0 if there is no response.
+ */
+int master_client_send(struct machine *machine, const char *address, const char *method,
+                       const char *path, const char *text, unsigned timeout_ms) MUST_CHECK;
+/* Returns the body of the last response. It is valid until the next request. */
+const char *master_client_body(const struct machine *machine, size_t *len);
+
+/* The next two functions send their request to `machine->master`. */
+
 /* Returns the JSON response to a GET, or NULL. The caller calls json_free(). */
 struct json *master_client_get(struct machine *machine, const char *path) MUST_CHECK;
 /* Sends a POST with `text` as its body, or with none if that is NULL. Returns whether the status

@@ -9,8 +9,9 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/format/address.h"
+#include "tools/larder/server/role.h"
 
-enum { FORMAT = 1, SLOT_MAX = 65535 };
+enum { FIRST_FORMAT = 1, FORMAT = 2, SLOT_MAX = 65535 };
 
 const char *const setting_names[SETTINGS] = {
     [SETTING_LISTEN] = "listen",   [SETTING_ADVERTISE] = "advertise",
@@ -61,9 +62,11 @@ bool member_volumes_parse(struct member_volumes *list, const struct json *array)
         struct member_volume *volume = member_volumes_add(
             list, json_text(json_member(item, "name")), json_text(json_member(item, "address")),
             json_bool(json_member(item, "lost"), false));
-        ok = volume != NULL;
-        if (ok)
-            volume->removed = json_bool(json_member(item, "removed"), false);
+        if (!volume)
+            return false;
+        const char *state = string_member(item, "state");
+        volume->removed = json_bool(json_member(item, "removed"), false);
+        volume->responds = *state && strcmp(state, "unknown") != 0 && strcmp(state, "down") != 0;
     }
     return ok;
 }
@@ -144,6 +147,21 @@ static bool read_disk(const struct json *json, struct disk *disk)
            read_text(json, "name", disk->name, sizeof disk->name);
 }
 
+static bool read_failover(const struct json *json, struct membership *m)
+{
+    const struct json *roster = json_member(json, "roster"), *seat = json_member(json, "seat");
+    m->failover = read_flag(json, "failover");
+    m->roster = roster_read(roster);
+    m->index_log = (uint64_t)json_int(json_member(json, "index_log"), 0);
+    m->index_is_copy = read_flag(json, "index_is_copy");
+    m->seat.log = (uint64_t)json_int(json_member(seat, "log"), 0);
+    m->seat.is_founding = read_flag(seat, "founding");
+    m->seat.has_begun = read_flag(seat, "begun");
+    return (m->roster || !roster) && m->index_log <= INT64_MAX && m->seat.log <= INT64_MAX &&
+           read_text(seat, "address", m->seat.address, sizeof m->seat.address) &&
+           read_text(seat, "peers", m->seat.peers, sizeof m->seat.peers);
+}
+
 static bool read_record(const struct json *json, struct membership *m)
 {
     const struct json *disks = json_member(json, "disks");
@@ -156,7 +174,8 @@ static bool read_record(const struct json *json, struct membership *m)
     m->tls_declined = read_flag(json, "tls_declined");
     m->needs_rebuild = read_flag(json, "needs_rebuild");
     m->needs_rebalance = read_flag(json, "needs_rebalance");
-    bool ok = revision >= 0 && read_id(json, "store", m->store) &&
+    m->takes_over = read_flag(json, "takes_over");
+    bool ok = revision >= 0 && read_failover(json, m) && read_id(json, "store", m->store) &&
               read_id(json, "machine", m->machine) &&
               read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &m->replicas) &&
               read_number(json, "next_slot", 0, SLOT_MAX, &m->next_slot) &&
@@ -171,7 +190,7 @@ static bool read_record(const struct json *json, struct membership *m)
         ok = read_disk(json_item(disks, m->disk_count), &m->disks[m->disk_count]);
         indexes += m->disks[m->disk_count].has_index;
     }
-    return ok && indexes == (m->joined ? 0 : 1);
+    return ok && (indexes == 1 || (!indexes && m->joined && role_of(m) != ROLE_SOLE));
 }
 
 struct membership *membership_parse(const char *text, size_t len, char self[IDENTITY_SIZE + 1],
@@ -184,7 +203,8 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
         *why = "there is not enough memory";
     else if (format > FORMAT)
         *why = "a newer release of larder wrote it";
-    else if (format != FORMAT || !read_id(json, "self", self) || !read_record(json, membership))
+    else if (format < FIRST_FORMAT || !read_id(json, "self", self) ||
+             !read_record(json, membership))
         *why = "it is corrupt";
     else
         *why = NULL;
@@ -197,11 +217,43 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
 
 /* --- Writing a record --- */
 
+/* A release that knows only the first format runs the only master unless the machine has joined,
+ * and expects an index just there. It must refuse any record for which that is wrong. */
+static int format_of(const struct membership *m)
+{
+    bool has_index = false;
+    for (size_t i = 0; i < m->disk_count; i++)
+        has_index = has_index || m->disks[i].has_index;
+    bool is_plain = m->joined ? role_of(m) == ROLE_VOLUMES && !has_index : role_of(m) == ROLE_SOLE;
+    return is_plain ? FIRST_FORMAT : FORMAT;
+}
+
+static void add_failover(const struct membership *m, struct buf *out)
+{
+    add_flag(out, "failover", m->failover);
+    if (!m->roster)
+        return;
+    json_break(out);
+    roster_format(m->roster, "roster", out);
+    json_break(out);
+    json_put_uint(out, "index_log", m->index_log);
+    add_flag(out, "index_is_copy", m->index_is_copy);
+    if (!m->seat.log)
+        return;
+    json_open_object(out, "seat");
+    json_put_uint(out, "log", m->seat.log);
+    json_put_text(out, "address", m->seat.address);
+    add_flag(out, "founding", m->seat.is_founding);
+    add_flag(out, "begun", m->seat.has_begun);
+    json_put_text(out, "peers", m->seat.peers);
+    json_close_object(out);
+}
+
 void membership_format(const struct membership *membership, const char *self, struct buf *out)
 {
     const struct membership *m = membership;
     json_begin(out);
-    json_put_int(out, "format", FORMAT);
+    json_put_int(out, "format", format_of(m));
     json_put_text(out, "store", m->store);
     json_put_text(out, "machine", m->machine);
     json_break(out);
@@ -218,6 +270,7 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "tls_declined", m->tls_declined);
     add_flag(out, "needs_rebuild", m->needs_rebuild);
     add_flag(out, "needs_rebalance", m->needs_rebalance);
+    add_flag(out, "takes_over", m->takes_over);
     json_break(out);
     json_open_object(out, "settings");
     for (size_t i = 0; i < SETTINGS; i++)
@@ -241,13 +294,16 @@ void membership_format(const struct membership *membership, const char *self, st
     json_close_array(out);
     json_break(out);
     member_volumes_format(&m->volumes, out);
+    add_failover(m, out);
     json_close_object(out);
     json_break(out);
 }
 
 void membership_free(struct membership *membership)
 {
-    if (membership)
-        member_volumes_free(&membership->volumes);
+    if (!membership)
+        return;
+    member_volumes_free(&membership->volumes);
+    roster_free(membership->roster);
     free(membership);
 }

@@ -14,6 +14,7 @@
 #include "common/base/attr.h"
 #include "common/base/durable.h"
 #include "common/format/placement.h"
+#include "common/format/roster.h"
 
 struct buf;
 struct json;
@@ -44,6 +45,7 @@ struct member_volume {
     bool lost; /* The operator has given up its data, so a rebuild must skip it. */
     /* The master no longer has this volume, but the member list on the volumes still does. */
     bool removed;
+    bool responds; /* The master reached the volume at the last check. This is not stored. */
 };
 
 struct member_volumes {
@@ -65,11 +67,20 @@ enum setting {
 };
 extern const char *const setting_names[SETTINGS];
 
+/* This machine's membership in etcd (etcd_seat.h). */
+struct seat {
+    uint64_t log;                      /* The roster's `log` that it belongs to, or 0. */
+    char address[VOLUME_NAME_MAX + 1]; /* The machine's address then, or "" if the seat is void. */
+    bool is_founding;                  /* The member is one of the three that start the cluster. */
+    bool has_begun;                    /* etcd has written data for it. */
+    char peers[ROSTER_SEATS * (VOLUME_NAME_MAX + 64)]; /* etcd's --initial-cluster. */
+};
+
 struct membership {
     char store[IDENTITY_SIZE + 1];
     char machine[IDENTITY_SIZE + 1]; /* Equal in all directories of one machine. */
     uint64_t revision;               /* The record with the highest revision is the current one. */
-    bool joined;                     /* The master runs on another machine. */
+    bool joined;                     /* The cluster secret and the CA come from a token. */
     unsigned replicas;
     bool fixed_replicas; /* The operator chose the number, so it does not rise with the disks. */
     bool secured;        /* The store has credentials and a cluster secret. */
@@ -83,6 +94,14 @@ struct membership {
     struct disk disks[DISKS_MAX];
     size_t disk_count;
     struct member_volumes volumes;
+    /* The first machine is being brought back from a token, and has not rebuilt its index yet. */
+    bool takes_over;
+
+    bool failover;         /* The store was created with failover as its default. */
+    struct roster *roster; /* The newest roster that the machine has seen, or NULL. */
+    uint64_t index_log;    /* The roster's `log` to which this machine's index belongs, or 0. */
+    bool index_is_copy;    /* The index comes from another master, so it must not begin a log. */
+    struct seat seat;
 };
 
 /* Parses a record, and copies the ID of the directory that holds it to `self`. Returns NULL, and

@@ -10,6 +10,7 @@
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/master_client.h"
+#include "tools/larder/server/role.h"
 #include "tools/larder/terminal/output.h"
 
 #define MEMBER_LIST_FILE "volume/.larder/members"
@@ -27,18 +28,22 @@ static void grow_replicas(struct machine *machine, size_t disks)
 {
     const struct membership *members = machine->members;
     unsigned wanted = disks < AUTOMATIC_REPLICAS_MAX ? (unsigned)disks : AUTOMATIC_REPLICAS_MAX;
-    if (!members->joined && !members->fixed_replicas && wanted > members->replicas)
+    if (!members->fixed_replicas && wanted > members->replicas)
         set_replicas(machine, wanted);
 }
 
 void monitor_choose_replicas(struct machine *machine)
 {
     const struct server_options *options = machine->options;
+    struct membership *members = machine->members;
     if (options->replicas)
         set_replicas(machine, options->replicas);
     if (options->replicas || options->automatic_replicas)
-        machine->members->fixed_replicas = !options->automatic_replicas;
-    grow_replicas(machine, machine->members->disk_count);
+        members->fixed_replicas = !options->automatic_replicas;
+    if (role_of(members) == ROLE_SOLE)
+        grow_replicas(machine, members->disk_count);
+    else if (options->automatic_replicas)
+        grow_replicas(machine, members->volumes.count);
 }
 
 /* --- Telling the master about lost disks --- */
@@ -205,7 +210,7 @@ static bool learn_volumes(struct membership *members, const struct json *entries
 }
 
 /* A machine that has joined keeps the master's number of replicas in its token, from which a lost
- * first machine gets that number back. */
+ * first machine gets that number back. If there is a roster, the number comes from there. */
 static void learn_replicas(struct machine *machine)
 {
     struct json *status = master_client_get(machine, "/admin/status");
@@ -220,7 +225,7 @@ static void learn_replicas(struct machine *machine)
 static struct observation observe(struct machine *machine, const struct json *entries)
 {
     struct membership *members = machine->members;
-    struct observation seen = {.responded = true};
+    struct observation seen = {.responded = true, .has_volumes = true};
     bool was_complete = true; /* All disks of this machine were in the store before this check. */
     for (size_t i = 0; i < members->disk_count; i++)
         was_complete = was_complete && members->disks[i].name[0];
@@ -232,10 +237,11 @@ static struct observation observe(struct machine *machine, const struct json *en
         seen.pending += !strcmp(state, "unknown") || !strcmp(state, "read-only");
     }
     seen.all_up = seen.usable == json_count(entries);
-    members->needs_rebalance |= seen.has_grown && !members->joined;
-    if (members->joined)
+    members->needs_rebalance |= seen.has_grown && role_of(members) != ROLE_VOLUMES;
+    if (role_of(members) == ROLE_SOLE)
+        grow_replicas(machine, seen.usable);
+    else if (!members->roster)
         learn_replicas(machine);
-    grow_replicas(machine, seen.usable);
     return seen;
 }
 

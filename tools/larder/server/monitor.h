@@ -13,15 +13,16 @@
 /* What one check has found. All members are false if the master did not respond. */
 struct observation {
     bool responded;
-    bool disks_up;  /* The master uses every disk that this run has started. */
-    bool all_up;    /* Every volume of the store is up. */
-    bool has_grown; /* A volume was added since the last check. */
-    size_t usable;  /* The number of volumes that are up. */
-    size_t pending; /* The number of volumes that the master may still be checking or claiming. */
+    bool has_volumes; /* The record has the master's present list of volumes. */
+    bool disks_up;    /* The master uses every disk that this run has started. */
+    bool all_up;      /* Every volume of the store is up. */
+    bool has_grown;   /* A volume was added since the last check. */
+    size_t usable;    /* The number of volumes that are up. */
+    size_t pending;   /* The number of volumes that the master may still be checking or claiming. */
 };
 
-/* Checks once, and saves the record if it has changed. On the first machine, the check may raise
- * the record's number of replicas, and the caller must then restart the master. */
+/* Checks once, and saves the record if it has changed. On the machine of a sole master, the check
+ * may raise the record's number of replicas. */
 struct observation monitor_check(struct machine *machine);
 
 /* Sets the record's number of replicas from the options and from this machine's disks. */

@@ -61,6 +61,14 @@ bool network_is_valid_host(const char *host)
            (network_is_numeric(host) || (len && !host[strspn(host, allowed)]));
 }
 
+void network_numeric(const char *host, char address[NETWORK_HOST_SIZE])
+{
+    struct addrinfo *list = resolve(host, 0);
+    if (!list || !format(list->ai_addr, address))
+        (void)snprintf(address, NETWORK_HOST_SIZE, "%s", host);
+    release(list);
+}
+
 bool network_is_loopback(const char *host)
 {
     struct addrinfo *list = resolve(host, 0);

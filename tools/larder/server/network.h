@@ -19,6 +19,9 @@ bool network_is_valid_host(const char *host) MUST_CHECK;
 /* Returns whether all addresses of `host` are loopback addresses. */
 bool network_is_loopback(const char *host) MUST_CHECK;
 
+/* Copies the first IP address of `host`, or `host` itself if it does not resolve. */
+void network_numeric(const char *host, char address[NETWORK_HOST_SIZE]);
+
 /* Checks that a server could listen there. Returns 0 or an errno, which is EADDRNOTAVAIL if `host`
  * is not this machine. With port 0, it checks only the host. */
 int network_check_port(const char *host, unsigned port) MUST_CHECK;

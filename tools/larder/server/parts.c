@@ -66,6 +66,7 @@ void parts_free(struct parts *parts)
 bool parts_start(struct part *part)
 {
     part->wanted = true;
+    part->delay_ms = 0;
     return child_start(&part->child);
 }
 
@@ -90,7 +91,7 @@ static void handle_exit(struct parts *parts, struct part *part)
     part->restarting = false;
     if (expected)
         return;
-    if (!parts->have_started && !child_was_killed(&part->child)) {
+    if (!parts->have_started && !part->is_optional && !child_was_killed(&part->child)) {
         part->wanted = false;
         parts->failed = &part->child;
         return;
@@ -120,7 +121,7 @@ static void restart_if_due(struct part *part)
 static void reload(const struct parts *parts, const siginfo_t *hangup)
 {
     struct buf failures = BUF_INIT;
-    for (size_t i = PART_MASTER; i < PARTS; i++) {
+    for (size_t i = PART_MASTER; i < PART_ETCD; i++) {
         const struct child *child = &parts->list[i].child;
         struct buf why = BUF_INIT;
         if (child->pid && !reload_request(child->pid, &why))
@@ -185,11 +186,19 @@ static bool signal_and_wait(struct parts *parts, size_t first, size_t end, int n
     return true;
 }
 
-static void stop_range(struct parts *parts, size_t first, size_t end)
+static bool stop_range(struct parts *parts, size_t first, size_t end)
 {
-    if (!signal_and_wait(parts, first, end, SIGTERM, STOP_MS) &&
-        !signal_and_wait(parts, first, end, SIGKILL, KILL_MS))
-        output_error("a server does not exit, probably because its disk hangs");
+    if (signal_and_wait(parts, first, end, SIGTERM, STOP_MS) ||
+        signal_and_wait(parts, first, end, SIGKILL, KILL_MS))
+        return true;
+    output_error("a server does not exit, probably because its disk hangs");
+    return false;
+}
+
+bool parts_stop_one(struct parts *parts, size_t position)
+{
+    parts->list[position].wanted = false;
+    return stop_range(parts, position, position + 1);
 }
 
 void parts_stop(struct parts *parts)
@@ -197,6 +206,7 @@ void parts_stop(struct parts *parts)
     parts->have_started = false;
     for (size_t i = 0; i < PARTS; i++)
         parts->list[i].wanted = false;
-    stop_range(parts, 0, PART_VOLUMES);
-    stop_range(parts, PART_VOLUMES, PARTS);
+    (void)stop_range(parts, 0, PART_VOLUMES);
+    (void)stop_range(parts, PART_VOLUMES, PART_ETCD);
+    (void)stop_range(parts, PART_ETCD, PARTS);
 }

@@ -15,12 +15,20 @@
 
 /* The positions of the parts. The job is a rebuild or a rebalance, and is never restarted. The
  * volume server of disk N is at PART_VOLUMES + N. */
-enum { PART_JOB, PART_CONSOLE, PART_MASTER, PART_VOLUMES, PARTS = PART_VOLUMES + DISKS_MAX };
+enum {
+    PART_JOB,
+    PART_CONSOLE,
+    PART_MASTER,
+    PART_VOLUMES,
+    PART_ETCD = PART_VOLUMES + DISKS_MAX,
+    PARTS
+};
 
 struct part {
     struct child child;
-    bool wanted;     /* The part should be running. */
-    bool restarting; /* The part was told to stop, so that it starts again with new options. */
+    bool wanted;      /* The part should be running. */
+    bool restarting;  /* The part was told to stop, so that it starts again with new options. */
+    bool is_optional; /* The machine starts even if this part fails. */
     /* A file that must exist before the part is restarted, or "". Without this check, a server
      * would create a new volume or index at the mount point of a disk that is gone. */
     char needs[FILE_PATH_SIZE];
@@ -40,8 +48,10 @@ struct parts {
 
 /* Blocks the signals, and returns NULL after printing an error if that fails. */
 struct parts *parts_new(void) MUST_CHECK;
-/* Stops all parts: the master first, because it needs the volume servers to finish its requests. */
+/* Stops all parts: the master first, because it needs the others to finish its requests. */
 void parts_stop(struct parts *parts);
+/* Stops one part, if it is running, and waits for that. Returns false if it does not exit. */
+bool parts_stop_one(struct parts *parts, size_t position) MUST_CHECK;
 void parts_free(struct parts *parts);
 
 /* Starts a part whose command line has been set, and keeps it running. */

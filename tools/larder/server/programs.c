@@ -2,6 +2,7 @@
 #include "tools/larder/server/programs.h"
 
 #include <inttypes.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
@@ -9,6 +10,8 @@
 #include "common/format/scheme.h"
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/directories.h"
+#include "tools/larder/server/role.h"
+#include "tools/larder/server/shared_options.h"
 
 /* Adds the option unless its value is NULL or empty. */
 static void add_text(struct child *child, const char *name, const char *value)
@@ -34,7 +37,7 @@ static void add_listener_options(const struct machine *machine, struct child *ch
 
 /* New disks would also register themselves, but the store is ready sooner if the master knows them
  * from the start. */
-static void add_new_disks(const struct machine *machine, struct child *child)
+void programs_add_new_disks(const struct machine *machine, struct child *child)
 {
     struct buf list = BUF_INIT;
     char address[VOLUME_NAME_MAX + 1];
@@ -48,6 +51,44 @@ static void add_new_disks(const struct machine *machine, struct child *child)
     buf_free(&list);
 }
 
+static void add_shared_options(const struct machine *machine, struct child *child)
+{
+    for (enum roster_option i = SHARED_OVERWRITE; i < ROSTER_OPTIONS; i++) {
+        const char *value = shared_options_value(machine, i);
+        if (value)
+            child_add(child, "--%s=%s", roster_option_names[i], value);
+        else if (i == SHARED_OVERWRITE)
+            child_add(child, "--overwrite");
+    }
+}
+
+/* The master tries the members of etcd in order, so this machine's comes first. */
+static void add_cluster_options(const struct machine *machine, struct child *child)
+{
+    const struct membership *members = machine->members;
+    const struct roster *roster = members->roster;
+    struct buf urls = BUF_INIT;
+    size_t first = 0;
+    while (first < ROSTER_SEATS && strcmp(roster->seats[first], members->machine) != 0)
+        first++;
+    for (size_t i = 0; i < ROSTER_SEATS; i++) {
+        const struct roster_machine *holder =
+            roster_find(roster, roster->seats[(first + i) % ROSTER_SEATS]);
+        if (holder)
+            roster_add_etcd_url(holder, ETCD_CLIENT_PORT, &urls);
+        buf_addc(&urls, ',');
+    }
+    child_add(child, "--cluster=%s", buf_text(&urls));
+    child->arguments.failed |= !buf_ok(&urls);
+    buf_free(&urls);
+    child_add(child, "--cluster-prefix=/larder/%" PRIu64, roster->log);
+    add_text(child, "cluster-cert", machine->paths.etcd_cert);
+    add_text(child, "cluster-ca", machine->paths.etcd_ca);
+    child_add(child, "--cluster-maintain");
+    if (members->index_is_copy)
+        child_add(child, "--cluster-join");
+}
+
 void programs_master(const struct machine *machine, struct child *child)
 {
     const struct server_options *options = machine->options;
@@ -55,13 +96,12 @@ void programs_master(const struct machine *machine, struct child *child)
     child_add(child, "--db=%s/index", directories_home(machine)->path);
     child_add(child, "--replicas=%u", machine->members->replicas);
     child_add(child, "--subvolumes=1");
-    child_add(child, options->overwrite ? "--overwrite" : "--no-overwrite");
-    if (options->relay)
-        child_add(child, "--relay");
+    add_shared_options(machine, child);
+    if (role_of(machine->members) == ROLE_MEMBER)
+        add_cluster_options(machine, child);
     if (options->s3_port)
         child_add(child, "--s3=%u", options->s3_port);
-    add_new_disks(machine, child);
-    add_text(child, "advertise", machine->master);
+    add_text(child, "advertise", machine->own);
     add_text(child, "credentials", machine->paths.credentials);
     add_text(child, "log-level", options->log_level);
     add_text(child, "config", options->master_config);
@@ -97,17 +137,31 @@ static uint64_t size_in_mib(const struct machine *machine, const struct disk *di
     return size >> dropped << dropped;
 }
 
+/* A machine that joins a cluster will soon run a master itself. */
+void programs_list_volume_masters(const struct machine *machine, struct buf *out)
+{
+    const struct membership *members = machine->members;
+    if (role_of(members) == ROLE_VOLUMES && members->roster &&
+        members->roster->mode == ROSTER_CLUSTER && !machine->no_master[0])
+        buf_addf(out, "%s,", machine->own);
+    role_list_masters(machine, "", out);
+}
+
 void programs_volume(const struct machine *machine, const struct disk *disk, struct child *child)
 {
     const char *zone = machine->members->settings[SETTING_ZONE];
     char address[VOLUME_NAME_MAX + 1], host_name[NETWORK_HOST_SIZE];
+    struct buf masters = BUF_INIT;
     uint64_t size = size_in_mib(machine, disk);
     addresses_of_disk(machine, disk, address);
     network_host_name(host_name);
     child_set_program(child, disk->path, "larder-volume");
     child_add(child, "--dir=%s/volume", disk->path);
     add_text(child, "base", address);
-    add_text(child, "master", machine->master);
+    programs_list_volume_masters(machine, &masters);
+    add_text(child, "master", buf_text(&masters));
+    child->arguments.failed |= !buf_ok(&masters);
+    buf_free(&masters);
     add_text(child, "zone", *zone ? zone : host_name);
     if (size)
         child_add(child, "--weight=%" PRIu64 "M", size);

@@ -6,6 +6,10 @@
 #include "tools/larder/server/machine.h"
 
 void programs_master(const struct machine *machine, struct child *child);
+/* Adds the disks that the store does not know yet to the master's command line. */
+void programs_add_new_disks(const struct machine *machine, struct child *child);
+/* Appends the masters that a volume server is given, separated by commas. */
+void programs_list_volume_masters(const struct machine *machine, struct buf *out);
 void programs_volume(const struct machine *machine, const struct disk *disk, struct child *child);
 void programs_console(const struct machine *machine, struct child *child);
 void programs_rebuild(const struct machine *machine, struct child *child);

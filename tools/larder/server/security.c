@@ -14,12 +14,14 @@
 #include "common/base/file_advice.h"
 #include "common/base/file_writers.h"
 #include "common/base/text.h"
-#include "common/format/address.h"
 #include "common/format/origin.h"
 #include "tools/larder/server/certificates.h"
+#include "tools/larder/server/client_conf.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/master_client.h"
+#include "tools/larder/server/role.h"
+#include "tools/larder/server/shared_options.h"
 #include "tools/larder/terminal/output.h"
 
 enum file { CREDENTIALS, SECRET, CA, CA_KEY, SERVER_CERT, TOKEN };
@@ -166,45 +168,46 @@ static bool prepare_credentials(struct machine *machine)
 
 /* --- Certificates --- */
 
-/* Copies the s3-domain in --master-config, and returns whether there is one. The master reports
- * mistakes in that file. A pipe is left to the master too, because it can be read only once. */
-static bool find_s3_domain(const struct machine *machine, char domain[ORIGIN_SIZE])
+/* Appends the names that all machines share, each after a comma. The master reports an invalid
+ * s3-domain. */
+static void add_shared_hosts(const struct machine *machine, struct buf *hosts)
 {
-    const char *path = machine->options->master_config;
-    char *typed = NULL;
-    const struct option_spec option = {.name = "s3-domain", .kind = OPTION_TEXT, .target = &typed};
-    const struct option_program program = {.name = "larder server", .options = &option, .count = 1};
-    struct buf text = BUF_INIT;
-    struct stat info;
-    bool found = path && !machine->members->joined && !stat(path, &info) && S_ISREG(info.st_mode) &&
-                 !durable_read(AT_FDCWD, path, &text) &&
-                 options_config_subset(&program, buf_text(&text), text.len, path) && typed &&
-                 !origin_domain(typed, domain) && network_is_valid_host(domain) &&
-                 !network_is_numeric(domain);
-    options_free(&program);
-    buf_free(&text);
-    return found;
+    const char *names = shared_options_value(machine, SHARED_NAME);
+    const char *typed = shared_options_value(machine, SHARED_S3_DOMAIN);
+    char domain[ORIGIN_SIZE];
+    if (names && *names)
+        buf_addf(hosts, ",%s", names);
+    if (typed && !origin_domain(typed, domain) && network_is_valid_host(domain) &&
+        !network_is_numeric(domain))
+        buf_addf(hosts, ",%s,*.%s", domain, domain);
+}
+
+static bool covers_all(const struct buf *pem, const char *hosts)
+{
+    bool covers = true;
+    for (const char *at = hosts; *at && covers; at += strspn(at, ",")) {
+        char host[2 + ORIGIN_SIZE];
+        size_t len = strcspn(at, ",");
+        (void)snprintf(host, sizeof host, "%.*s", (int)len, at);
+        covers = certificates_cover(pem, host);
+        at += len;
+    }
+    return covers;
 }
 
 /* Issues the machine's certificate, unless the present one is still good. */
 static bool issue_certificate(const struct machine *machine)
 {
     const struct token *token = &machine->token;
-    const char *host = machine->members->host;
-    char buckets[2 + ORIGIN_SIZE] = "*.", *domain = buckets + 2;
-    bool has_domain = find_s3_domain(machine, domain);
     struct buf pem = BUF_INIT, hosts = BUF_INIT;
-    bool ok =
-        files_read(directories_home(machine), files[SERVER_CERT].name, &pem) &&
-        certificates_are_fresh(&pem) && certificates_cover(&pem, host) &&
-        certificates_signed_by(&pem, &token->ca) &&
-        (!has_domain || (certificates_cover(&pem, domain) && certificates_cover(&pem, buckets)));
+    buf_adds(&hosts, machine->members->host);
+    add_shared_hosts(machine, &hosts);
+    bool ok = files_read(directories_home(machine), files[SERVER_CERT].name, &pem) &&
+              certificates_are_fresh(&pem) && covers_all(&pem, buf_text(&hosts)) &&
+              certificates_signed_by(&pem, &token->ca);
     if (!ok) {
         buf_clear(&pem);
-        buf_adds(&hosts, host);
         network_add_own_hosts(&hosts);
-        if (has_domain)
-            buf_addf(&hosts, ",%s,%s", domain, buckets);
         ok = buf_ok(&hosts) &&
              certificates_issue(&token->ca, &token->ca_key, buf_text(&hosts), &pem);
         if (!ok)
@@ -288,9 +291,20 @@ static bool prepare_tls(struct machine *machine)
     return issue_certificate(machine);
 }
 
+static bool issues_certificates(const struct membership *members)
+{
+    return members->tls && !members->settings[SETTING_TLS_CERT][0];
+}
+
+void security_follow_names(struct machine *machine)
+{
+    if (issues_certificates(machine->members))
+        (void)issue_certificate(machine);
+}
+
 bool security_renew(struct machine *machine)
 {
-    if (!machine->members->tls || machine->members->settings[SETTING_TLS_CERT][0])
+    if (!issues_certificates(machine->members))
         return false;
     bool has_new_ca = renew_ca(machine);
     if (has_new_ca)
@@ -299,7 +313,7 @@ bool security_renew(struct machine *machine)
     return has_new_ca;
 }
 
-/* --- The token and client.conf --- */
+/* --- The token --- */
 
 /* The token is written only if its text has changed since the last attempt. */
 static void write_token(struct machine *machine)
@@ -308,7 +322,8 @@ static void write_token(struct machine *machine)
     struct token token = machine->token;
     struct buf text = BUF_INIT;
     memcpy(token.store, members->store, sizeof token.store);
-    memcpy(token.master, machine->master, sizeof token.master);
+    (void)snprintf(token.master, sizeof token.master, "%s", role_founder(machine));
+    token.roster = members->roster;
     token.tls = members->tls;
     token.replicas = members->replicas;
     token.fixed_replicas = members->fixed_replicas;
@@ -318,37 +333,6 @@ static void write_token(struct machine *machine)
         (void)store(machine, TOKEN, &text);
     buf_free(&machine->token_text);
     machine->token_text = text;
-}
-
-static void add_setting(struct buf *text, const char *name, const char *value)
-{
-    if (*value)
-        buf_addf(text, "%s = \"%s\"\n", name, value);
-}
-
-/* The file names the credentials even if there are none, so that `larder key add` can create
- * them. */
-static void write_client_files(const struct machine *machine)
-{
-    const struct membership *members = machine->members;
-    const char *scheme = members->tls ? "https" : "http";
-    char accounts[FILE_PATH_SIZE], s3[VOLUME_NAME_MAX + 1];
-    struct buf text = BUF_INIT;
-    set_path(machine, accounts, members->settings[SETTING_CREDENTIALS], CREDENTIALS);
-    buf_addf(&text,
-             "# 'larder server' writes this file, and 'larder --store DIR' reads it.\n"
-             "master = %s://%s\n",
-             scheme, machine->master);
-    (void)address_format(s3, sizeof s3, members->host, machine->options->s3_port);
-    if (!members->joined && machine->options->s3_port)
-        buf_addf(&text, "s3 = %s://%s\n", scheme, s3);
-    add_setting(&text, "tls-ca", machine->paths.ca);
-    add_setting(&text, "secret", machine->paths.secret);
-    add_setting(&text, "accounts", members->joined ? "" : accounts);
-    for (size_t i = 0; i < members->disk_count; i++)
-        if (directories_uses(&members->disks[i]))
-            (void)!files_write(&members->disks[i], "client.conf", &text, FILE_PUBLIC);
-    buf_free(&text);
 }
 
 /* --- The interface --- */
@@ -428,8 +412,8 @@ bool security_prepare(struct machine *machine)
          (!members->tls || prepare_tls(machine));
     if (ok) {
         directories_save(machine);
-        write_client_files(machine);
         security_refresh(machine);
+        client_conf_write(machine);
     }
     return ok;
 }

@@ -25,6 +25,8 @@ void security_refresh(struct machine *machine);
 /* Renews the certificates that larder has created, if they are not valid now or expire soon.
  * Returns whether the CA's certificate has changed. */
 bool security_renew(struct machine *machine) MUST_CHECK;
+/* Issues a new certificate if the names that all machines share have changed. */
+void security_follow_names(struct machine *machine);
 /* Returns whether a credentials file has appeared in a store that is running without one. */
 bool security_is_requested(const struct machine *machine) MUST_CHECK;
 void security_free(struct machine *machine);

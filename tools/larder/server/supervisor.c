@@ -1,11 +1,11 @@
 /*
  * Decides which programs run, and when:
  *
- * 1. start_servers() starts the volume servers, the master and the console, in that order. If the
- *    index was lost, rebuild_index() runs `larder rebuild` before the master starts.
+ * 1. start_servers() starts the volume servers, etcd, the master and the console, in that order. If
+ *    the only index was lost, rebuild_index() runs `larder rebuild` before the master starts.
  * 2. await_store() waits for the store to be usable, and prints the banner.
- * 3. keep_running() checks the store once per second. It restarts the master if the number of
- *    replicas has risen, and runs `larder rebalance` after disks were added.
+ * 3. keep_running() checks the store once per second. It follows the roster (failover.h), and
+ *    runs `larder rebalance` after disks were added.
  */
 #include "tools/larder/server/supervisor.h"
 
@@ -19,10 +19,14 @@
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/banner.h"
 #include "tools/larder/server/directories.h"
+#include "tools/larder/server/etcd_program.h"
+#include "tools/larder/server/failover.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/monitor.h"
 #include "tools/larder/server/parts.h"
 #include "tools/larder/server/programs.h"
+#include "tools/larder/server/role.h"
+#include "tools/larder/server/roster_client.h"
 #include "tools/larder/server/security.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -31,6 +35,8 @@ enum {
     START_POLL_MS = 50,
     POLL_MS = 100,
     CHECK_MS = 1000,
+    /* While the mode changes, checks are more frequent, so that all masters restart together. */
+    CHANGING_CHECK_MS = 200,
     /* The banner is printed after this time even if the store is not usable yet. */
     READY_MS = 15000,
     /* A rebalance waits this long after a volume was added, because more may follow. */
@@ -43,6 +49,8 @@ enum {
 struct supervisor {
     struct machine *machine;
     struct parts *parts;
+    struct services services;
+    struct failover failover;
     unsigned master_replicas; /* The --replicas on the master's command line. */
     bool requested_repair;    /* The master that is running has been asked to repair. */
     enum { IDLE, REBALANCING, OUTDATED } job; /* OUTDATED: the store grew during the rebalance. */
@@ -72,15 +80,13 @@ static bool start_volumes(struct supervisor *supervisor)
     const struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
     for (size_t i = 0; i < members->disk_count; i++) {
-        struct part *part = part_at(supervisor, PART_VOLUMES + i);
         if (!directories_uses(&members->disks[i]))
             continue;
         /* A volume server makes its files readable for all users, so their directory must keep
          * them out. If it cannot be created, the server reports that. */
         if (mkdirat(members->disks[i].fd, "volume", 0750) == 0)
             (void)fsync(members->disks[i].fd);
-        programs_volume(machine, &members->disks[i], &part->child);
-        if (!parts_start(part))
+        if (!services_start_volume(&supervisor->services, &members->disks[i]))
             return false;
     }
     for (size_t i = 0; i < members->disk_count; i++) {
@@ -111,7 +117,7 @@ static bool rebuild_index(struct supervisor *supervisor)
                      "another machine, add '--forget HOST:PORT'");
         return false;
     }
-    machine->members->needs_rebuild = false;
+    machine->members->needs_rebuild = machine->members->takes_over = false;
     /* The new index has all volumes of the record, so the lost ones must be removed again. */
     for (size_t i = 0; i < machine->members->volumes.count; i++)
         machine->members->volumes.items[i].removed = false;
@@ -119,34 +125,30 @@ static bool rebuild_index(struct supervisor *supervisor)
     return true;
 }
 
-static bool start_master(struct supervisor *supervisor)
+/* services_apply() starts the console only when the master is already running. */
+static bool start_service(struct supervisor *supervisor, size_t position, unsigned port)
 {
-    const struct machine *machine = supervisor->machine;
-    struct part *master = part_at(supervisor, PART_MASTER);
-    programs_master(machine, &master->child);
-    supervisor->master_replicas = machine->members->replicas;
-    if (!parts_start(master) || !await_port(supervisor, machine->port))
-        return false;
-    (void)snprintf(master->needs, sizeof master->needs, "%s/" INDEX_EVIDENCE,
-                   directories_home(machine)->path);
-    return true;
+    (void)services_apply(&supervisor->services);
+    return part_at(supervisor, position)->child.pid && await_port(supervisor, port);
 }
 
+/* Another machine may have become the sole master meanwhile, so all are asked first. */
 static bool start_servers(struct supervisor *supervisor)
 {
-    const struct machine *machine = supervisor->machine;
-    struct part *console = part_at(supervisor, PART_CONSOLE);
-    if (!start_volumes(supervisor))
+    struct machine *machine = supervisor->machine;
+    const struct membership *members = machine->members;
+    unsigned console_port = machine->options->console_port;
+    if (!machine->is_new)
+        (void)roster_client_ask_all(machine);
+    role_choose_master(machine, false);
+    if (roster_has_seat(members->roster, members->machine))
+        etcd_program_examine(machine);
+    supervisor->master_replicas = members->replicas;
+    if (!start_volumes(supervisor) || (members->needs_rebuild && !rebuild_index(supervisor)))
         return false;
-    if (machine->members->joined)
-        return true;
-    if ((machine->members->needs_rebuild && !rebuild_index(supervisor)) ||
-        !start_master(supervisor))
-        return false;
-    if (!machine->options->console_port)
-        return true;
-    programs_console(machine, &console->child);
-    return parts_start(console) && await_port(supervisor, machine->options->console_port);
+    return role_of(members) == ROLE_VOLUMES ||
+           (start_service(supervisor, PART_MASTER, machine->port) &&
+            (!console_port || start_service(supervisor, PART_CONSOLE, console_port)));
 }
 
 /* --- Following the store --- */
@@ -154,23 +156,24 @@ static bool start_servers(struct supervisor *supervisor)
 static struct observation check_store(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
-    struct part *master = part_at(supervisor, PART_MASTER);
+    const struct membership *members = machine->members;
     struct observation seen = monitor_check(machine);
-    security_refresh(machine);
     if (seen.has_grown) {
         supervisor->rebalance_due_ms = loop_now_ms() + SETTLE_MS;
         supervisor->retry_ms = 0;
         supervisor->job = supervisor->job == IDLE ? IDLE : OUTDATED;
     }
-    if (machine->members->joined || supervisor->master_replicas == machine->members->replicas)
+    if (supervisor->master_replicas != members->replicas && role_of(members) == ROLE_SOLE) {
+        say("The store now has %zu disks, so the master restarts to keep %u replicas.\n",
+            seen.usable, members->replicas);
+        (void)!output_flush();
+    }
+    supervisor->master_replicas = members->replicas;
+    bool is_starting = failover_check(&supervisor->failover, &seen);
+    security_refresh(machine);
+    if (!is_starting)
         return seen;
-    supervisor->master_replicas = machine->members->replicas;
     supervisor->requested_repair = false;
-    say("The store now has %zu disks, so the master restarts to keep %u replicas.\n", seen.usable,
-        supervisor->master_replicas);
-    (void)!output_flush();
-    programs_master(machine, &master->child);
-    parts_restart(master);
     return (struct observation){.responded = false};
 }
 
@@ -181,8 +184,8 @@ static bool has_final_replicas(const struct machine *machine, const struct json 
 {
     const struct membership *members = machine->members;
     int64_t replicas = json_int(json_member(status, "replicas"), 0);
-    return !members->joined || members->fixed_replicas || replicas >= AUTOMATIC_REPLICAS_MAX ||
-           replicas >= (int64_t)disks;
+    return role_of(members) == ROLE_SOLE || members->fixed_replicas ||
+           replicas >= AUTOMATIC_REPLICAS_MAX || replicas >= (int64_t)disks;
 }
 
 static bool await_store(struct supervisor *supervisor)
@@ -197,7 +200,8 @@ static bool await_store(struct supervisor *supervisor)
                        (seen.all_up && json_bool(json_member(status, "restored"), false));
         /* The status is newer than `seen`, so a volume that was pending may be up by now. */
         size_t disks = seen.usable + seen.pending;
-        bool done = (seen.disks_up && settled && has_final_replicas(machine, status, disks)) ||
+        bool done = (seen.disks_up && settled && supervisor->failover.is_settled &&
+                     has_final_replicas(machine, status, disks)) ||
                     loop_now_ms() >= until_ms;
         if (done)
             banner_print(machine, status, seen.disks_up);
@@ -237,7 +241,7 @@ static void spread_objects(struct supervisor *supervisor, const struct observati
     struct child *job = &part_at(supervisor, PART_JOB)->child;
     if (supervisor->job != IDLE && !job->pid)
         finish_rebalance(supervisor, job);
-    if (!machine->members->needs_rebalance || !seen->responded ||
+    if (!machine->members->needs_rebalance || !seen->responded || !supervisor->failover.is_leader ||
         part_at(supervisor, PART_MASTER)->restarting)
         return;
     if (!supervisor->requested_repair)
@@ -250,6 +254,11 @@ static void spread_objects(struct supervisor *supervisor, const struct observati
         supervisor->job = REBALANCING;
     else
         supervisor->rebalance_due_ms = loop_now_ms() + RETRY_MIN_MS;
+}
+
+static bool is_changing_mode(const struct roster *roster)
+{
+    return roster && (roster->mode == ROSTER_FORMING || roster->mode == ROSTER_DISSOLVING);
 }
 
 /* Returns true if the store has been given credentials. */
@@ -269,7 +278,9 @@ static bool keep_running(struct supervisor *supervisor)
         if (loop_now_ms() >= check_ms) {
             struct observation seen = check_store(supervisor);
             spread_objects(supervisor, &seen);
-            check_ms = loop_now_ms() + CHECK_MS;
+            check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)
+                                            ? CHANGING_CHECK_MS
+                                            : CHECK_MS);
         }
     }
     notify_manager("STOPPING=1");
@@ -294,6 +305,8 @@ enum supervisor_end supervisor_run(struct machine *machine)
     struct supervisor supervisor = {.machine = machine, .parts = parts_new()};
     if (!supervisor.parts)
         return SUPERVISOR_FAILED;
+    supervisor.services = (struct services){.machine = machine, .parts = supervisor.parts};
+    supervisor.failover.services = &supervisor.services;
     bool started = start_servers(&supervisor) && await_store(&supervisor);
     bool again = started && keep_running(&supervisor);
     parts_stop(supervisor.parts);
@@ -301,6 +314,7 @@ enum supervisor_end supervisor_run(struct machine *machine)
     enum supervisor_end end = supervisor.parts->stops ? SUPERVISOR_STOPPED
                               : again                 ? SUPERVISOR_AGAIN
                                                       : explain_failure(supervisor.parts);
+    services_free(&supervisor.services);
     parts_free(supervisor.parts);
     return end;
 }

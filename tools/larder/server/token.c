@@ -40,7 +40,9 @@ static bool read_members(struct token *token, const struct json *json)
     token->tls = json_bool(json_member(json, "tls"), false);
     buf_adds(&token->ca, string_member(json, "ca"));
     buf_adds(&token->ca_key, string_member(json, "ca_key"));
-    return !address_volume_name(master, strlen(master), token->master) &&
+    token->roster = roster_read(json_member(json, "roster"));
+    return (token->roster || !json_member(json, "roster")) &&
+           !address_volume_name(master, strlen(master), token->master) &&
            read_secret(&token->secret, string_member(json, "secret")) &&
            member_volumes_parse(&token->volumes, json_member(json, "volumes")) &&
            buf_ok(&token->ca) && buf_ok(&token->ca_key);
@@ -90,6 +92,10 @@ void token_format(const struct token *token, struct buf *out)
     json_break(out);
     member_volumes_format(&token->volumes, out);
     json_break(out);
+    if (token->roster) {
+        roster_format(token->roster, "roster", out);
+        json_break(out);
+    }
     json_put_text(out, "secret", buf_text(&secret));
     json_break(out);
     json_put_bytes(out, "ca", buf_text(&token->ca), token->ca.len);
@@ -107,5 +113,6 @@ void token_free(struct token *token)
     buf_free(&token->ca);
     buf_free(&token->ca_key);
     member_volumes_free(&token->volumes);
+    roster_free(token->roster);
     memset(token, 0, sizeof *token);
 }

@@ -13,7 +13,7 @@
 
 struct token {
     char store[IDENTITY_SIZE + 1];    /* The ID in the membership records, or "" without a token. */
-    char master[VOLUME_NAME_MAX + 1]; /* The master's address, as HOST:PORT. */
+    char master[VOLUME_NAME_MAX + 1]; /* A master's address, as HOST:PORT. */
     bool tls;
     struct buf secret; /* The content of the cluster secret's file. */
     struct buf ca;     /* The CA certificates to trust, or empty for the system's. */
@@ -23,6 +23,7 @@ struct token {
     unsigned replicas;
     bool fixed_replicas;
     struct member_volumes volumes;
+    struct roster *roster; /* NULL if the store has none yet. */
 };
 
 /* Parses a token into a zeroed struct. Returns NULL on success, and otherwise the reason. Call

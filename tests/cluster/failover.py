@@ -1,0 +1,113 @@
+"""Stores of several machines that `larder server` runs with failover, in network namespaces."""
+import json
+import os
+import shutil
+
+from namespaces import NetworkTest, ip
+from supervised import objects
+
+ETCD = shutil.which("etcd")
+
+
+def roster(machine):
+    """Returns the machine's own copy of the roster."""
+    return machine.record().get("roster", {})
+
+
+def seats(machine):
+    """Returns the hosts that have the seats, according to the machine's roster."""
+    found = roster(machine)
+    return sorted(entry["address"].rpartition(":")[0] for entry in found["machines"]
+                  if entry["id"] in found["seats"])
+
+
+def status(machine):
+    """Returns the status of the machine's master, or {} while it refuses the request."""
+    response = machine.request("GET", "/admin/status")
+    return json.loads(response.body) if response.status == 200 else {}
+
+
+def is_redundant(machine, masters):
+    """Returns whether the machine's master is ready, and sees that many masters and three members of etcd."""
+    found = status(machine)
+    cluster = found.get("cluster", {})
+    roles = sorted(member["role"] for member in cluster.get("members", []))
+    return (found.get("ready") and roles == ["follower"] * (masters - 1) + ["writer"]
+            and [member["healthy"] for member in cluster["etcd"]] == [True] * 3)
+
+
+class FailoverTest(NetworkTest):
+    def setUp(self):
+        if not ETCD:
+            self.skipTest("etcd is not installed")
+        super().setUp()
+
+    def new_hosts(self, count):
+        return [self.host(f"store{self.hosts + 1}") for _ in range(count)]
+
+    def found(self, first, *options):
+        return first.start("a", "--listen", "0.0.0.0", *options)
+
+    def join(self, machine, source, *options):
+        self.copy_token(source, machine)
+        return machine.start("--token", "token", "a", *options)
+
+    def start_cluster(self, *machines):
+        """Creates a store on the machines, or on three new ones, and returns them.
+
+        `stored` gets objects that were written while there was only one machine, and that are on all disks
+        of the first three machines by now.
+        """
+        first, *others = machines = machines or self.new_hosts(3)
+        self.found(first)
+        self.stored = self.fill(first, objects(5))
+        for machine in others:
+            self.join(machine, first)
+        self.await_cluster(*machines)
+        first.until("the objects have three replicas", lambda: all(
+            sum(key in machine.holds("a", [key]) for machine in machines) >= 3 for key in self.stored))
+        return machines
+
+    def await_cluster(self, *machines):
+        """Waits until exactly these machines serve clients, and any one of them may fail."""
+        for machine in machines:
+            machine.until(f"{machine.host} is part of a healthy cluster",
+                          lambda machine=machine: self.has_own_master(machine)
+                          and is_redundant(machine, len(machines)))
+
+    def await_sole(self, machine, *others):
+        machine.until(f"{machine.host} has the only master", lambda: self.has_own_master(machine)
+                      and status(machine).get("ready") and "cluster" not in status(machine))
+        for each in (machine, *others):
+            unwanted = {"etcd"} if each is machine else {"etcd", "master", "console"}
+            each.until(f"{each.host} has left the cluster", lambda each=each, unwanted=unwanted:
+                       not unwanted & set(each.parts()) and not (each.home / "etcd").exists())
+
+    def has_own_master(self, machine):
+        machine.read_settings()
+        return machine.url.endswith(f"//{machine.host}:3000")
+
+    def assert_serves(self, machine):
+        """Checks that the machine accepts a write, and has all that were acknowledged."""
+        key = f"/photos/through-{machine.host}-{len(self.stored)}"
+        machine.until(f"{machine.host} accepts a write",
+                      lambda: machine.request("PUT", key, key.encode()).status in (201, 204))
+        self.stored[key] = key.encode()
+        for key, body in self.stored.items():
+            response = machine.until(f"{machine.host} serves {key}", lambda key=key: next(
+                (r for r in [machine.request("GET", key)] if r.status < 500), None))
+            self.assertEqual(self.expect(response, 200).body, body)
+
+    def give_etcd(self, machine, script):
+        """Makes the machine find this shell script as etcd, or no etcd at all if it is None."""
+        directory = machine.root / "bin"
+        directory.mkdir(exist_ok=True)
+        machine.env = [f"PATH={directory}"]
+        if script:
+            (directory / "new").write_text(f"#!/bin/sh\n{script}\n")
+            (directory / "new").chmod(0o755)
+            os.rename(directory / "new", directory / "etcd")
+
+    def move(self, machine, host):
+        ip([f"addr del {machine.host}/24 dev eth0", f"addr add {host}/24 dev eth0"], machine.prefix)
+        machine.host = host

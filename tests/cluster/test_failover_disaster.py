@@ -1,0 +1,86 @@
+"""`larder server --sole-master` continues a store that has lost its quorum for good."""
+import shutil
+import signal
+
+from failover import FailoverTest, roster, status
+from supervised import objects
+from timing import real_timeouts
+
+
+class SoleMaster(FailoverTest):
+    def test_is_refused_while_the_store_works(self):
+        first, second, third = self.start_cluster()
+        third.stop()
+        self.assertIn("responds, and has an index", third.run("a", "--sole-master", status=1))
+        (third / "server.conf").write_text("sole-master\n")
+        self.assert_refused(third, ["a", "--config", "server.conf"], "on the command line, once", status=2)
+        third.start("a")
+        self.await_cluster(first, second, third)
+
+    @real_timeouts
+    def test_two_machines_are_lost(self):
+        """The survivor's master has missed writes that reached its disk."""
+        first, second, third = self.start_cluster()
+        third.stop()
+        for name in ("index", "etcd"):
+            shutil.copytree(third / "a" / name, third / name)
+        third.start("a")
+        self.await_cluster(first, second, third)
+        self.stored |= self.fill(first, objects(5, "/later/"))
+        self.await_replicas(third, "a", self.stored)
+        for machine in (first, second, third):
+            machine.stop(signal.SIGKILL)
+        for name in ("index", "etcd"):
+            shutil.rmtree(third / "a" / name)
+            (third / name).rename(third / "a" / name)
+
+        self.assertIn("may lack the latest writes",
+                      third.run("a", "--sole-master", "--replicas", "1", "--setup-only"))
+        third.start("a")
+        self.assertFalse(status(third)["ready"])
+        self.expect(third.request("GET", "/later/0"), 200, 503)
+        for volume in ("10.9.0.1:3001", "10.9.0.2:3001"):
+            third.larder("remove-volume", "--lost", volume)
+        third.larder("verify", "--repair", status=None)
+        self.await_sole(third)
+        self.assert_serves(third)
+
+        # A machine that turns up again learns that it has been replaced.
+        first.start("a")
+        self.await_sole(third, first)
+        self.assert_serves(third)
+
+    def test_every_index_is_lost(self):
+        first, second, third = machines = self.start_cluster()
+        for machine in machines:
+            machine.stop()
+        for machine in machines:
+            shutil.rmtree(machine / "a/index")
+            (machine / "a/security/credentials").unlink()
+        first.launch("a")
+        third.launch("a")
+        for machine in (first, third):
+            machine.until("the master runs", lambda machine=machine: "master" in machine.parts())
+        self.assertIn("Rebuilding the index", second.start("a", "--sole-master"))
+        for machine in (first, third):
+            machine.await_banner()
+        self.await_cluster(*machines)
+        self.assert_serves(first)
+
+    def test_all_addresses_change(self):
+        first, second, third = machines = self.start_cluster()
+        old_log = roster(first)["log"]
+        for number, machine in enumerate(machines):
+            machine.stop()
+            self.move(machine, f"10.9.0.{11 + number}")
+        third.launch("a", "--sole-master")
+        third.until("the token is new", lambda: roster(third)["log"] > old_log and "master" in third.parts())
+        for machine in (first, second):
+            self.copy_token(third, machine)
+            machine.launch("--token", "token", "a")
+        for machine in machines:
+            machine.await_banner()
+        third.until("the index is reconciled",
+                    lambda: third.larder("verify", "--repair", status=None) and not status(third)["restored"])
+        self.await_cluster(*machines)
+        self.assert_serves(first)

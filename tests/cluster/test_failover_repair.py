@@ -1,0 +1,106 @@
+"""A cluster of `larder server` repairs itself after one machine has failed, moved or been replaced."""
+import shutil
+import signal
+
+from failover import FailoverTest, roster, seats, status
+from supervised import wipe
+from timing import real_timeouts
+
+
+class OneMachine(FailoverTest):
+    @real_timeouts
+    def test_the_first_machine_is_replaced(self):
+        """The replacement gets a token from before the cluster, which names only the lost machine's master."""
+        first, second, third = machines = self.new_hosts(3)
+        self.found(first)
+        self.join(second, first)
+        old_token = (second.home / "security/token").read_bytes()
+        self.stored = {}
+        self.join(third, first)
+        self.await_cluster(*machines)
+        self.assert_serves(first)
+        account = first.account()
+
+        first.stop(signal.SIGKILL)
+        wipe(first / "a")
+        self.assert_serves(second)
+        self.assert_serves(third)
+        (first / "token").write_bytes(old_token)
+        self.assertNotIn("Rebuilding", first.start("--token", "token", "--replace", "a"))
+        self.await_cluster(*machines)
+        self.assertEqual(len(roster(second)["machines"]), 3)
+        self.assertEqual(first.account(), account)
+        self.await_replicas(first, "a", self.stored)
+
+        second.stop(signal.SIGKILL)
+        self.assert_serves(first)
+
+    def test_lost_data_and_a_new_address(self):
+        first, second, third = machines = self.start_cluster()
+        first.stop()
+        shutil.rmtree(first / "a/index")
+        shutil.rmtree(first / "a/etcd")
+        first.start("a")
+        self.await_cluster(*machines)
+        self.assert_serves(first)
+
+        second.stop()
+        for log in (second / "a/etcd/member/wal").glob("*.wal"):
+            log.write_bytes(b"\x08" + b"\0" * 7 + b"nonsense" * 100)
+        second.start("a")
+        self.await_cluster(*machines)
+        self.assertIn("[etcd] keeps failing", second.output())
+
+        # The machine crashes once while it rejoins.
+        third.stop()
+        self.move(third, "10.9.0.13")
+        third.launch("a")
+        third.until("the old member's data is gone", lambda: third.record()["seat"]["address"] != "10.9.0.3:3000")
+        third.stop(signal.SIGKILL)
+        third.start("a")
+        self.await_cluster(*machines)
+        self.assertEqual(seats(first), ["10.9.0.1", "10.9.0.13", "10.9.0.2"])
+        first.stop()
+        self.assert_serves(third)
+
+    def test_the_disk_with_the_index_fails(self):
+        first, second, third = machines = self.start_cluster()
+        first.restart("a", "b")
+        self.await_cluster(*machines)
+        first.stop()
+        wipe(first / "a")
+        self.assert_refused(first, ["a", "b"], "use --without instead")
+        first.start("b", "--without", "a")
+        self.await_cluster(*machines)
+        self.assert_serves(first)
+
+    @real_timeouts
+    def test_a_seat_moves_to_a_spare_machine(self):
+        first, second, third, spare = machines = self.start_cluster(*self.new_hosts(4))
+        spare.more["master"] = ["--down-after=8s"]
+        spare.restart("a")
+        first.stop(signal.SIGKILL)
+        spare.until("the seat has moved", lambda: seats(spare) == ["10.9.0.2", "10.9.0.3", "10.9.0.4"])
+        self.await_cluster(second, third, spare)
+        first.start("a")
+        self.await_cluster(*machines)
+        first.until("the old member is gone", lambda: not (first / "a/etcd").exists())
+        second.stop(signal.SIGKILL)
+        self.assert_serves(first)
+
+
+class PowerCycle(FailoverTest):
+    @real_timeouts
+    def test_in_another_order(self):
+        first, second, third = machines = self.start_cluster()
+        self.assert_serves(second)
+        for machine in machines:
+            machine.stop(signal.SIGKILL)
+        third.start("a")
+        self.assertFalse(status(third)["ready"])
+        self.expect(third.request("GET", "/photos/0"), 503)
+        second.start("a")
+        self.assert_serves(third)
+        first.start("a")
+        self.await_cluster(*machines)
+        self.assert_serves(first)

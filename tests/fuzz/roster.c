@@ -1,0 +1,32 @@
+/* A roster that is accepted is unchanged after it is written and parsed again, and every question
+ * about its machines has an answer. */
+#include "common/format/roster.h"
+
+#include "common/base/buf.h"
+#include "tests/fuzz/fuzz.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+    struct buf first = BUF_INIT, second = BUF_INIT, urls = BUF_INIT;
+    struct roster *roster = roster_parse((const char *)bytes, len);
+    if (!roster)
+        return 0;
+    struct roster *again = roster_copy(roster);
+    check(again != NULL, "it parses again");
+    roster_format(roster, NULL, &first);
+    roster_format(again, NULL, &second);
+    check(buf_equal(&first, &second), "it is unchanged");
+    check(!roster_is_newer(roster, again), "a copy is not older");
+    for (size_t i = 0; i < roster->count; i++) {
+        const struct roster_machine *machine = &roster->machines[i];
+        check(roster_find(roster, machine->id) == machine, "the IDs are unique");
+        check(!roster_has_volume(machine, "a,b"), "a name has no comma");
+        roster_add_etcd_url(machine, ETCD_CLIENT_PORT, &urls);
+    }
+    roster_free(roster);
+    roster_free(again);
+    buf_free(&first);
+    buf_free(&second);
+    buf_free(&urls);
+    return 0;
+}

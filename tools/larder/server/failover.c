@@ -1,0 +1,89 @@
+/* Connects the roster with the decisions about it and with the programs. */
+#include "tools/larder/server/failover.h"
+
+#include <string.h>
+
+#include "common/base/json.h"
+#include "tools/larder/server/client_conf.h"
+#include "tools/larder/server/etcd_program.h"
+#include "tools/larder/server/master_client.h"
+#include "tools/larder/server/registration.h"
+#include "tools/larder/server/role.h"
+#include "tools/larder/server/roster_client.h"
+#include "tools/larder/server/security.h"
+#include "tools/larder/server/shared_options.h"
+#include "tools/larder/terminal/output.h"
+
+/* All changes of one round go into one request. Returns whether the roster has them. `is_accepted`
+ * says that this machine's master has just responded. */
+static bool change_roster(struct failover *failover, bool is_accepted)
+{
+    struct machine *machine = failover->services->machine;
+    const struct part *master = &failover->services->parts->list[PART_MASTER];
+    const struct roster *roster = machine->members->roster;
+    struct json *status =
+        is_accepted && roster->count > 1 ? master_client_get(machine, "/admin/status") : NULL;
+    failover->is_leader = planner_is_leader(machine, status);
+    struct roster *next = roster_copy(roster);
+    bool ok = next && registration_propose(machine, master->wanted || master->child.pid, next) &&
+              shared_options_propose(machine, is_accepted, next);
+    if (ok)
+        planner_decide(&failover->planner, machine, status, next);
+    else
+        roster_free(next);
+    if (ok && (ok = roster_client_change(machine, next)))
+        shared_options_note_published(machine, is_accepted);
+    if (ok && planner_may_go_alone(machine, status))
+        services_go_alone(failover->services);
+    json_free(status);
+    return ok;
+}
+
+static void announce(const struct membership *members, enum roster_mode before)
+{
+    const struct roster *roster = members->roster;
+    const struct roster_machine *founder = roster_find(roster, roster->founder);
+    if (roster->mode == ROSTER_CLUSTER)
+        say("The store now has failover, so the masters restart as a cluster.\n");
+    else if (roster->mode == ROSTER_SINGLE && before != ROSTER_FORMING)
+        say("The store has no failover any more. Only %s serves clients.\n", founder->address);
+    else if (roster->mode == ROSTER_SINGLE && roster->failure[0])
+        output_error("the store has no failover yet, because %s", roster->failure);
+    (void)!output_flush();
+}
+
+/* The certificate and client.conf depend on the roster. */
+static void follow_roster(struct failover *failover)
+{
+    struct machine *machine = failover->services->machine;
+    const struct roster *roster = machine->members->roster;
+    if (!roster || (roster->log == failover->log && roster->revision == failover->revision))
+        return;
+    if (failover->log && roster->mode != failover->mode)
+        announce(machine->members, failover->mode);
+    failover->log = roster->log;
+    failover->revision = roster->revision;
+    failover->mode = roster->mode;
+    role_choose_master(machine, false);
+    security_follow_names(machine);
+    client_conf_write(machine);
+}
+
+bool failover_check(struct failover *failover, const struct observation *seen)
+{
+    struct machine *machine = failover->services->machine;
+    const struct membership *members = machine->members;
+    const struct part *master = &failover->services->parts->list[PART_MASTER];
+    bool asks_own_master = master->wanted && !master->restarting;
+    bool is_current = roster_client_refresh(machine);
+    /* A store of one machine does not even ask etcd for its version. */
+    if (members->roster && (members->joined || members->roster->count > 1))
+        etcd_program_examine(machine);
+    failover->is_leader = role_of(members) == ROLE_SOLE;
+    bool is_published =
+        is_current && seen->has_volumes &&
+        change_roster(failover, asks_own_master && role_of(members) != ROLE_VOLUMES);
+    failover->is_settled = !members->roster || (is_published && !planner_expects_cluster(members));
+    follow_roster(failover);
+    return services_apply(failover->services);
+}

@@ -1,0 +1,36 @@
+/*
+ * Decides when the store forms a cluster, moves a seat, or returns to one master (larder-design(7),
+ * 'Failover'). Only the machine with the sole master or with the leader makes these decisions. It
+ * puts them into the roster, and every machine then does its part (services.h).
+ */
+#ifndef LARDER_TOOLS_PLANNER_H
+#define LARDER_TOOLS_PLANNER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+struct json;
+
+/* The times, from loop_now_ms(), since which a condition has held, or 0. A zeroed struct is the
+ * initial state. */
+struct planner {
+    uint64_t machine_gone_ms, forming_ms, seat_down_ms[ROSTER_SEATS];
+    uint64_t retry_ms; /* No cluster is formed before this time. */
+};
+
+/* In these functions, `status` is the /admin/status of this machine's master, or NULL. */
+
+bool planner_is_leader(const struct machine *machine, const struct json *status) MUST_CHECK;
+/* Makes at most one decision, by changing `next`. The record's list of volumes must be fresh. */
+void planner_decide(struct planner *planner, struct machine *machine, const struct json *status,
+                    struct roster *next);
+/* Returns true if this machine is the founder of a cluster that dissolves, and no other master can
+ * become the leader any more. */
+bool planner_may_go_alone(const struct machine *machine, const struct json *status) MUST_CHECK;
+/* Returns true if a cluster is about to be formed, or is being formed. */
+bool planner_expects_cluster(const struct membership *members) MUST_CHECK;
+
+#endif

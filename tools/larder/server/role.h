@@ -1,0 +1,31 @@
+/*
+ * Says what this machine does for the store, and where the store's masters are. Both follow from
+ * the roster in the membership record. A store has no roster until it has a cluster secret, or if
+ * its first machine runs an older release.
+ */
+#ifndef LARDER_TOOLS_ROLE_H
+#define LARDER_TOOLS_ROLE_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+enum role {
+    ROLE_SOLE,   /* The machine runs the only master. */
+    ROLE_MEMBER, /* It runs one master of a cluster. */
+    ROLE_VOLUMES /* It runs only volume servers. */
+};
+
+enum role role_of(const struct membership *members) MUST_CHECK;
+
+/* Returns the address of the founder's master or, if the founder has left, of another one. */
+const char *role_founder(const struct machine *machine);
+/* Sets `machine->master` to this machine's own master, if it runs one. Otherwise it keeps the
+ * present address if a master runs there, unless `has_failed` asks for the next one. */
+void role_choose_master(struct machine *machine, bool has_failed);
+/* Appends the addresses of all masters, this machine's first. They are separated by commas, and
+ * each is preceded by `scheme`. */
+void role_list_masters(const struct machine *machine, const char *scheme, struct buf *out);
+
+#endif

@@ -1,0 +1,31 @@
+/*
+ * Handles the options that must be equal on all masters, which the roster holds.
+ *
+ * An option that the operator gives to a machine, on its command line or in --master-config, first
+ * applies to that machine's own master. It enters the roster only after that master has accepted
+ * it, so a mistyped value cannot stop the other masters. From then on, the roster's value counts,
+ * so the machine that was started last has the last word.
+ */
+#ifndef LARDER_TOOLS_SHARED_OPTIONS_H
+#define LARDER_TOOLS_SHARED_OPTIONS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+/* Collects the options that this start was given. */
+bool shared_options_read(struct machine *machine) MUST_CHECK;
+/* Returns the value that applies on this machine now, or NULL for the default. */
+const char *shared_options_value(const struct machine *machine, enum roster_option option);
+/* Puts the choices that the roster has yet to receive into `next`. `is_accepted` says that this
+ * machine's master is running with them. Returns false if memory runs out. */
+bool shared_options_propose(const struct machine *machine, bool is_accepted,
+                            struct roster *next) MUST_CHECK;
+/* Notes that the roster has received what shared_options_propose() put into it. */
+void shared_options_note_published(struct machine *machine, bool is_accepted);
+/* Copies the roster's number of replicas to the record, unless this machine decides on it. */
+void shared_options_follow(struct machine *machine);
+void shared_options_free(struct machine *machine);
+
+#endif

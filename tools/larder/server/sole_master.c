@@ -1,0 +1,120 @@
+/* Prepares the index and the roster for --sole-master. */
+#include "tools/larder/server/sole_master.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/format/index_keys.h"
+#include "common/format/ldb.h"
+#include "tools/larder/server/client_conf.h"
+#include "tools/larder/server/directories.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/role.h"
+#include "tools/larder/server/roster_client.h"
+#include "tools/larder/server/security.h"
+#include "tools/larder/terminal/output.h"
+
+enum index_kind {
+    INDEX_UNUSABLE, /* It is missing or empty, or belongs to an earlier log. */
+    INDEX_PREPARED, /* The operator has rebuilt or restored it. */
+    INDEX_MARKED,
+    INDEX_FAILED
+};
+
+static bool has_entry(struct ldb *db, const char *prefix)
+{
+    size_t len = 0;
+    struct ldb_iter *iter = ldb_iter_new(db);
+    if (iter)
+        ldb_iter_seek(iter, prefix, strlen(prefix));
+    const char *key = iter && ldb_iter_valid(iter) ? ldb_iter_key(iter, &len) : "";
+    bool found = len >= strlen(prefix) && memcmp(key, prefix, strlen(prefix)) == 0;
+    ldb_iter_free(iter);
+    return found;
+}
+
+/* Without INDEX_CLOSED, the master skips the sequence numbers that the others may have used. */
+static enum status mark_restored(struct ldb *db, char **error)
+{
+    struct ldb_batch *batch = ldb_batch_new();
+    if (!batch)
+        return ST_NO_MEMORY;
+    ldb_batch_put(batch, INDEX_RESTORED, strlen(INDEX_RESTORED), INDEX_REQUESTED,
+                  strlen(INDEX_REQUESTED));
+    ldb_batch_delete(batch, INDEX_CLOSED, strlen(INDEX_CLOSED));
+    enum status st = ldb_write(db, batch, true, error);
+    ldb_batch_free(batch);
+    return st;
+}
+
+/* This machine may have been cut off, so its index may lack writes that were acknowledged. */
+static enum index_kind prepare_index(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    const struct disk *home = directories_home(machine);
+    char path[FILE_PATH_SIZE], *error = NULL;
+    struct ldb *db;
+    if (!files_exist(home, INDEX_EVIDENCE))
+        return INDEX_UNUSABLE;
+    (void)snprintf(path, sizeof path, "%s/index", home->path);
+    enum status st = ldb_open(&db, path, &(struct ldb_options){0}, &error);
+    bool is_of_this_log = members->roster && members->index_log == members->roster->log;
+    enum index_kind kind = st || !is_of_this_log || !has_entry(db, INDEX_VOLUME) ? INDEX_UNUSABLE
+                           : has_entry(db, INDEX_CLUSTER)                        ? INDEX_MARKED
+                                                                                 : INDEX_PREPARED;
+    if (kind == INDEX_MARKED)
+        st = mark_restored(db, &error);
+    ldb_close(db);
+    if (st)
+        output_error("cannot use the index in %s: %s. Move that directory away to have it rebuilt",
+                     path, error ? error : status_text(st));
+    free(error);
+    return st ? INDEX_FAILED : kind;
+}
+
+static void warn(enum index_kind kind)
+{
+    say("This machine now runs the store's only master.\n");
+    if (kind == INDEX_MARKED)
+        say("Its index may lack the latest writes, so the store is read-only until you have:\n"
+            "  1. removed each lost disk with 'larder remove-volume --lost VOLUME',\n"
+            "  2. reconciled the index with 'larder verify --repair'.\n"
+            "Writes that reached only the lost disks are gone.\n");
+    say("Never start the other machines where they cannot reach this one. Two of them would\n"
+        "serve their old state as a separate store.\n\n");
+}
+
+bool sole_master_begin(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    if (roster_client_ask_all(machine)) {
+        output_error("--sole-master: the master at %s responds, and has an index. Leave the option "
+                     "out, or stop 'larder server' there first",
+                     machine->master);
+        return false;
+    }
+    if (role_of(members) == ROLE_SOLE) {
+        output_error("--sole-master has no effect, because this machine has the only master");
+        return true;
+    }
+    if (machine->no_master[0]) {
+        output_error("--sole-master: %s", machine->no_master);
+        return false;
+    }
+    directories_keep_index_here(machine);
+    enum index_kind kind = prepare_index(machine);
+    if (kind == INDEX_FAILED ||
+        (kind == INDEX_UNUSABLE && !files_set_aside(directories_home(machine), "index")) ||
+        !roster_client_make_sole(machine, true))
+        return false;
+    members->roster->remembers_options = true;
+    members->needs_rebuild = kind == INDEX_UNUSABLE;
+    role_choose_master(machine, false);
+    if (!directories_save(machine))
+        return false;
+    security_refresh(machine);
+    client_conf_write(machine);
+    warn(kind);
+    return true;
+}
