@@ -83,9 +83,15 @@ const struct index_log *cluster_log(struct cluster *cluster)
 
 /* --- starting and stopping --- */
 
+static struct etcd *new_client(const struct cluster *cluster)
+{
+    const struct config *config = cluster->config;
+    return etcd_new(config->cluster.items, config->cluster.count, &config->cluster_tls,
+                    cluster->unanswered_ms);
+}
+
 enum status cluster_new(struct cluster **to, const struct config *config, struct master *master)
 {
-    const struct option_list *endpoints = &config->cluster;
     struct cluster *cluster = calloc(1, sizeof *cluster);
     if (!cluster)
         return ST_NO_MEMORY;
@@ -93,7 +99,8 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     cluster->config = config;
     cluster->master = master;
     cluster->log = (struct index_log){append, read_index_applied, apply_volume, cluster};
-    cluster->etcd = etcd_new(endpoints->items, endpoints->count, &config->cluster_tls);
+    cluster->unanswered_ms = calloc(config->cluster.count, sizeof *cluster->unanswered_ms);
+    cluster->etcd = cluster->unanswered_ms ? new_client(cluster) : NULL;
     enum status st = cluster->etcd ? ST_OK : ST_NO_MEMORY;
     if (!st && !oplog_keys_init(&cluster->keys, config->cluster_prefix)) {
         log_event(LOG_ERROR, "cluster",
@@ -120,10 +127,8 @@ static enum status start_threads(struct cluster *cluster)
                                             [LOG_GC] = log_gc_run,
                                             [READ_INDEX] = read_index_run,
                                             [FOLLOWER] = follower_run};
-    const struct option_list *endpoints = &cluster->config->cluster;
     for (int i = THREAD_COUNT; i--;) {
-        struct etcd *etcd =
-            etcd_new(endpoints->items, endpoints->count, &cluster->config->cluster_tls);
+        struct etcd *etcd = new_client(cluster);
         cluster->etcds[i] = etcd;
         if (etcd && thread_spawn(&cluster->threads[i], runs[i], cluster))
             continue;
@@ -146,6 +151,8 @@ enum status cluster_start(struct cluster *cluster, uint16_t port)
         (void)address_format(cluster->former_address, size, config->listen, port);
     if (len <= 0 || (size_t)len >= size)
         return ST_BAD_REQUEST;
+    if (etcd_health_start(cluster))
+        return ST_NO_MEMORY;
     /* If etcd responds, an index that does not belong to this store makes the start fail. Otherwise
      * the follower thread detects the problem later, and the master serves nothing. */
     enum follower_state state;
@@ -175,6 +182,7 @@ void cluster_stop(struct cluster *cluster)
         (void)pthread_mutex_unlock(&thread->lock);
         thread_stop(thread);
     }
+    etcd_health_stop(cluster);
     read_index_end(cluster);
 }
 
@@ -189,7 +197,11 @@ void cluster_free(struct cluster *cluster)
             thread_release(&cluster->threads[i]);
         }
     etcd_free(cluster->etcd);
+    etcd_health_free(cluster);
+    free((void *)cluster->unanswered_ms);
     buf_free(&cluster->members);
+    buf_free(&cluster->masters);
+    buf_free(&cluster->difference);
     (void)pthread_mutex_destroy(&cluster->lock);
     free(cluster);
 }
@@ -288,6 +300,7 @@ bool cluster_has_other_masters(struct cluster *cluster)
 void cluster_json(struct cluster *cluster, struct buf *out)
 {
     char other[CLUSTER_ADDRESS_MAX];
+    char difference[CLUSTER_DIFFERENCE_MAX];
     const char *leader = "";
     if (!cluster)
         return;
@@ -310,6 +323,9 @@ void cluster_json(struct cluster *cluster, struct buf *out)
     json_put_raw(out, NULL, buf_text(&cluster->members));
     (void)pthread_mutex_unlock(&cluster->lock);
     json_close_array(out);
+    etcd_health_json(cluster, out);
+    if (cluster_options_differ(cluster, difference))
+        json_put_text(out, "options_differ", difference);
     json_close_object(out);
     json_break(out);
 }

@@ -10,6 +10,7 @@
 #define LARDER_MASTER_CLUSTER_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"
@@ -71,6 +72,33 @@ bool cluster_has_other_masters(struct cluster *cluster);
 /* Copies the address of a master, running or not, whose last release was too old for object
  * versions, or "" if there is none. Returns false if etcd has not been read yet. Accepts NULL. */
 bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
+
+/* A member of etcd, as it was at most about 3 seconds ago. */
+struct cluster_etcd {
+    const char *url;  /* its entry in --cluster */
+    bool healthy;     /* it responds, and has a quorum */
+    char version[32]; /* "" if it has never responded */
+};
+/* Copies the member with the `i`th URL in --cluster. Returns false if there is none. Accepts
+ * NULL. */
+bool cluster_etcd_member(struct cluster *cluster, size_t i, struct cluster_etcd *member);
+
+/* A running master. One that has failed stays on the list for --session-ttl, and the list does not
+ * change while etcd has no quorum. */
+struct cluster_master {
+    char address[CLUSTER_ADDRESS_MAX];
+    char role[16];  /* "writer", "follower", "attaching", "joining" or "refused" */
+    bool has_index; /* its index follows the log, so it can become the leader */
+};
+/* Copies the `i`th running master, which may be this one. Returns false if there is none. Accepts
+ * NULL. */
+bool cluster_running_master(struct cluster *cluster, size_t i, struct cluster_master *master);
+
+/* Returns true if the running masters have disagreed for 10 seconds about an option that must be
+ * the same on all. `text` is then like "b:3000 runs with --replicas=2, but a:3000 with
+ * --replicas=3", and otherwise "". Accepts NULL. */
+enum { CLUSTER_DIFFERENCE_MAX = 448 };
+bool cluster_options_differ(struct cluster *cluster, char text[CLUSTER_DIFFERENCE_MAX]);
 
 /* A read that waits for the index to catch up. The caller owns the struct, and must not touch it
  * until `done` runs on `loop`. The status is ST_OK, or ST_LAGGING after at most 5 seconds. */

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -19,8 +20,11 @@
 #include "common/http/http_tls.h"
 
 enum {
-    CONNECT_MS = 500,
+    /* These timeouts are long, because each one costs a new TLS handshake, which makes a busy
+     * machine busier still. */
+    CONNECT_MS = 1500,
     ATTEMPT_MS = 1500, /* the timeout for one endpoint if others remain to be tried */
+    SILENT_MS = 300,   /* an endpoint is avoided once a probe has waited this long */
     BODY_MAX = 64 * 1024 * 1024
 };
 
@@ -30,13 +34,15 @@ struct etcd {
     char *const *endpoints;
     size_t count, current;
     const struct http_tls_files *tls;
+    const _Atomic uint64_t *unanswered_ms;
     struct http_fetcher *fetcher;
     struct buf request;
     struct buf body; /* the response body */
     struct etcd_response response;
 };
 
-struct etcd *etcd_new(char *const *endpoints, size_t count, const struct http_tls_files *tls)
+struct etcd *etcd_new(char *const *endpoints, size_t count, const struct http_tls_files *tls,
+                      const _Atomic uint64_t *unanswered_ms)
 {
     struct etcd *etcd = calloc(1, sizeof *etcd);
     if (!etcd || !(etcd->fetcher = http_fetcher_new())) {
@@ -46,6 +52,7 @@ struct etcd *etcd_new(char *const *endpoints, size_t count, const struct http_tl
     etcd->endpoints = endpoints;
     etcd->count = count;
     etcd->tls = tls;
+    etcd->unanswered_ms = unanswered_ms;
     return etcd;
 }
 
@@ -213,12 +220,11 @@ static enum status error_status(const struct etcd_response *response)
     }
 }
 
-/* Sends the request once to the current endpoint. Returns ST_CLOSED if it was interrupted. */
-static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t timeout_ms)
+/* Posts etcd->request to the current endpoint, and returns the status of http_fetch(). */
+static enum status post(struct etcd *etcd, const char *path, uint64_t timeout_ms)
 {
     static const char *const headers[] = {"Content-Type: application/json", NULL};
     const char *endpoint = etcd->endpoints[etcd->current];
-    struct etcd_response *response = &etcd->response;
     struct buf url = BUF_INIT;
     buf_addf(&url, "%s/v3/%s", endpoint, path);
     const struct http_call_spec spec = {
@@ -240,6 +246,24 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
     if (buf_ok(&url) && buf_ok(&etcd->request))
         st = http_fetch(etcd->fetcher, &spec);
     buf_free(&url);
+    return st;
+}
+
+struct json *etcd_call(struct etcd *etcd, const char *path, const char *request, unsigned ms)
+{
+    buf_clear(&etcd->request);
+    buf_adds(&etcd->request, request);
+    if (post(etcd, path, ms) || http_fetch_status(etcd->fetcher) != 200)
+        return NULL;
+    return json_parse(buf_text(&etcd->body), etcd->body.len, NULL);
+}
+
+/* Sends the request once to the current endpoint. Returns ST_CLOSED if it was interrupted. */
+static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t timeout_ms)
+{
+    const char *endpoint = etcd->endpoints[etcd->current];
+    struct etcd_response *response = &etcd->response;
+    enum status st = post(etcd, path, timeout_ms);
     etcd_response_free(response);
     /* If no connection was made, the request certainly had no effect. Otherwise the outcome is
      * unknown, because a connection that broke may have delivered the whole request. */
@@ -265,6 +289,21 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
                        : ST_OUTCOME_UNKNOWN;
 }
 
+static bool is_silent(const struct etcd *etcd, size_t i, uint64_t now)
+{
+    uint64_t since = etcd->unanswered_ms ? etcd->unanswered_ms[i] : 0;
+    return since && since + SILENT_MS < now;
+}
+
+/* Returns true if the current endpoint is unresponsive, and another one is not. */
+static bool should_skip(const struct etcd *etcd, uint64_t now)
+{
+    for (size_t i = 0; is_silent(etcd, etcd->current, now) && i < etcd->count; i++)
+        if (!is_silent(etcd, i, now))
+            return true;
+    return false;
+}
+
 /* Sends etcd->request to the endpoints in order, to each at most once. A change that may have taken
  * effect is not sent again, because only the caller can decide whether that is safe. */
 static enum status send(struct etcd *etcd, const char *path, enum request kind, unsigned ms)
@@ -278,12 +317,16 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
         uint64_t now = loop_now_ms();
         if (now >= deadline_ms)
             break;
-        /* Leave time for the remaining endpoints. */
-        uint64_t share = (deadline_ms - now) / (etcd->count - i);
+        if (should_skip(etcd, now)) {
+            etcd->current = (etcd->current + 1) % etcd->count;
+            continue;
+        }
+        /* If this attempt uses up the time, the next request begins with the next endpoint. */
+        uint64_t share = deadline_ms - now;
         if (i + 1 < etcd->count && share > ATTEMPT_MS)
             share = ATTEMPT_MS;
         endpoint = etcd->endpoints[etcd->current];
-        st = try_endpoint(etcd, path, share ? share : 1);
+        st = try_endpoint(etcd, path, share);
         if (st == ST_CLOSED)
             return reads ? ST_UNAVAILABLE : ST_OUTCOME_UNKNOWN;
         if (st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN)

@@ -16,11 +16,15 @@
 
 struct etcd;
 struct http_tls_files;
+struct json;
 
 /* Creates a client. Each endpoint is a URL without a trailing slash. The strings and `tls`
- * must outlive the client. Returns NULL if memory runs out. */
-struct etcd *etcd_new(char *const *endpoints, size_t count,
-                      const struct http_tls_files *tls) MUST_CHECK;
+ * must outlive the client. Returns NULL if memory runs out.
+ *
+ * `unanswered_ms` is NULL, or has for each endpoint the time since which a probe has been waiting
+ * for its response, or 0. The client avoids the endpoints that keep a probe waiting. */
+struct etcd *etcd_new(char *const *endpoints, size_t count, const struct http_tls_files *tls,
+                      const _Atomic uint64_t *unanswered_ms) MUST_CHECK;
 void etcd_free(struct etcd *etcd);
 /* Makes the current request and all later ones fail at once: reads with ST_UNAVAILABLE, and changes
  * with ST_OUTCOME_UNKNOWN. Any thread may call it. The client's own thread can then call
@@ -118,5 +122,10 @@ enum etcd_command {
 };
 enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t number,
                          unsigned ms) MUST_CHECK;
+
+/* Sends the JSON `request` to /v3/`path` at the client's first endpoint, for requests that concern
+ * one member. Returns the response, which the caller frees, or NULL if the request failed. */
+struct json *etcd_call(struct etcd *etcd, const char *path, const char *request,
+                       unsigned ms) MUST_CHECK;
 
 #endif

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
@@ -79,11 +78,7 @@ static bool publish_position(struct log_gc *gc)
     (void)snprintf(position, sizeof position, "%.220s%.280s", cluster->keys.positions,
                    cluster->address);
     uint64_t synced = cluster->synced;
-    json_begin(&status);
-    json_put_uint(&status, "applied", index_sequence(cluster->master->index));
-    json_put_uint(&status, "synced", synced);
-    json_put_text(&status, "role", follower_role(cluster));
-    json_close_object(&status);
+    roll_call_describe(cluster, synced, &status);
     (void)snprintf(value, sizeof value, "%" PRIu64 KNOWS_VERSIONS, synced);
     const struct etcd_txn txn = {
         .puts = {{member, buf_text(&status), 0, lease}, {position, value, 0, 0}}};
@@ -113,24 +108,8 @@ static void read_members(struct log_gc *gc)
     struct cluster *cluster = gc->cluster;
     const struct etcd_range range = {
         .key = cluster->keys.members, .end = cluster->keys.members_end, .local = true};
-    size_t skip = strlen(range.key);
-    if (etcd_range(gc->etcd, &range, REQUEST_MS))
-        return;
-    const struct etcd_response *response = etcd_last(gc->etcd);
-    (void)pthread_mutex_lock(&cluster->lock);
-    cluster->member_count = response->count;
-    buf_clear(&cluster->members);
-    for (size_t i = 0; i < response->count; i++) {
-        const struct etcd_kv *kv = &response->kvs[i];
-        json_open_object(&cluster->members, NULL);
-        json_put_bytes(&cluster->members, "address", kv->key + skip, kv->key_len - skip);
-        /* Append the member's JSON object without its opening brace. */
-        if (kv->value_len)
-            json_put_raw(&cluster->members, NULL, kv->value + 1);
-        else
-            json_close_object(&cluster->members);
-    }
-    (void)pthread_mutex_unlock(&cluster->lock);
+    if (!etcd_range(gc->etcd, &range, REQUEST_MS))
+        roll_call_update(cluster, etcd_last(gc->etcd));
 }
 
 /* Looks for an old release in the position keys, which also exist for masters that are down. */

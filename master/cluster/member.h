@@ -4,7 +4,7 @@
  *
  * There are four threads: election.c, log_gc.c, read_index.c and follower.c each run one. In
  * addition, the index's committer thread appends to the log (cluster.c). All five block on etcd, so
- * each has its own client.
+ * each has its own client. etcd_health.c runs one more thread for each member of etcd.
  */
 #ifndef LARDER_MASTER_MEMBER_H
 #define LARDER_MASTER_MEMBER_H
@@ -40,6 +40,9 @@ enum follower_state {
 
 enum { LOG_MARKS = 32 };
 
+struct etcd_probe;
+struct etcd_response;
+
 struct cluster {
     const struct config *config;
     struct master *master; /* the master, which owns the index */
@@ -51,13 +54,16 @@ struct cluster {
     struct etcd *etcd; /* the committer thread's client */
     struct thread threads[THREAD_COUNT];
     struct etcd *etcds[THREAD_COUNT]; /* each thread's client; NULL if it was not started */
+    struct etcd_probe *probes;        /* one for each URL in --cluster */
 
     /* Any thread may read these members without the lock. */
     _Atomic int64_t lease;           /* the ID of this master's lease, or 0 */
     _Atomic uint64_t lease_until_ms; /* the lease is certainly valid until this time */
     _Atomic uint64_t polled_ms;      /* when the leader key was last read; 0 if never */
     _Atomic uint64_t head;           /* the highest sequence number known to be in the log */
-    _Atomic size_t member_count;     /* the number of masters in `members` */
+    _Atomic uint64_t *unanswered_ms; /* see etcd_new() */
+    _Atomic bool space_alarm;    /* true if the last healthy member of etcd reported its quota */
+    _Atomic size_t member_count; /* the number of masters in `members` */
     _Atomic enum follower_state state;
     _Atomic bool
         awaits_log; /* true while etcd has no log, and --cluster-join forbids creating it */
@@ -78,6 +84,9 @@ struct cluster {
     size_t oldest_mark;
     uint64_t unmarked_bytes; /* the size of the entries after the newest mark */
     struct buf members;      /* the masters' published status, as a JSON array without brackets */
+    struct buf masters;      /* the same masters, as an array of struct cluster_master */
+    struct buf difference;   /* how their options differ; empty if they agree */
+    uint64_t difference_ms;  /* when they began to differ */
     bool releases_known;     /* true once `old_master` has been read from etcd */
     char old_master[CLUSTER_ADDRESS_MAX]; /* see cluster_old_master() */
 };
@@ -110,6 +119,17 @@ const char *follower_role(struct cluster *cluster);
 void read_index_applied(void *arg, uint64_t sequence);
 /* Fails all waiting reads with ST_LAGGING. */
 void read_index_end(struct cluster *cluster);
+
+enum status etcd_health_start(struct cluster *cluster) MUST_CHECK;
+void etcd_health_stop(struct cluster *cluster);
+void etcd_health_free(struct cluster *cluster);
+/* Adds the member "etcd" to an open JSON object. */
+void etcd_health_json(struct cluster *cluster, struct buf *out);
+
+/* Writes the value of this master's key in PREFIX/members/ to the empty buffer `out`. */
+void roll_call_describe(struct cluster *cluster, uint64_t synced, struct buf *out);
+/* Replaces the list of running masters with the keys in PREFIX/members/. */
+void roll_call_update(struct cluster *cluster, const struct etcd_response *members);
 
 /* Records that an entry of size `bytes` was applied. `last` is the sequence number of its last
  * change. */

@@ -1,0 +1,104 @@
+"""What a master cluster needs from `larder server`: certificates, a safe join, and honest status."""
+import os
+import time
+import unittest
+
+from certificates import Authority
+from harness import SLOW, fetch, poll, start_together
+from masters import Masters, MastersTest
+
+
+class WithCertificates(Masters):
+    """An etcd that requires client certificates. Only the masters can talk to it."""
+
+    def new_etcds(self):
+        super().new_etcds()
+        self.authority = Authority()
+        cert, key = self.authority.issue()
+        self.both = self.path("client.pem")
+        with open(self.both, "wb") as both, open(cert, "rb") as first, open(key, "rb") as second:
+            both.write(first.read() + second.read())
+        (etcd,) = self.etcds
+        secure = etcd.url.replace("http:", "https:")
+        etcd.argv = [secure if word == etcd.url else word for word in etcd.argv]
+        etcd.argv += ["--cert-file", cert, "--key-file", key, "--client-cert-auth",
+                      "--trusted-ca-file", self.authority.cert]
+        etcd.url = secure
+
+    def start_etcds(self):
+        self.etcds[0].start(wait=False)
+
+
+class CertificateTest(MastersTest):
+    cluster_class = WithCertificates
+
+    def test_client_certificate(self):
+        c = self.new_masters(masters=1, start=False)
+        (master,) = c.masters
+        plain = master.argv
+        for option, why in (("--cluster-cert", "cannot use the file"), ("--cluster-ca", "cannot use the file")):
+            master.argv = plain + [option, c.path("absent")]
+            self.refuse(master, "%s %s: %s" % (option, c.path("absent"), why))
+        master.argv = plain + ["--cluster-cert", c.authority.cert]
+        self.refuse(master, "found no private key")
+        master.argv = plain + ["--cluster-cert", c.both, "--cluster-ca", c.authority.cert]
+        start_together(c.volumes)
+        master.start()
+        c.put_soon(master, "/key", "value", seconds=60)
+        poll("etcd is healthy", 30 * SLOW, lambda: c.state(master)["etcd"][0]["healthy"])
+
+
+class ClusterOptionsTest(MastersTest):
+    def test_a_joining_master_creates_no_log_and_differences_are_reported(self):
+        c = self.new_masters(masters=2, start=False)
+        founder, joiner = c.masters
+        joiner.argv += ["--cluster-join", "--s3-domain", "example.com", "--protect"]
+        start_together(c.volumes)
+        joiner.start()
+        poll("it waits", 30 * SLOW, lambda: "waiting-for-log" in joiner.log_text())
+        for query in ("", "stale"):
+            self.assertIn(b"--cluster-join", self.expect(c.get_at(joiner, "/key", query), 503).body)
+        self.assertNotIn("store-published", joiner.log_text())
+        founder.start()
+        c.put_soon(founder, "/key", "value", seconds=60)
+        poll("it has joined", 60 * SLOW, lambda: c.get_at(joiner, "/key").body == b"value")
+        said = poll("the difference is reported", 60 * SLOW,
+                    lambda: c.state(founder).get("options_differ"), every=0.5)
+        for option in ("--protect", "--s3-domain=example.com"):
+            self.assertIn("%s runs with %s, but %s without it" % (joiner.address, option, founder.address), said)
+        self.assertNotIn("--replicas", said)
+        joiner.stop()
+        poll("it is over", 30 * SLOW, lambda: "options_differ" not in c.state(founder))
+
+    def test_health_of_each_member(self):
+        c = self.new_masters(masters=1, etcds=3)
+
+        def wait_for(*healthy):
+            poll("the members are %s" % (healthy,), 60 * SLOW, every=0.2,
+                 condition=lambda: tuple(m["healthy"] for m in c.state(c.master)["etcd"]) == healthy)
+        wait_for(True, True, True)
+        for member, etcd in zip(c.state(c.master)["etcd"], c.etcds):
+            self.assertEqual(member["url"], etcd.url)
+            self.assertRegex(member["version"], r"^3\.\d+\.\d+")
+        c.etcds[0].pause()
+        wait_for(False, True, True)
+        c.put_soon(c.master, "/key", "value", seconds=60)
+        c.etcds[1].kill()
+        wait_for(False, False, False)  # The last one responds, but has no quorum.
+        c.etcds[0].resume()
+        wait_for(True, False, True)
+
+    def test_a_high_term_of_an_earlier_log_pauses_no_writes(self):
+        c = self.new_masters(masters=1)
+        until = time.monotonic() + 30 * SLOW
+        while time.monotonic() < until:
+            for volume in c.volumes:  # A volume server would forget the term after a minute.
+                self.expect(fetch("GET", volume.url + "/admin/health", headers={"Larder-Term": "1000000"}), 200)
+            if c.put_at(c.master, "/" + os.urandom(4).hex(), "value").status == 201:
+                return
+            time.sleep(0.2)
+        self.fail("the volume servers refuse the new leader")
+
+
+if __name__ == "__main__":
+    unittest.main()
