@@ -2,7 +2,8 @@
  * Decides when a member of a master cluster may handle a request (see 'Several masters' in
  * larder-api(7)).
  *
- * A write is handled only by the leader, and a follower redirects it there. A read can be handled
+ * A write is handled only by the leader, and a follower redirects it there. During an election, it
+ * first waits for the result, unless it is for an /admin/ route. A read can be handled
  * by any member, but first waits for the read index: the position in the cluster's log that the
  * local index must reach in order to include every acknowledged write. A stale read skips that
  * wait.
@@ -11,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/http/http_server.h"
 #include "master/api/permit.h"
 #include "master/cluster/cluster.h"
@@ -122,19 +124,28 @@ static void gate_passed(void *arg, enum status st)
     free(gate);
 }
 
+/* Returns a copy of `gate` whose wait ends in `done`. If memory runs out, refuses the request and
+ * returns NULL. */
+static struct gate *new_waiting(const struct gate *gate, void (*done)(void *arg, enum status st))
+{
+    struct gate *copy = malloc(sizeof *copy);
+    if (!copy) {
+        refuse(gate, ST_NO_MEMORY, NULL);
+        return NULL;
+    }
+    *copy = *gate;
+    copy->wait = (struct read_index_wait){.loop = gate->worker->loop, .done = done, .arg = copy};
+    return copy;
+}
+
 /* Waits until the local index has reached `min_sequence` and, unless the read is `stale`, the read
  * index. `read` is copied. */
 static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
 {
     struct cluster *cluster = read->worker->master->cluster;
-    struct gate *gate = malloc(sizeof *gate);
-    if (!gate) {
-        refuse(read, ST_NO_MEMORY, NULL);
+    struct gate *gate = new_waiting(read, gate_passed);
+    if (!gate)
         return;
-    }
-    *gate = *read;
-    gate->wait =
-        (struct read_index_wait){.loop = read->worker->loop, .done = gate_passed, .arg = gate};
     if (stale)
         read_index_reach(cluster, &gate->wait, min_sequence);
     else
@@ -172,49 +183,111 @@ static void pass_read(const struct gate *gate)
     else if (!stale && cluster_is_attaching(master->cluster))
         refuse_lagging(gate, ST_LAGGING,
                        "this master has not compared its index with the log in etcd yet");
-    else if (stale && min_sequence <= index_sequence(master->index))
+    else if (min_sequence <= index_sequence(master->index) &&
+             (stale || read_index_is_current(master->cluster)))
         read_now(gate);
     else
         wait_for(gate, min_sequence, stale);
 }
 
+static void send_head(struct worker *worker, struct http_request *req,
+                      const struct route *route UNUSED)
+{
+    char text[HEAD_TEXT];
+    http_reply_header(req, HEAD_HEADER, read_index_describe(worker->master->cluster, text));
+    http_reply(req, 200, NULL, 0);
+}
+
+/* Serves a read that describes this master, or a follower's request for the head of the log. The
+ * latter is never served stale. */
+static void pass_local(struct gate *gate)
+{
+    struct cluster *cluster = gate->worker->master->cluster;
+    if (!http_request_has(gate->req, HEAD_PARAMETER) || !cluster_may_write(cluster) ||
+        (secret_is_set() && !secret_has_signed(http_request_head(gate->req)))) {
+        gate->serve(gate->worker, gate->req, gate->route);
+        return;
+    }
+    gate->serve = send_head;
+    if (read_index_is_current(cluster))
+        read_now(gate);
+    else
+        wait_for(gate, 0, false);
+}
+
+/* --- Writes --- */
+
+/* Serves, redirects or refuses a write, without waiting for an election. A redirect to the leader
+ * carries a ticket, which the leader does not question. A follower must therefore authorize a write
+ * itself, with settings that are up to date. */
+static void pass_write(const struct gate *gate)
+{
+    struct master *master = gate->worker->master;
+    char text[HEALTH_TEXT], leader[CLUSTER_ADDRESS_MAX];
+    bool leads = cluster_may_write(master->cluster);
+    if (leads && gate->done) {
+        gate->done(gate->arg, true);
+    } else if (leads) {
+        gate->serve(gate->worker, gate->req, gate->route);
+    } else if (gate->done && cluster_leader(master->cluster, leader)) {
+        pass_read(gate);
+    } else if (gate->done || !redirect(gate->worker, gate->req)) {
+        enum status st = cluster_refusal(master->cluster);
+        refuse(gate, st, health_explain(master, st, text));
+    }
+}
+
+static void write_released(void *arg, enum status st UNUSED)
+{
+    pass_write(arg);
+    free(arg);
+}
+
+static void hold_write(const struct gate *write)
+{
+    struct cluster *cluster = write->worker->master->cluster;
+    struct gate *gate;
+    if (cluster_has_epoch(cluster))
+        pass_write(write);
+    else if ((gate = new_waiting(write, write_released)))
+        handover_await(cluster, &gate->wait);
+}
+
+/* --- Entry points --- */
+
 /* A POST to an /admin/ route also counts as a write. It either changes the store or starts a job of
- * the janitor, which is active only on the leader. */
+ * the janitor, which is active only on the leader. Its senders try other masters themselves. */
 void gate_start_eager(struct worker *worker, struct http_request *req, bool local,
                       gate_route *serve, const struct route *route)
 {
-    struct master *master = worker->master;
-    char text[HEALTH_TEXT];
-    if (is_read(req) && !local)
-        pass_read(&(struct gate){.worker = worker, .req = req, .serve = serve, .route = route});
-    else if (is_read(req) || cluster_may_write(master->cluster))
-        serve(worker, req, route);
-    else if (!redirect(worker, req))
-        http_reply_status(req, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));
+    struct gate gate = {.worker = worker, .req = req, .serve = serve, .route = route};
+    if (is_read(req) && local)
+        pass_local(&gate);
+    else if (is_read(req))
+        pass_read(&gate);
+    else if (local)
+        pass_write(&gate);
+    else
+        hold_write(&gate);
 }
 
-/* A redirect to the leader carries a ticket, which the leader does not question. A follower must
- * therefore authorize a write itself, with settings that are up to date. */
 void gate_await_eager(struct worker *worker, struct http_request *req,
                       void (*done)(void *arg, bool passed), void *arg)
 {
     assert(done);
     const struct gate gate = {.worker = worker, .req = req, .done = done, .arg = arg};
-    struct master *master = worker->master;
-    char text[HEALTH_TEXT], leader[CLUSTER_ADDRESS_MAX];
-    if (!is_read(req) && cluster_may_write(master->cluster))
-        done(arg, true);
-    else if (!is_read(req) && !cluster_leader(master->cluster, leader))
-        refuse(&gate, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));
-    else
+    if (is_read(req))
         pass_read(&gate);
+    else
+        hold_write(&gate);
 }
 
 void gate_resume_eager(struct worker *worker, struct http_request *req, gate_route *serve,
                        const struct route *route)
 {
+    const struct gate gate = {.worker = worker, .req = req, .serve = serve, .route = route};
     if (!is_read(req))
-        gate_start_eager(worker, req, false, serve, route);
+        pass_write(&gate);
     else if (!redirect_report(worker, req))
-        read_now(&(struct gate){.worker = worker, .req = req, .serve = serve, .route = route});
+        read_now(&gate);
 }

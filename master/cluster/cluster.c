@@ -15,6 +15,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/address.h"
+#include "common/http/http_fetch.h"
 #include "common/http/http_tls.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
@@ -58,7 +59,10 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     claim.lease = election_lease(cluster);
     if (!claim.lease || !may_try(&context, false))
         return ST_NOT_LEADER;
+    cluster->proposed = entry_last(&entry);
     enum status st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
+    if (st && st != ST_OUTCOME_UNKNOWN && st != ST_NOT_LEADER)
+        cluster->proposed = first - 1;
     if (!st)
         log_gc_count(cluster, entry_last(&entry), ENTRY_HEADER + ops->len);
     if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER)
@@ -101,7 +105,11 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     cluster->log = (struct index_log){append, read_index_applied, apply_volume, cluster};
     cluster->unanswered_ms = calloc(config->cluster.count, sizeof *cluster->unanswered_ms);
     cluster->etcd = cluster->unanswered_ms ? new_client(cluster) : NULL;
-    enum status st = cluster->etcd ? ST_OK : ST_NO_MEMORY;
+    cluster->handover_fetcher = http_fetcher_new();
+    cluster->head_fetcher = http_fetcher_new();
+    cluster->led_ms = loop_now_ms();
+    enum status st =
+        cluster->etcd && cluster->handover_fetcher && cluster->head_fetcher ? ST_OK : ST_NO_MEMORY;
     if (!st && !oplog_keys_init(&cluster->keys, config->cluster_prefix)) {
         log_event(LOG_ERROR, "cluster",
                   "event=bad-prefix advice=\"use a shorter --cluster-prefix\"");
@@ -123,11 +131,12 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
  * wake it. */
 static enum status start_threads(struct cluster *cluster)
 {
-    static void *(*const runs[])(void *) = {[ELECTION] = election_run,
-                                            [LOG_GC] = log_gc_run,
-                                            [READ_INDEX] = read_index_run,
-                                            [FOLLOWER] = follower_run};
+    static void *(*const runs[])(void *) = {
+        [ELECTION] = election_run, [MAINTENANCE] = maintenance_run, [HANDOVER] = handover_run,
+        [LOG_GC] = log_gc_run,     [READ_INDEX] = read_index_run,   [FOLLOWER] = follower_run};
     for (int i = THREAD_COUNT; i--;) {
+        if (i == MAINTENANCE && !cluster->config->cluster_maintain)
+            continue;
         struct etcd *etcd = new_client(cluster);
         cluster->etcds[i] = etcd;
         if (etcd && thread_spawn(&cluster->threads[i], runs[i], cluster))
@@ -198,6 +207,8 @@ void cluster_free(struct cluster *cluster)
         }
     etcd_free(cluster->etcd);
     etcd_health_free(cluster);
+    http_fetcher_free(cluster->handover_fetcher);
+    http_fetcher_free(cluster->head_fetcher);
     free((void *)cluster->unanswered_ms);
     buf_free(&cluster->members);
     buf_free(&cluster->masters);
@@ -218,6 +229,21 @@ uint64_t cluster_term(struct cluster *cluster)
 bool cluster_may_write(struct cluster *cluster)
 {
     return cluster_term(cluster) != 0;
+}
+
+enum status cluster_refusal(struct cluster *cluster)
+{
+    return election_is_parked(cluster) ? ST_NO_SPACE : ST_NOT_LEADER;
+}
+
+const char *cluster_address(const struct cluster *cluster)
+{
+    return cluster->address;
+}
+
+bool cluster_etcd_is_full(struct cluster *cluster)
+{
+    return cluster->space_alarm || etcd_is_full();
 }
 
 /* Until the epoch has begun, requests to volume servers carry no epoch, and a disk accepts changes
@@ -305,7 +331,7 @@ void cluster_json(struct cluster *cluster, struct buf *out)
     if (!cluster)
         return;
     uint64_t applied = index_sequence(cluster->master->index), head = known_head(cluster, applied);
-    if (cluster_may_write(cluster))
+    if (cluster_may_write(cluster) || election_is_parked(cluster))
         leader = cluster->address;
     else if (cluster_leader(cluster, other))
         leader = other;

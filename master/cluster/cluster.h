@@ -101,22 +101,43 @@ enum { CLUSTER_DIFFERENCE_MAX = 448 };
 bool cluster_options_differ(struct cluster *cluster, char text[CLUSTER_DIFFERENCE_MAX]);
 
 /* A read that waits for the index to catch up. The caller owns the struct, and must not touch it
- * until `done` runs on `loop`. The status is ST_OK, or ST_LAGGING after at most 5 seconds. */
+ * until `done` runs on `loop`. The status is ST_OK, or ST_LAGGING after at most 10 seconds. */
 struct read_index_wait {
     struct loop *loop;
     void (*done)(void *arg, enum status st);
     void *arg;
-    /* Private to read_index.c: */
+    /* Private to read_index.c and handover.c: */
     uint64_t sequence, until_ms;
+    uint64_t requested; /* the sequence number that the caller asked for */
+    bool leased;        /* `sequence` is the end of an append that may still fail */
     enum status st;
     struct loop_message message;
     struct read_index_wait *next;
 };
+/* Returns true if a linearizable read need not wait, which is usual on the leader. */
+bool read_index_is_current(struct cluster *cluster);
 /* Waits until the index has applied everything that was in the log at the time of the call, and has
  * also reached `sequence`. */
 void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence);
 /* Waits until the index has reached `sequence`. */
 void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence);
+
+/* A follower gets the head of the log with GET /admin/health?HEAD_PARAMETER. The leader waits as
+ * for a read, and responds with HEAD_HEADER, whose value read_index_describe() formats. */
+#define HEAD_PARAMETER "log-head"
+#define HEAD_HEADER    "Larder-Log-Head"
+enum { HEAD_TEXT = 48 };
+const char *read_index_describe(struct cluster *cluster, char text[HEAD_TEXT]);
+
+/* Holds a write until a leader can take it, or for about CLUSTER_HOLD_MS. `done` always gets ST_OK,
+ * and must check who the leader is. Call this unless cluster_has_epoch() is true. */
+enum { CLUSTER_HOLD_MS = 10000 };
+void handover_await(struct cluster *cluster, struct read_index_wait *wait);
+/* Returns the status for a write that can be neither handled nor passed on: ST_NO_SPACE if only
+ * etcd's quota keeps this master from writing, and otherwise ST_NOT_LEADER. */
+enum status cluster_refusal(struct cluster *cluster) MUST_CHECK;
+/* Returns this master's "host:port". */
+const char *cluster_address(const struct cluster *cluster);
 
 /* Adds the member "cluster" to an open JSON object. Adds nothing if `cluster` is NULL. */
 void cluster_json(struct cluster *cluster, struct buf *out);

@@ -9,20 +9,37 @@
  * 3. If there is no leader and the index has the complete log, try to create the key.
  * 4. If this master holds the key, begin the term.
  *
- * After any failure during a term, the thread drops its lease and obtains a new one.
+ * After any failure during a term, the thread drops its lease and obtains a new one. The exception
+ * is an etcd at its quota, which would grant none.
+ *
+ * The leader serves reads without asking etcd while it has a *read lease*. etcd's lease is not
+ * enough for that, because etcd can revoke a lease before its time (etcd issue 15247), and so can
+ * an operator. The read lease depends only on etcd's linearizable reads:
+ *
+ * - It lasts for READ_LEASE_MS from the time at which the leader *sent* a poll that showed its key.
+ * - A successor's key was created after that time. The successor waits for SUCCESSION_MS after it
+ *   has seen its key, so the read lease has ended before the first append.
+ *
+ * Older releases do not wait, so there are no read leases while one of them has a position. One
+ * that has only just started is still kept out by etcd's lease, which a read lease requires too.
  */
 #include <inttypes.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/http/http_fetch.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 #include "master/volumes/volumes.h"
 
 enum {
-    POLL_MS = 250,        /* the interval between polls of the leader key */
-    SOON_MS = 20,         /* the interval while this master's term is about to begin */
+    POLL_MS = 400, /* the interval between polls of the leader key */
+    READ_LEASE_MS = 250,
+    SUCCESSION_MS = 300,  /* longer than READ_LEASE_MS, because clocks run at different speeds */
+    VACANT_MS = 100,      /* the interval while there is no leader */
+    SOON_MS = 50,         /* the interval while this master's term is about to begin */
     REVOKE_MS = 500,      /* the timeout for revoking a lease */
     EXIT_REVOKE_MS = 1500 /* the timeout for revoking a lease at shutdown */
 };
@@ -36,6 +53,8 @@ struct election {
     uint64_t renewed_ms; /* when the last keepalive was sent */
     int64_t term;        /* the leader key's create revision if this master holds it; otherwise 0 */
     int64_t begun;       /* the term that this thread has begun and not yet ended, or 0 */
+    uint64_t won_ms;     /* when a poll first showed `term` */
+    struct oplog_view view;
 };
 
 /* Expiry is checked against the clock, because the election thread may be stuck in a request, or
@@ -46,6 +65,30 @@ int64_t election_lease(struct cluster *cluster)
 {
     int64_t lease = cluster->lease;
     return loop_now_ms() < cluster->lease_until_ms ? lease : 0;
+}
+
+bool election_is_parked(struct cluster *cluster)
+{
+    return cluster->parked && election_lease(cluster);
+}
+
+/* Unlike loop_now_ms(), this clock includes the time during which the machine was suspended. */
+static uint64_t boot_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_BOOTTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+/* Reads renew the lease before it ends, so an idle leader polls no more often than a follower. */
+bool election_has_read_lease(struct cluster *cluster)
+{
+    if (!cluster->all_honor_read_leases || !cluster_may_write(cluster))
+        return false;
+    uint64_t until_ms = cluster->read_lease_until_ms, now = boot_ms();
+    if (now + READ_LEASE_MS / 2 >= until_ms && !atomic_exchange(&cluster->read_lease_wanted, true))
+        thread_wake(&cluster->threads[ELECTION]);
+    return now < until_ms;
 }
 
 /* --- the lease --- */
@@ -66,6 +109,8 @@ static void drop_lease(struct election *election, const char *why)
     int64_t lease = cluster->lease;
     bool ending = thread_is_stopping(&cluster->threads[ELECTION]);
     cluster->lease = 0;
+    cluster->read_lease_until_ms = 0;
+    cluster->parked = false;
     (void)pthread_mutex_lock(&cluster->lock);
     if (election->term)
         cluster->leader[0] = 0;
@@ -77,6 +122,7 @@ static void drop_lease(struct election *election, const char *why)
     }
     election->begun = 0;
     election->term = 0;
+    election->view.revision = 0;
     /* If the revocation fails, the lease simply expires. */
     if (etcd_command(election->etcd, ETCD_REVOKE, lease, ending ? EXIT_REVOKE_MS : REVOKE_MS) ==
         ST_OK)
@@ -84,7 +130,9 @@ static void drop_lease(struct election *election, const char *why)
 }
 
 /* Obtains a lease, or renews the current one. If the response to a grant is lost, the unused lease
- * expires. A renewal times out when the lease ends, because a later response would be useless. */
+ * expires. A renewal times out when the lease ends, and the lease is then dropped, so that
+ * the next leader can claim the disks. A full etcd would grant no new lease and elect no leader, so
+ * in that case the thread keeps trying until etcd says that the lease is gone. */
 static void renew_lease(struct election *election)
 {
     struct cluster *cluster = election->cluster;
@@ -96,15 +144,17 @@ static void renew_lease(struct election *election)
             set_lease(election, response->lease, now, response->ttl);
         return;
     }
-    if (now >= cluster->lease_until_ms) {
+    bool lapsed = now >= cluster->lease_until_ms;
+    if (lapsed && !cluster_etcd_is_full(cluster)) {
         drop_lease(election, "the lease may have expired");
         return;
     }
     /* Renew often enough that several keepalives in a row can be lost. */
     if (now - election->renewed_ms < election->ttl_ms / 4)
         return;
-    enum status st = etcd_command(election->etcd, ETCD_KEEP_ALIVE, cluster->lease,
-                                  (unsigned)(cluster->lease_until_ms - now));
+    enum status st =
+        etcd_command(election->etcd, ETCD_KEEP_ALIVE, cluster->lease,
+                     lapsed ? election->ttl_ms : (unsigned)(cluster->lease_until_ms - now));
     if (!st)
         set_lease(election, cluster->lease, now, response->ttl);
     else if (st == ST_NOT_FOUND)
@@ -137,10 +187,41 @@ static void begin_term(struct election *election, uint64_t head)
 {
     struct master *master = election->cluster->master;
     election->begun = election->term;
+    election->cluster->proposed = head;
     volumes_will_be_claimed(master->volumes);
     index_begin_term(master->index, (uint64_t)election->term);
     log_event(LOG_INFO, "lead", "event=term-begun term=%" PRId64 " head=%" PRIu64, election->term,
               head);
+}
+
+/* Handles a term that the index has ended, usually because the outcome of an append is unknown.
+ * That append could still succeed, so the term cannot resume, and only dropping the lease settles
+ * it. While etcd is full, that is put off. */
+static void end_or_park(struct election *election)
+{
+    struct cluster *cluster = election->cluster;
+    if (!cluster_etcd_is_full(cluster))
+        drop_lease(election, "the index ended the term");
+    else if (!atomic_exchange(&cluster->parked, true))
+        log_event(LOG_WARN, "lead",
+                  "event=term-suspended term=%" PRId64 " doing=\"refusing writes until etcd has "
+                  "free space\"",
+                  election->begun);
+}
+
+/* Shares the result of a poll with the other threads. */
+static void publish_view(struct cluster *cluster, const struct oplog_view *view)
+{
+    char other[CLUSTER_ADDRESS_MAX];
+    (void)pthread_mutex_lock(&cluster->lock);
+    memcpy(cluster->leader, view->leader, sizeof cluster->leader);
+    (void)pthread_mutex_unlock(&cluster->lock);
+    cluster->polled_ms = loop_now_ms();
+    if (cluster_leader(cluster, other) || cluster_has_epoch(cluster))
+        cluster->led_ms = loop_now_ms();
+    if (atomic_exchange(&cluster->leader_lease, view->lease) != view->lease)
+        http_fetcher_interrupt(cluster->handover_fetcher); /* it may be asking a frozen leader */
+    follower_note_head(cluster, view->head);
 }
 
 /* Reads the leader key and the head of the log, and acts on them. It runs even without a lease,
@@ -149,44 +230,50 @@ static void poll_leader(struct election *election)
 {
     struct cluster *cluster = election->cluster;
     struct index *index = cluster->master->index;
-    struct oplog_view view;
+    const struct oplog_view *view = &election->view;
     /* Read the index's sequence number before the head. A change is in the log before it is
      * applied, so a head below `applied` can only mean that etcd was rolled back. */
     uint64_t applied = index_sequence(index);
     bool following = cluster->state == FOLLOWER_ACTIVE;
-    enum status st = oplog_read_view(&cluster->keys, election->etcd, election->ttl_ms / 2, &view);
+    uint64_t sent_ms = boot_ms();
+    enum status st =
+        oplog_update_view(&cluster->keys, election->etcd, election->ttl_ms / 2, &election->view);
+    cluster->revision = view->revision;
     /* ST_CORRUPT means that the log has no head. That is normal until the log is created. But if
      * this master was already following the log, etcd has lost it. */
     etcd_note_emptied(following && st == ST_CORRUPT);
     if (st)
         return;
-    if (view.head < applied) {
-        follower_note_rollback(cluster, view.head);
+    if (view->head < applied) {
+        follower_note_rollback(cluster, view->head);
         /* End the term. If etcd was restored from a backup, the lease may have been restored too,
          * so a valid lease no longer proves that this master is the leader. */
         if (election->begun)
             drop_lease(election, "etcd was rolled back");
         return;
     }
-    (void)pthread_mutex_lock(&cluster->lock);
-    memcpy(cluster->leader, view.leader, sizeof cluster->leader);
-    (void)pthread_mutex_unlock(&cluster->lock);
-    cluster->polled_ms = loop_now_ms();
-    follower_note_head(cluster, view.head);
+    publish_view(cluster, view);
     /* Ownership of the key is decided by its lease, not by its value. This detects a successful
      * campaign whose response was lost, and is not misled by another master that uses the same
      * address. */
-    election->term = cluster->lease && view.lease == cluster->lease ? view.term : 0;
+    int64_t term = cluster->lease && view->lease == cluster->lease ? view->term : 0;
+    if (term != election->term)
+        election->won_ms = loop_now_ms();
+    election->term = term;
+    if (term)
+        cluster->read_lease_until_ms = sent_ms + READ_LEASE_MS;
+    cluster->read_lease_wanted = false;
+    bool may_begin = term && loop_now_ms() - election->won_ms >= SUCCESSION_MS;
     /* A master that lacks entries does not campaign. If it won, all writes would wait until it had
      * caught up, whereas a master with the complete log can start at once. */
-    bool up_to_date = index_sequence(index) == view.head;
+    bool up_to_date = index_sequence(index) == view->head;
     if (election->begun && election->begun != election->term)
         drop_lease(election, "the leader key is gone");
     else if (election->begun && index_term(index) != (uint64_t)election->begun)
-        drop_lease(election, "the index ended the term");
-    else if (election->term && !election->begun && up_to_date)
-        begin_term(election, view.head);
-    else if (!view.leader[0] && up_to_date && cluster->lease && cluster->state == FOLLOWER_ACTIVE)
+        end_or_park(election);
+    else if (may_begin && !election->begun && up_to_date)
+        begin_term(election, view->head);
+    else if (!view->leader[0] && up_to_date && cluster->lease && cluster->state == FOLLOWER_ACTIVE)
         campaign(election);
 }
 
@@ -198,11 +285,12 @@ void *election_run(void *arg)
     struct election election = {.cluster = cluster,
                                 .etcd = cluster->etcds[ELECTION],
                                 .ttl_ms = (cluster->config->session_ttl_ms + 999) / 1000 * 1000};
-    bool soon = true;
-    while (!thread_pause(&cluster->threads[ELECTION], soon ? SOON_MS : POLL_MS)) {
+    unsigned pause_ms = 0;
+    while (!thread_pause(&cluster->threads[ELECTION], pause_ms)) {
         renew_lease(&election);
         poll_leader(&election);
-        soon = election.term && !election.begun;
+        bool vacant = election.view.revision && !election.view.leader[0] && cluster->lease;
+        pause_ms = election.term && !election.begun ? SOON_MS : vacant ? VACANT_MS : POLL_MS;
     }
     /* revoke the lease, so that other masters need not wait for it to expire */
     etcd_resume(election.etcd);

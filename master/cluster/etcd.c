@@ -110,6 +110,14 @@ bool etcd_is_emptied(void)
     return is_emptied;
 }
 
+bool etcd_is_full(void)
+{
+    (void)pthread_mutex_lock(&trouble_lock);
+    bool is_full = *full;
+    (void)pthread_mutex_unlock(&trouble_lock);
+    return is_full;
+}
+
 bool etcd_problem(char text[ETCD_PROBLEM_MAX])
 {
     (void)pthread_mutex_lock(&trouble_lock);
@@ -163,8 +171,8 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
     logged = trouble && trouble < logged ? logged : trouble;
     if (*full && !was_full)
         log_event(LOG_WARN, "etcd",
-                  "event=refused-by-etcd error=\"%s\" doing=\"reads only\" advice=\"free space "
-                  "with etcdctl compact, defrag and alarm disarm\"",
+                  "event=refused-by-etcd error=\"%s\" doing=\"reads only\" advice=\"without "
+                  "--cluster-maintain, free space with etcdctl compact, defrag and alarm disarm\"",
                   full);
     (void)pthread_mutex_unlock(&trouble_lock);
 }
@@ -247,6 +255,11 @@ static enum status post(struct etcd *etcd, const char *path, uint64_t timeout_ms
         st = http_fetch(etcd->fetcher, &spec);
     buf_free(&url);
     return st;
+}
+
+void etcd_select(struct etcd *etcd, size_t i)
+{
+    etcd->current = i;
 }
 
 struct json *etcd_call(struct etcd *etcd, const char *path, const char *request, unsigned ms)

@@ -48,6 +48,8 @@ bool etcd_problem(char text[ETCD_PROBLEM_MAX]);
 void etcd_note_emptied(bool emptied);
 /* Returns true if etcd responds but has lost that log. */
 bool etcd_is_emptied(void);
+/* Returns true if etcd has rejected a write for lack of space, and has accepted none since. */
+bool etcd_is_full(void);
 
 /*
  * Each request below takes at most `ms` milliseconds, and returns one of these statuses:
@@ -123,9 +125,11 @@ enum etcd_command {
 enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t number,
                          unsigned ms) MUST_CHECK;
 
-/* Sends the JSON `request` to /v3/`path` at the client's first endpoint, for requests that concern
+/* Sends the JSON `request` to /v3/`path` at the current endpoint only, for requests that concern
  * one member. Returns the response, which the caller frees, or NULL if the request failed. */
 struct json *etcd_call(struct etcd *etcd, const char *path, const char *request,
                        unsigned ms) MUST_CHECK;
+/* Makes endpoint `i` the current one. */
+void etcd_select(struct etcd *etcd, size_t i);
 
 #endif

@@ -21,8 +21,9 @@
 #include "master/cluster/member.h"
 
 enum {
-    IDLE_MS = 50,      /* the pause after a poll that found nothing */
-    FAILED_MS = 500,   /* the pause after a failure of etcd or the disk */
+    IDLE_MS = 50,    /* the pause after a poll that found nothing */
+    QUIET_MS = 2000, /* the same once the log has been idle this long; a new head ends the pause */
+    FAILED_MS = 500, /* the pause after a failure of etcd or the disk */
     PAUSE_MAX_MS = 50, /* the longest pause while catching up */
     REQUEST_MS = 3000, /* the timeout for a request to etcd */
     TRIES = 5,         /* attempts to attach while other masters race to create the log */
@@ -33,7 +34,8 @@ enum {
 struct follower {
     struct cluster *cluster;
     struct etcd *etcd;
-    uint64_t began_ms; /* when the current piece of work began */
+    uint64_t began_ms;   /* when the current piece of work began */
+    uint64_t fetched_ms; /* when the last entry arrived */
 };
 
 static bool is_ending(const struct follower *follower)
@@ -80,9 +82,8 @@ static bool change_state(struct cluster *cluster, enum follower_state from, enum
 
 void follower_note_head(struct cluster *cluster, uint64_t head)
 {
-    if (head <= cluster->head)
-        return;
-    cluster->head = head;
+    if (head > cluster->head)
+        cluster->head = head;
     if (head > index_sequence(cluster->master->index))
         thread_wake(&cluster->threads[FOLLOWER]);
 }
@@ -91,7 +92,7 @@ const char *follower_role(struct cluster *cluster)
 {
     static const char *const roles[] = {"attaching", "follower", "joining", "joining", "refused"};
     enum follower_state state = cluster->state;
-    return cluster_may_write(cluster) ? "writer" : roles[state];
+    return cluster_may_write(cluster) || election_is_parked(cluster) ? "writer" : roles[state];
 }
 
 static void log_rollback(struct index *index, uint64_t head)
@@ -393,6 +394,10 @@ static void fetch(struct follower *follower)
         st = check_for_gap(follower, sequence, revision);
     if (!st)
         note_caught_up(cluster);
+    if (count)
+        follower->fetched_ms = loop_now_ms();
+    bool quiet = !cluster->config->stale_reads && cluster->head <= sequence &&
+                 loop_now_ms() - follower->fetched_ms >= QUIET_MS;
     /* entries are missing; the old index serves stale reads until a checkpoint replaces it */
     if (st == ST_CONFLICT) {
         (void)change_state(cluster, FOLLOWER_ACTIVE,
@@ -403,7 +408,7 @@ static void fetch(struct follower *follower)
     } else if (st) {
         back_off(follower);
     } else if (!count) {
-        pause_for(follower, IDLE_MS);
+        pause_for(follower, quiet ? QUIET_MS : IDLE_MS);
     } else if (count == OPLOG_FETCH) {
         (void)throttle(follower);
     }

@@ -1,8 +1,9 @@
 /*
  * Garbage collection for the log in etcd. On every master, a thread periodically syncs the index
- * and publishes its position, which is the sequence number up to which the index is on disk. The
- * leader deletes the entries that no master needs any more. If there is no leader, the followers do
- * so (larder-design(7), 'Several masters').
+ * and publishes its position, which is the sequence number up to which the index is on disk. Every
+ * write makes all members of etcd sync their disks, so only changes are published. The leader
+ * deletes the entries that no master needs any more. If there is no leader, the followers do so
+ * (larder-design(7), 'Several masters').
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,12 +26,17 @@ enum {
 /* A master that supports object versions appends this to its position. Older releases read only the
  * number, and overwrite the key without it. */
 #define KNOWS_VERSIONS " versions"
+/* Likewise, this says that the master waits for its predecessor's read lease (election.c). */
+#define HONORS_LEASES " leases"
 
 struct log_gc {
     struct cluster *cluster;
     struct etcd *etcd;
     int64_t compacted;
-    bool full; /* true if etcd rejected the last position for lack of space */
+    uint64_t deleted;        /* the sequence number up to which this thread has deleted the log */
+    struct buf published;    /* the last value written to the member key */
+    int64_t published_lease; /* its lease, or 0 if the keys must be written again */
+    int64_t read_revision;   /* the revision of the cached members and releases, or 0 */
 };
 
 /* Also updates `marks` (member.h), which show where the last --log-retain bytes of the log begin.
@@ -63,14 +69,15 @@ static void sync_index(struct cluster *cluster)
 }
 
 /* Writes this master's member key, which expires with the lease, and its position key, which does
- * not. Returns true on success. A failure is not logged, because the next tick retries. */
+ * not. Returns true on success. A failure is not logged, because the next tick retries. While
+ * etcd is full, every tick writes, to find out when it has space again. */
 static bool publish_position(struct log_gc *gc)
 {
     struct cluster *cluster = gc->cluster;
     char member[OPLOG_KEY_MAX];
     char position[OPLOG_KEY_MAX];
     struct buf status = BUF_INIT;
-    char value[24 + sizeof KNOWS_VERSIONS];
+    char value[24 + sizeof KNOWS_VERSIONS HONORS_LEASES];
     int64_t lease = election_lease(cluster);
     if (!lease)
         return false;
@@ -79,13 +86,19 @@ static bool publish_position(struct log_gc *gc)
                    cluster->address);
     uint64_t synced = cluster->synced;
     roll_call_describe(cluster, synced, &status);
-    (void)snprintf(value, sizeof value, "%" PRIu64 KNOWS_VERSIONS, synced);
+    if (lease == gc->published_lease && buf_equal(&status, &gc->published) &&
+        !cluster_etcd_is_full(cluster)) {
+        buf_free(&status);
+        return true;
+    }
+    (void)snprintf(value, sizeof value, "%" PRIu64 KNOWS_VERSIONS HONORS_LEASES, synced);
     const struct etcd_txn txn = {
         .puts = {{member, buf_text(&status), 0, lease}, {position, value, 0, 0}}};
     enum status st = buf_ok(&status) ? etcd_txn(gc->etcd, &txn, REQUEST_MS) : ST_NO_MEMORY;
-    buf_free(&status);
-    if (!st || st == ST_NO_SPACE)
-        gc->full = st == ST_NO_SPACE;
+    buf_free(&gc->published);
+    gc->published = status;
+    gc->published_lease = st ? 0 : lease;
+    gc->read_revision = 0;
     return !st;
 }
 
@@ -102,36 +115,52 @@ static void drop_former_position(struct log_gc *gc)
 }
 
 /* Refreshes the cached list of members, so that status requests need not wait for etcd. A stale
- * read is good enough, because collection uses the positions instead. */
-static void read_members(struct log_gc *gc)
+ * read is good enough, because collection uses the positions instead. Returns the revision that was
+ * read, or 0. */
+static int64_t read_members(struct log_gc *gc)
 {
     struct cluster *cluster = gc->cluster;
     const struct etcd_range range = {
         .key = cluster->keys.members, .end = cluster->keys.members_end, .local = true};
-    if (!etcd_range(gc->etcd, &range, REQUEST_MS))
-        roll_call_update(cluster, etcd_last(gc->etcd));
+    if (etcd_range(gc->etcd, &range, REQUEST_MS))
+        return 0;
+    roll_call_update(cluster, etcd_last(gc->etcd));
+    return etcd_last(gc->etcd)->revision;
 }
 
-/* Looks for an old release in the position keys, which also exist for masters that are down. */
-static void read_releases(struct log_gc *gc)
+/* Looks for old releases in the position keys, which also exist for masters that are down. Returns
+ * the revision that was read, or 0. */
+static int64_t read_releases(struct log_gc *gc)
 {
     struct cluster *cluster = gc->cluster;
     const struct etcd_range range = {
         .key = cluster->keys.positions, .end = cluster->keys.positions_end, .local = true};
     if (etcd_range(gc->etcd, &range, REQUEST_MS))
-        return;
+        return 0;
     const struct etcd_response *response = etcd_last(gc->etcd);
     const char *old = "";
-    for (size_t i = 0; i < response->count && !*old; i++) {
-        const char *address = response->kvs[i].key + strlen(range.key);
-        if (!strstr(response->kvs[i].value, KNOWS_VERSIONS) &&
-            strcmp(address, cluster->address) != 0)
+    bool all_honor = true;
+    size_t own = response->count;
+    for (size_t i = 0; i < response->count; i++) {
+        const struct etcd_kv *kv = &response->kvs[i];
+        const char *address = kv->key + strlen(range.key);
+        if (strcmp(address, cluster->address) == 0) {
+            own = i;
+            continue;
+        }
+        if (!*old && !strstr(kv->value, KNOWS_VERSIONS))
             old = address;
+        all_honor = all_honor && strstr(kv->value, HONORS_LEASES);
     }
+    if (own == response->count) /* the leader has dropped this master's position */
+        gc->published_lease = 0;
+    cluster->rank = own;
+    cluster->all_honor_read_leases = all_honor;
     (void)pthread_mutex_lock(&cluster->lock);
     (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
     cluster->releases_known = true;
     (void)pthread_mutex_unlock(&cluster->lock);
+    return response->revision;
 }
 
 bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
@@ -157,16 +186,17 @@ static bool may_collect(struct cluster *cluster)
     (void)pthread_mutex_lock(&cluster->lock);
     bool leaderless = !cluster->leader[0] && cluster_reaches_etcd(cluster);
     (void)pthread_mutex_unlock(&cluster->lock);
-    return cluster_may_write(cluster) || (leaderless && cluster->state == FOLLOWER_ACTIVE);
+    return cluster_may_write(cluster) || election_is_parked(cluster) ||
+           (leaderless && cluster->state == FOLLOWER_ACTIVE);
 }
 
 /* Compacts etcd, which otherwise keeps every version of every key, including deleted entries.
  * Normally this waits until COMPACT_REVISIONS revisions have accumulated. But that many revisions
  * can occupy 1 GiB, so if etcd is full, it is compacted without waiting. The freed space still
- * counts against etcd's quota until the operator defragments etcd. */
+ * counts against etcd's quota until etcd is defragmented (maintenance.c). */
 static void compact(struct log_gc *gc, int64_t revision)
 {
-    if (revision - gc->compacted < (gc->full ? 1 : COMPACT_REVISIONS))
+    if (revision - gc->compacted < (cluster_etcd_is_full(gc->cluster) ? 1 : COMPACT_REVISIONS))
         return;
     /* etcd returns an error if another master has already compacted this revision, which is
      * fine. */
@@ -199,8 +229,10 @@ static void delete_entries(struct log_gc *gc, uint64_t last)
     const struct oplog_keys *keys = &gc->cluster->keys;
     char end[OPLOG_KEY_MAX];
     oplog_entry_key(keys, last + 1, end);
-    if (!etcd_delete(gc->etcd, keys->log, end, REQUEST_MS))
+    if (last == gc->deleted || !etcd_delete(gc->etcd, keys->log, end, REQUEST_MS)) {
+        gc->deleted = last;
         compact(gc, etcd_last(gc->etcd)->revision);
+    }
 }
 
 /*
@@ -208,7 +240,8 @@ static void delete_entries(struct log_gc *gc, uint64_t last)
  *
  * If the master with that position is more than --log-retain behind, its position is dropped, and
  * it will need a checkpoint. Entries are then deleted up to the start of the last --log-retain
- * bytes of the log. At most one position is dropped per call.
+ * bytes of the log. At most one position is dropped per call. If defragmenting a full etcd has not
+ * been enough, nothing is retained.
  */
 static void collect(struct log_gc *gc)
 {
@@ -222,6 +255,8 @@ static void collect(struct log_gc *gc)
     uint64_t retain_from = cluster->marks[cluster->oldest_mark];
     (void)pthread_mutex_unlock(&cluster->lock);
     uint64_t synced = cluster->synced;
+    if (cluster->must_trim)
+        retain_from = synced;
     const struct etcd_response *positions = etcd_last(gc->etcd);
     const struct etcd_kv *last = NULL;
     uint64_t lowest = synced;
@@ -263,11 +298,14 @@ void *log_gc_run(void *arg)
         published = publish_position(&gc) || published;
         if (published && cluster->former_address[0])
             drop_former_position(&gc);
-        read_members(&gc);
-        read_releases(&gc);
-        if (tick % SYNC_TICKS == 0 && may_collect(cluster))
+        if (!gc.read_revision || gc.read_revision != cluster->revision) {
+            int64_t revision = read_members(&gc);
+            gc.read_revision = read_releases(&gc) >= revision ? revision : 0;
+        }
+        if ((tick % SYNC_TICKS == 0 || cluster_etcd_is_full(cluster)) && may_collect(cluster))
             collect(&gc);
     }
     sync_index(cluster); /* leave nothing for the next run to apply again */
+    buf_free(&gc.published);
     return NULL;
 }

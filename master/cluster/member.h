@@ -2,9 +2,9 @@
  * The state shared by the threads that make this master a member of a cluster. This header is
  * private to master/cluster.
  *
- * There are four threads: election.c, log_gc.c, read_index.c and follower.c each run one. In
- * addition, the index's committer thread appends to the log (cluster.c). All five block on etcd, so
- * each has its own client. etcd_health.c runs one more thread for each member of etcd.
+ * election.c, log_gc.c, read_index.c, follower.c, handover.c and maintenance.c each run a thread.
+ * In addition, the index's committer thread appends to the log (cluster.c). The threads block on
+ * etcd, so each has its own client. etcd_health.c runs one more thread for each member of etcd.
  */
 #ifndef LARDER_MASTER_MEMBER_H
 #define LARDER_MASTER_MEMBER_H
@@ -28,7 +28,7 @@
 /* The threads, in the order in which they are stopped. The election thread stops first, because no
  * other master can become the leader while it holds the lease. The lease is thus released before
  * the LOG_GC thread's final sync of the index, which can be slow. */
-enum cluster_thread { ELECTION, LOG_GC, READ_INDEX, FOLLOWER, THREAD_COUNT };
+enum cluster_thread { ELECTION, MAINTENANCE, HANDOVER, LOG_GC, READ_INDEX, FOLLOWER, THREAD_COUNT };
 
 enum follower_state {
     FOLLOWER_ATTACHING, /* the index has not been compared with the log yet */
@@ -42,6 +42,7 @@ enum { LOG_MARKS = 32 };
 
 struct etcd_probe;
 struct etcd_response;
+struct http_fetcher;
 
 struct cluster {
     const struct config *config;
@@ -55,6 +56,8 @@ struct cluster {
     struct thread threads[THREAD_COUNT];
     struct etcd *etcds[THREAD_COUNT]; /* each thread's client; NULL if it was not started */
     struct etcd_probe *probes;        /* one for each URL in --cluster */
+    /* The clients with which the HANDOVER and READ_INDEX threads ask the leader. */
+    struct http_fetcher *handover_fetcher, *head_fetcher;
 
     /* Any thread may read these members without the lock. */
     _Atomic int64_t lease;           /* the ID of this master's lease, or 0 */
@@ -62,7 +65,17 @@ struct cluster {
     _Atomic uint64_t polled_ms;      /* when the leader key was last read; 0 if never */
     _Atomic uint64_t head;           /* the highest sequence number known to be in the log */
     _Atomic uint64_t *unanswered_ms; /* see etcd_new() */
-    _Atomic bool space_alarm;    /* true if the last healthy member of etcd reported its quota */
+    _Atomic bool space_alarm;     /* true if the last healthy member of etcd reported its quota */
+    _Atomic int64_t leader_lease; /* the lease of the leader key, or 0 */
+    _Atomic int64_t revision;     /* etcd's revision at the last poll; 0 if that failed */
+    _Atomic uint64_t led_ms;      /* when there last was a leader, or when this master started */
+    _Atomic bool parked;          /* see election_is_parked() */
+    _Atomic uint64_t proposed;    /* the end of the last entry that this leader may have appended */
+    _Atomic uint64_t read_lease_until_ms; /* see election_has_read_lease() */
+    _Atomic bool read_lease_wanted;       /* true once a read has asked for the next poll */
+    _Atomic bool all_honor_read_leases;   /* false if a master may run an older release */
+    _Atomic size_t rank;    /* the number of masters whose position keys come before this one's */
+    _Atomic bool must_trim; /* true while etcd is too full to keep entries for other masters */
     _Atomic size_t member_count; /* the number of masters in `members` */
     _Atomic enum follower_state state;
     _Atomic bool
@@ -73,10 +86,11 @@ struct cluster {
     /* The size of the entries that were applied since the last sync. */
     _Atomic uint64_t unsynced_bytes;
 
-    pthread_mutex_t lock;                   /* protects the members below */
-    char leader[CLUSTER_ADDRESS_MAX];       /* the leader's address; "" if there is no leader */
-    struct read_index_wait *awaiting_head;  /* reads that wait for the head to be fetched */
-    struct read_index_wait *awaiting_index; /* reads that wait for the index to catch up */
+    pthread_mutex_t lock;                    /* protects the members below */
+    char leader[CLUSTER_ADDRESS_MAX];        /* the leader's address; "" if there is no leader */
+    struct read_index_wait *awaiting_leader; /* writes that wait for a leader */
+    struct read_index_wait *awaiting_head;   /* reads that wait for the head to be fetched */
+    struct read_index_wait *awaiting_index;  /* reads that wait for the index to catch up */
 
     /* Points in the log, in a ring buffer. Each is the last sequence number of an entry. They are
      * spaced so that about --log-retain bytes of the log follow the oldest one. */
@@ -96,9 +110,21 @@ void *election_run(void *arg);
 void *follower_run(void *arg);
 void *read_index_run(void *arg);
 void *log_gc_run(void *arg);
+void *handover_run(void *arg);
+void *maintenance_run(void *arg);
+
+/* Returns true if etcd is at its quota. */
+bool cluster_etcd_is_full(struct cluster *cluster);
+/* Sends a GET to another master. Returns the HTTP status, or 0 if there was no response. */
+int handover_ask(struct http_fetcher *fetcher, const char *address, const char *path, unsigned ms);
 
 /* Returns this master's lease, or 0 if there is none or it may have expired. */
 int64_t election_lease(struct cluster *cluster);
+/* Returns true if no other master can have appended to the log since this one became the leader. */
+bool election_has_read_lease(struct cluster *cluster);
+/* Returns true if this master's term has ended while etcd is at its quota. It then keeps the leader
+ * key and refuses writes, because a full etcd would let nobody be elected. */
+bool election_is_parked(struct cluster *cluster);
 /* Compares the index with PREFIX/store, and sets *state to the result. If that key does not exist,
  * creates the log from this index, or returns ST_UNAVAILABLE with --cluster-join. An empty index
  * adopts the store's ID if the store also began empty. A refusal is logged with advice. Returns
@@ -117,6 +143,9 @@ const char *follower_role(struct cluster *cluster);
 /* Releases the reads that were waiting for the index to reach `sequence`. `arg` is the struct
  * cluster. */
 void read_index_applied(void *arg, uint64_t sequence);
+/* Posts the result to the event loop of `wait`, which must be on no list, and must not be touched
+ * afterwards. */
+void read_index_finish(struct read_index_wait *wait, enum status st);
 /* Fails all waiting reads with ST_LAGGING. */
 void read_index_end(struct cluster *cluster);
 

@@ -73,12 +73,15 @@ enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t
 
 /* This uses two reads, the second at the revision of the first. A transaction would not do, because
  * some versions of etcd reject even read-only transactions when they are over their quota. */
-enum status oplog_read_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
-                            struct oplog_view *view)
+enum status oplog_update_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
+                              struct oplog_view *view)
 {
     const struct etcd_range range = {.key = keys->leader};
-    memset(view, 0, sizeof *view);
     enum status st = etcd_range(etcd, &range, ms);
+    int64_t revision = etcd_last(etcd)->revision;
+    if (!st && revision && revision == view->revision)
+        return ST_OK;
+    memset(view, 0, sizeof *view);
     if (st)
         return st;
     const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), keys->leader);
@@ -87,7 +90,17 @@ enum status oplog_read_view(const struct oplog_keys *keys, struct etcd *etcd, un
         view->term = kv->create_revision;
         view->lease = kv->lease;
     }
-    return oplog_head(keys, etcd, etcd_last(etcd)->revision, ms, &view->head);
+    st = oplog_head(keys, etcd, revision, ms, &view->head);
+    if (!st)
+        view->revision = revision;
+    return st;
+}
+
+enum status oplog_read_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
+                            struct oplog_view *view)
+{
+    view->revision = 0;
+    return oplog_update_view(keys, etcd, ms, view);
 }
 
 /* --- appending --- */

@@ -49,9 +49,15 @@ struct oplog_view {
     int64_t term;                     /* the create revision of PREFIX/writer */
     int64_t lease;
     uint64_t head;
+    int64_t revision; /* etcd's revision; 0 if the view could not be read */
 };
 enum status oplog_read_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
                             struct oplog_view *view) MUST_CHECK;
+
+/* Like oplog_read_view(), but `view` is zeroed or holds an earlier view. That saves a request if
+ * nothing in etcd has changed. */
+enum status oplog_update_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
+                              struct oplog_view *view) MUST_CHECK;
 
 /* The term and lease that entitle a master to append. */
 struct oplog_claim {

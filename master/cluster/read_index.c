@@ -6,17 +6,32 @@
  * to `awaiting_index`. Both lists are unordered and are scanned completely. They stay short,
  * because each request adds at most one read, and the number of connections is limited.
  *
- * Reads on the leader wait too, although no other master can write. The reason is that a follower
- * can apply a change while the leader is still waiting for etcd to confirm it. A client that has
- * seen the change on the follower must see it on the leader too.
+ * There are three ways to learn the head:
+ *
+ * - A leader with a read lease (election.c) knows that only its own append can be ahead of its
+ *   index. It must wait for that append, because a follower can apply a change while the leader is
+ *   still waiting for etcd to confirm it. A client that has seen the change on the follower must
+ *   see it on the leader too.
+ * - A follower asks the leader, which responds with its sequence number after a linearizable read.
+ *   That read began after the follower's reads did, so it covers everything that they must see.
+ * - If neither works at once, the master asks etcd.
  */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
 #include "common/base/loop.h"
+#include "common/base/text.h"
+#include "common/http/http_fetch.h"
 #include "master/cluster/member.h"
 
 enum {
-    TIMEOUT_MS = 3000, /* how long a read waits */
-    HEAD_MS = 2000,    /* the timeout for fetching the head */
-    POLL_MS = 100      /* the interval between checks for reads that have timed out */
+    TIMEOUT_MS = 3000,  /* how long a read waits for the index */
+    ELECTION_MS = 5000, /* how long a read waits for etcd, which may be electing a leader */
+    HEAD_MS = 2000,     /* the timeout for fetching the head from etcd */
+    LEADER_MS = 250,    /* how long a read waits for the leader, or for the leader's own append */
+    AVOID_MS = 3000,    /* how long the leader is not asked after it has failed to respond */
+    POLL_MS = 100       /* the interval between checks for reads that have timed out */
 };
 
 /* Calls the read's callback on its event loop. From here on, the caller owns the struct again. */
@@ -26,13 +41,21 @@ static void deliver(void *arg)
     wait->done(wait->arg, wait->st);
 }
 
-/* Posts the result to the read's event loop. The read must be on neither list, and must not be
- * touched afterwards. */
-static void finish(struct read_index_wait *wait, enum status st)
+void read_index_finish(struct read_index_wait *wait, enum status st)
 {
     wait->st = st;
     wait->message = (struct loop_message){.fn = deliver, .arg = wait};
     loop_post(wait->loop, &wait->message);
+}
+
+/* Makes a read wait for the next head that is fetched. The lock must be held. */
+static void await_head(struct cluster *cluster, struct read_index_wait *wait, uint64_t until_ms)
+{
+    wait->sequence = wait->requested;
+    wait->leased = false;
+    wait->until_ms = until_ms;
+    wait->next = cluster->awaiting_head;
+    cluster->awaiting_head = wait;
 }
 
 static void fail_all(struct read_index_wait *list)
@@ -40,7 +63,7 @@ static void fail_all(struct read_index_wait *list)
     while (list) {
         struct read_index_wait *wait = list;
         list = wait->next;
-        finish(wait, ST_LAGGING);
+        read_index_finish(wait, ST_LAGGING);
     }
 }
 
@@ -56,7 +79,10 @@ static void finish_ready(struct cluster *cluster, uint64_t sequence)
             continue;
         }
         *at = wait->next;
-        finish(wait, wait->sequence <= sequence ? ST_OK : ST_LAGGING);
+        if (wait->leased && wait->sequence > sequence) /* the append has stalled or failed */
+            await_head(cluster, wait, now + ELECTION_MS);
+        else
+            read_index_finish(wait, wait->sequence <= sequence ? ST_OK : ST_LAGGING);
     }
 }
 
@@ -71,36 +97,52 @@ void read_index_applied(void *arg, uint64_t sequence)
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
-/* Only the first read on the list wakes the thread, which then takes the entire list. */
-void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence)
-{
-    wait->sequence = sequence;
-    wait->until_ms = loop_now_ms() + TIMEOUT_MS;
-    (void)pthread_mutex_lock(&cluster->lock);
-    bool first = !cluster->awaiting_head;
-    wait->next = cluster->awaiting_head;
-    cluster->awaiting_head = wait;
-    (void)pthread_mutex_unlock(&cluster->lock);
-    if (first)
-        thread_wake(&cluster->threads[READ_INDEX]);
-}
-
 /* Makes the reads in `list` wait until the index has reached `head`. They are added before the
  * index's sequence number is read, so an entry that is applied concurrently is noticed either here
  * or in read_index_applied(). */
 static void await_index(struct cluster *cluster, struct read_index_wait *list, uint64_t head)
 {
+    uint64_t now = loop_now_ms();
     (void)pthread_mutex_lock(&cluster->lock);
     while (list) {
         struct read_index_wait *wait = list;
         list = wait->next;
         if (wait->sequence < head)
             wait->sequence = head;
+        wait->until_ms = now + (wait->leased ? LEADER_MS : TIMEOUT_MS);
         wait->next = cluster->awaiting_index;
         cluster->awaiting_index = wait;
     }
     finish_ready(cluster, index_sequence(cluster->master->index));
     (void)pthread_mutex_unlock(&cluster->lock);
+}
+
+/* `proposed` is read before the index's sequence number, so that an append that begins in between
+ * does not count. */
+bool read_index_is_current(struct cluster *cluster)
+{
+    if (!election_has_read_lease(cluster))
+        return false;
+    uint64_t proposed = cluster->proposed;
+    return proposed <= index_sequence(cluster->master->index);
+}
+
+/* Only the first read on the list wakes the thread, which then takes the entire list. */
+void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence)
+{
+    wait->sequence = wait->requested = sequence;
+    wait->next = NULL;
+    wait->leased = election_has_read_lease(cluster);
+    if (wait->leased) {
+        await_index(cluster, wait, cluster->proposed);
+        return;
+    }
+    (void)pthread_mutex_lock(&cluster->lock);
+    bool first = !cluster->awaiting_head;
+    await_head(cluster, wait, loop_now_ms() + ELECTION_MS);
+    (void)pthread_mutex_unlock(&cluster->lock);
+    if (first)
+        thread_wake(&cluster->threads[READ_INDEX]);
 }
 
 /* The head is not fetched, because the client has named the sequence number that it needs. That
@@ -109,7 +151,7 @@ static void await_index(struct cluster *cluster, struct read_index_wait *list, u
 void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence)
 {
     wait->sequence = sequence;
-    wait->until_ms = loop_now_ms() + TIMEOUT_MS;
+    wait->leased = false;
     wait->next = NULL;
     await_index(cluster, wait, 0);
     thread_wake(&cluster->threads[FOLLOWER]);
@@ -124,24 +166,73 @@ void read_index_end(struct cluster *cluster)
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
+/* The lease shows that the response comes from the leader of this log, and not from another master
+ * that now has its address. */
+const char *read_index_describe(struct cluster *cluster, char text[HEAD_TEXT])
+{
+    (void)snprintf(text, HEAD_TEXT, "%" PRId64 " %" PRIu64, (int64_t)cluster->lease,
+                   index_sequence(cluster->master->index));
+    return text;
+}
+
+/* Gets the head from the leader, unless that is being avoided until *avoid_ms. An older release
+ * responds without it. */
+static bool ask_leader(struct cluster *cluster, uint64_t *avoid_ms, uint64_t *head)
+{
+    char leader[CLUSTER_ADDRESS_MAX], expected[HEAD_TEXT];
+    int64_t lease = cluster->leader_lease;
+    if (!lease || loop_now_ms() < *avoid_ms || !cluster_leader(cluster, leader))
+        return false;
+    size_t len = (size_t)snprintf(expected, sizeof expected, "%" PRId64 " ", lease);
+    int status =
+        handover_ask(cluster->head_fetcher, leader, "/admin/health?" HEAD_PARAMETER, LEADER_MS);
+    const char *text = status == 200 ? http_fetch_header(cluster->head_fetcher, HEAD_HEADER) : NULL;
+    if (text && !strncmp(text, expected, len) && decimal_parse(text + len, head))
+        return true;
+    *avoid_ms = loop_now_ms() + AVOID_MS;
+    return false;
+}
+
+/* Lets the reads in `list` wait for the next attempt, after etcd has failed to respond. If it has
+ * been failing for longer than an election takes, they fail at once. */
+static void retry(struct cluster *cluster, struct read_index_wait *list)
+{
+    uint64_t polled_ms = cluster->polled_ms, now = loop_now_ms();
+    (void)pthread_mutex_lock(&cluster->lock);
+    while (list) {
+        struct read_index_wait *wait = list;
+        list = wait->next;
+        if (now < wait->until_ms && now < polled_ms + ELECTION_MS)
+            await_head(cluster, wait, wait->until_ms);
+        else
+            read_index_finish(wait, ST_LAGGING);
+    }
+    (void)pthread_mutex_unlock(&cluster->lock);
+}
+
 /* The thread fetches one head at a time. A read that arrives during a fetch waits for the next one,
  * because the current result may be older than the read. */
 void *read_index_run(void *arg)
 {
     struct cluster *cluster = arg;
+    uint64_t avoid_ms = 0;
     while (!thread_pause(&cluster->threads[READ_INDEX], POLL_MS)) {
         (void)pthread_mutex_lock(&cluster->lock);
         struct read_index_wait *list = cluster->awaiting_head;
         cluster->awaiting_head = NULL;
         (void)pthread_mutex_unlock(&cluster->lock);
         uint64_t head = 0;
-        if (list && oplog_head(&cluster->keys, cluster->etcds[READ_INDEX], 0, HEAD_MS, &head)) {
+        enum status st = ST_OK;
+        if (list && !ask_leader(cluster, &avoid_ms, &head))
+            st = oplog_head(&cluster->keys, cluster->etcds[READ_INDEX], 0, HEAD_MS, &head);
+        if (st == ST_UNAVAILABLE)
+            retry(cluster, list);
+        else if (st)
             fail_all(list);
-            list = NULL;
-            head = 0;
-        }
-        follower_note_head(cluster, head);
-        await_index(cluster, list, head); /* This also expires the reads that have timed out. */
+        else
+            follower_note_head(cluster, head);
+        /* This also expires the reads that have timed out. */
+        await_index(cluster, st ? NULL : list, head);
     }
     return NULL;
 }

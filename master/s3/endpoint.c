@@ -6,7 +6,8 @@
  *    (probe.h), checks the signature, and chooses the operation. An upload form is first translated
  *    into a PUT (form.h).
  * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
- *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
+ *    (forward.c). In a cluster, a read waits until the local index is up to date, and a write
+ *    waits for the result of an election.
  * 3. index_current() waits if the index still has to be checked against the volume servers, and
  *    fails the request if the index cannot be trusted (index/trust.h).
  * 4. index_trusted() checks that the request is allowed (allows.h), which it can do only now that
@@ -116,8 +117,9 @@ static unsigned other_shard(const struct s3 *s3)
     return s3->operation->needs & AT_KEY ? shards_other(shards, &s3->key) : 0;
 }
 
-static void serve_or_forward(struct s3 *s3)
+static void serve_or_forward_now(void *arg, enum status st UNUSED)
 {
+    struct s3 *s3 = arg;
     const struct master *master = s3->worker->master;
     struct cluster *cluster = master->cluster;
     unsigned shard = other_shard(s3);
@@ -128,7 +130,8 @@ static void serve_or_forward(struct s3 *s3)
         s3_forward(s3, shard);
     } else if (cluster && cluster_why_no_index(cluster)) {
         s3_fail(s3, ST_LAGGING, cluster_why_no_index(cluster));
-    } else if (!cluster || !s3_reads(s3) || master->config->stale_reads) {
+    } else if (!cluster || !s3_reads(s3) || master->config->stale_reads ||
+               read_index_is_current(cluster)) {
         index_current(s3, ST_OK);
     } else if (cluster_is_attaching(cluster)) {
         s3_fail(s3, ST_LAGGING, NULL);
@@ -137,6 +140,18 @@ static void serve_or_forward(struct s3 *s3)
             (struct read_index_wait){.loop = s3->worker->loop, .done = index_current, .arg = s3};
         read_index_pass(cluster, &s3->wait, 0);
     }
+}
+
+static void serve_or_forward(struct s3 *s3)
+{
+    struct cluster *cluster = s3->worker->master->cluster;
+    if (!cluster || s3_reads(s3) || cluster_has_epoch(cluster) || other_shard(s3)) {
+        serve_or_forward_now(s3, ST_OK);
+        return;
+    }
+    s3->wait =
+        (struct read_index_wait){.loop = s3->worker->loop, .done = serve_or_forward_now, .arg = s3};
+    handover_await(cluster, &s3->wait);
 }
 
 /* Checks the signature and sets s3->signer. Returns false if the request was refused. */

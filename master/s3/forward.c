@@ -10,6 +10,10 @@
  *
  * s3_forward() starts the call. body_received() and supply_body() relay the body one piece at a
  * time. response_received() collects the response, and call_done() sends it to the client.
+ *
+ * If the leader has stopped and the request certainly did not reach it, send_again() sends it to
+ * the next leader. A request that may have arrived is never repeated, because it could take effect
+ * twice.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -36,6 +40,7 @@
 
 enum {
     WATCH_MS = 500,
+    RETRY_MS = 100,
     /* This timeout must be longer than the receiving master's waits for a key lock and for its
        volume servers. */
     STALL_MS = 300000,
@@ -51,6 +56,8 @@ struct forward {
     struct buf piece; /* The piece of the body that is being relayed. */
     size_t sent;      /* The number of bytes of `piece` that have been sent. */
     bool ended;       /* The client's body has been read completely. */
+    bool supplied;    /* Part of the body has been given to a call, and cannot be sent again. */
+    uint64_t retry_until_ms;
     struct buf response;
 };
 
@@ -67,11 +74,12 @@ static void forward_clear(void *state)
 static size_t body_received(void *arg, const char *data, size_t len)
 {
     struct forward *forward = arg;
-    if (!forward->call || forward->sent < forward->piece.len)
+    if (forward->sent < forward->piece.len)
         return 0;
     buf_truncate(&forward->piece, forward->sent = 0);
     buf_add(&forward->piece, data, len);
-    http_call_resume(forward->call);
+    if (forward->call)
+        http_call_resume(forward->call);
     return len;
 }
 
@@ -94,6 +102,7 @@ static size_t supply_body(void *arg, char *to, size_t max)
         return forward->ended ? 0 : HTTP_READ_PAUSE;
     memcpy(to, forward->piece.data + forward->sent, len);
     forward->sent += len;
+    forward->supplied = true;
     if (len == left && !forward->ended)
         http_request_resume_body(forward->s3->req);
     return len;
@@ -149,6 +158,11 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     const char *text = buf_text(&forward->response);
     forward->call = NULL;
     loop_timer_clear(forward->watch);
+    if (st && !http_may_have_arrived(st) && !forward->supplied &&
+        loop_now_ms() < forward->retry_until_ms) {
+        loop_timer_set(forward->watch, RETRY_MS);
+        return;
+    }
     if (st || !http_call_header(call, "x-amz-request-id")) {
         if (http_may_have_arrived(st) || (!st && http_call_status(call) >= 500))
             give_up(forward, "did not respond", advice_after_loss(forward));
@@ -171,6 +185,15 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     s3_respond(s3, http_call_status(call));
 }
 
+/* Like cluster_leader(), but the leader may be this master. */
+static bool find_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
+{
+    if (!cluster_may_write(cluster))
+        return cluster_leader(cluster, address);
+    (void)snprintf(address, CLUSTER_ADDRESS_MAX, "%s", cluster_address(cluster));
+    return true;
+}
+
 /*
  * Returns whether the destination is down or has been replaced by another master.
  *
@@ -183,21 +206,9 @@ static bool is_lost(const struct forward *forward)
     const struct master *master = forward->s3->worker->master;
     char now[SHARD_ADDRESS];
     if (!forward->shard)
-        return cluster_may_write(master->cluster) ||
-               (cluster_leader(master->cluster, now) && strcmp(now, forward->address) != 0);
+        return find_leader(master->cluster, now) && strcmp(now, forward->address) != 0;
     bool up = shards_address(master->shards, forward->shard, now);
     return now[0] && (!up || strcmp(now, forward->address) != 0);
-}
-
-/* Runs every WATCH_MS, so that a frozen destination is detected long before STALL_MS has passed. */
-static void check_destination(void *arg)
-{
-    struct forward *forward = arg;
-    if (!is_lost(forward))
-        loop_timer_set(forward->watch, WATCH_MS);
-    else
-        give_up(forward, forward->shard ? "did not respond" : "was replaced before it responded",
-                advice_after_loss(forward));
 }
 
 static struct http_call *start_call(struct forward *forward)
@@ -233,6 +244,32 @@ static struct http_call *start_call(struct forward *forward)
     return call;
 }
 
+/* If this master has become the leader, it forwards the request to itself, because it has already
+ * begun to read the body. */
+static void send_again(struct forward *forward)
+{
+    bool known = find_leader(forward->s3->worker->master->cluster, forward->address);
+    if (!known && loop_now_ms() >= forward->retry_until_ms)
+        give_up(forward, "did not respond", "try again");
+    else if (known && !(forward->call = start_call(forward)))
+        s3_fail(forward->s3, ST_NO_MEMORY, NULL);
+    else
+        loop_timer_set(forward->watch, known ? WATCH_MS : RETRY_MS);
+}
+
+/* Runs every WATCH_MS, so that a frozen destination is detected long before STALL_MS has passed. */
+static void check_destination(void *arg)
+{
+    struct forward *forward = arg;
+    if (!forward->call)
+        send_again(forward);
+    else if (!is_lost(forward))
+        loop_timer_set(forward->watch, WATCH_MS);
+    else
+        give_up(forward, forward->shard ? "did not respond" : "was replaced before it responded",
+                advice_after_loss(forward));
+}
+
 static void begin(struct forward *forward, unsigned shard)
 {
     static const struct http_body_sink sink = {body_received, body_ended};
@@ -248,11 +285,14 @@ static void begin(struct forward *forward, unsigned shard)
         s3_fail(s3, ST_SHARD_UNAVAILABLE, shards_why(master->shards, shard, why));
     } else if (!shard && ((s3->unwrapped && !s3->hops) ||
                           !cluster_leader(master->cluster, forward->address))) {
-        s3_fail(s3, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));
+        enum status st = cluster_refusal(master->cluster);
+        s3_fail(s3, st, health_explain(master, st, text));
     } else if (!(forward->watch = loop_timer_new(s3->worker->loop, check_destination, forward)) ||
                !(forward->call = start_call(forward))) {
         s3_fail(s3, ST_NO_MEMORY, NULL);
     } else {
+        /* A request that has been held for a leader already gets only the rest of that time. */
+        forward->retry_until_ms = shard ? 0 : http_request_started_ms(s3->req) + CLUSTER_HOLD_MS;
         loop_timer_set(forward->watch, WATCH_MS);
         if (!forward->ended)
             http_request_read_body(s3->req, &sink, forward);

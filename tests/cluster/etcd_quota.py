@@ -11,7 +11,7 @@ class QuotaCases:
     """At etcd's quota writes get 507, reads go on everywhere, and nothing is lost; what larder can
     give back it gives back, and with room writes go on."""
 
-    TTL = 8  # --session-ttl. A full etcd grants no leases, so a brief stall must not end one.
+    TTL = 3  # The default --session-ttl.
 
     def fill(self, c):
         """Other data in etcd, up to its quota."""
@@ -36,16 +36,11 @@ class QuotaCases:
             c.etcd("maintenance/alarm", action="DEACTIVATE", alarm="NOSPACE",
                    memberID=alarm["memberID"])
 
-    def new_full(self, etcds):
+    def new_full(self, etcds, *options):
         """Masters over an etcd at its quota, whose log a member that is away keeps from being
         trimmed."""
         c = self.new_masters(etcds=etcds, etcd_options=["--quota-backend-bytes", str(16 << 20)],
-                             master_options=["--overwrite", "--grace", "100ms",
-                                             "--session-ttl", "%ds" % self.TTL], start=False)
-        # With three addresses, an append gets only a third of its timeout. If it times out at the quota,
-        # its outcome stays unknown, and the leader gives up its lease.
-        for number, master in enumerate(c.masters):
-            master.argv[master.argv.index("--cluster") + 1] = c.etcds[number % etcds].url
+                             master_options=["--overwrite", "--grace", "100ms", *options], start=False)
         start_together(c.volumes)
         c.start_master()
         self.assertEqual(c.etcd("kv/put", key=base64_of(b"/larder/positions/away:1"),

@@ -6,6 +6,7 @@ import unittest
 import checker
 import means
 from harness import poll
+from masters import base64_of
 from network import Hosts
 from several import SeveralTest
 from timing import has_speed_limit, real_timeouts, speed_limit
@@ -56,6 +57,23 @@ class WriterTest(SeveralTest):
         self.end(store, "several masters: the writer killed, or frozen and woken", rounds,
                  "writes again after %.1f s (median %.1f)" % (times[-1], times[len(times) // 2]))
         speed_limit("seconds for the slowest change of leader", times[-1], TTL + 2)
+
+    def test_leases_revoked_early(self):
+        """etcd ends the leader's lease without warning. Half of the time, the leader is frozen."""
+        rounds = means.rounds(6, 50)
+        rng, store = random.Random(self.seed), self.new_several()
+        with store.workload(self.seed, sizes=(300, 3000), weights=(1, 1), timeout=5) as load:
+            for number in range(rounds):
+                load.more(rng.randrange(20, 200), 30)
+                victim = store.writer(60)
+                if number % 2:
+                    victim.pause()
+                for key in store.etcd("kv/range", key=base64_of(b"/larder/writer"))[1].get("kvs", []):
+                    store.etcd("lease/revoke", ID=key["lease"])
+                if number % 2:
+                    time.sleep(rng.random() * 2)
+                    victim.resume()
+        self.end(store, "several masters: the leader's lease revoked early", rounds)
 
     def test_everything(self):
         """Masters, etcd nodes and volumes, one, some, all of them."""

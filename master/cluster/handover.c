@@ -1,0 +1,123 @@
+/*
+ * Holds writes while there is no leader that can take them. A write continues when this master has
+ * become the leader, or when the leader has responded to a request that was sent after the write
+ * arrived. The leader key alone would not do: it outlives a dead or frozen leader by --session-ttl,
+ * and a leader that is stopping keeps it until its last request has ended.
+ *
+ * One thread makes one such request for all the writes that are waiting. The list stays short,
+ * because each request adds at most one write, and the number of connections is limited.
+ */
+#include "common/base/loop.h"
+#include "common/format/url.h"
+#include "common/http/http_fetch.h"
+#include "master/cluster/member.h"
+
+enum { RETRY_MS = 100, IDLE_MS = 60000, RESPONSE_MS = 1500 };
+
+struct handover {
+    struct cluster *cluster;
+    int64_t silent_lease; /* the lease of a leader that has stopped responding, or 0 */
+    uint64_t silent_ms;   /* when it stopped */
+};
+
+void handover_await(struct cluster *cluster, struct read_index_wait *wait)
+{
+    wait->until_ms = loop_now_ms() + CLUSTER_HOLD_MS;
+    (void)pthread_mutex_lock(&cluster->lock);
+    bool first = !cluster->awaiting_leader;
+    wait->next = cluster->awaiting_leader;
+    cluster->awaiting_leader = wait;
+    (void)pthread_mutex_unlock(&cluster->lock);
+    if (first)
+        thread_wake(&cluster->threads[HANDOVER]);
+}
+
+static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
+{
+    return true;
+}
+
+int handover_ask(struct http_fetcher *fetcher, const char *address, const char *path, unsigned ms)
+{
+    struct buf url = BUF_INIT;
+    url_begin(&url, address, path);
+    const struct http_call_spec spec = {.method = "GET",
+                                        .url = buf_text(&url),
+                                        .write = discard,
+                                        .connect_timeout_ms = ms,
+                                        .timeout_ms = ms};
+    int status = buf_ok(&url) && !http_fetch(fetcher, &spec) ? http_fetch_status(fetcher) : 0;
+    buf_free(&url);
+    return status;
+}
+
+/* Returns true if nothing is gained by waiting any longer. In a long outage, clients get their
+ * error at once. A leader that keeps its lease although it never responds is probably unreachable
+ * only from this master, so clients may as well try it. */
+static bool may_continue(struct handover *handover)
+{
+    struct cluster *cluster = handover->cluster;
+    char leader[CLUSTER_ADDRESS_MAX];
+    if (cluster_has_epoch(cluster) || election_is_parked(cluster))
+        return true;
+    http_fetcher_resume(cluster->handover_fetcher); /* a change of leader interrupts it */
+    int64_t lease = cluster->leader_lease;
+    uint64_t led_ms = cluster->led_ms, now = loop_now_ms();
+    if (!cluster_leader(cluster, leader))
+        return now - led_ms >= CLUSTER_HOLD_MS;
+    if (handover_ask(cluster->handover_fetcher, leader, "/admin/health", RESPONSE_MS)) {
+        handover->silent_lease = 0;
+        return true;
+    }
+    if (handover->silent_lease != lease) {
+        handover->silent_lease = lease;
+        handover->silent_ms = now;
+    }
+    return loop_now_ms() - handover->silent_ms >= CLUSTER_HOLD_MS;
+}
+
+/* Releases the writes in `list` if `all` is set or their time is up, and puts the others back.
+ * Returns true if any write is waiting. */
+static bool release(struct cluster *cluster, struct read_index_wait *list, bool all)
+{
+    uint64_t now = loop_now_ms();
+    (void)pthread_mutex_lock(&cluster->lock);
+    while (list) {
+        struct read_index_wait *wait = list;
+        list = wait->next;
+        if (all || now >= wait->until_ms) {
+            read_index_finish(wait, ST_OK);
+        } else {
+            wait->next = cluster->awaiting_leader;
+            cluster->awaiting_leader = wait;
+        }
+    }
+    bool waiting = cluster->awaiting_leader != NULL;
+    (void)pthread_mutex_unlock(&cluster->lock);
+    return waiting;
+}
+
+static struct read_index_wait *take_all(struct cluster *cluster)
+{
+    (void)pthread_mutex_lock(&cluster->lock);
+    struct read_index_wait *list = cluster->awaiting_leader;
+    cluster->awaiting_leader = NULL;
+    (void)pthread_mutex_unlock(&cluster->lock);
+    return list;
+}
+
+void *handover_run(void *arg)
+{
+    struct cluster *cluster = arg;
+    struct handover handover = {.cluster = cluster};
+    bool waiting = false;
+    while (!thread_pause(&cluster->threads[HANDOVER], waiting ? RETRY_MS : IDLE_MS)) {
+        struct read_index_wait *list = take_all(cluster);
+        bool passed = !list || may_continue(&handover);
+        waiting = release(cluster, list, passed);
+        if (!passed)
+            thread_wake(&cluster->threads[ELECTION]); /* to notice the next leader sooner */
+    }
+    (void)release(cluster, take_all(cluster), true);
+    return NULL;
+}
