@@ -35,7 +35,8 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    POLL_MS = 400, /* the interval between polls of the leader key */
+    POLL_MS = 750,  /* the interval between polls of the leader key */
+    RETRY_MS = 250, /* the interval after a request has failed */
     READ_LEASE_MS = 250,
     SUCCESSION_MS = 300,  /* longer than READ_LEASE_MS, because clocks run at different speeds */
     VACANT_MS = 100,      /* the interval while there is no leader */
@@ -242,8 +243,10 @@ static void poll_leader(struct election *election)
     /* ST_CORRUPT means that the log has no head. That is normal until the log is created. But if
      * this master was already following the log, etcd has lost it. */
     etcd_note_emptied(following && st == ST_CORRUPT);
-    if (st)
+    if (st) {
+        election->view.revision = 0;
         return;
+    }
     if (view->head < applied) {
         follower_note_rollback(cluster, view->head);
         /* End the term. If etcd was restored from a backup, the lease may have been restored too,
@@ -277,6 +280,20 @@ static void poll_leader(struct election *election)
         campaign(election);
 }
 
+/* Polls are rare while all is well. A write that finds no leader wakes the thread (handover.c). */
+static unsigned usual_pause(const struct election *election)
+{
+    const struct oplog_view *view = &election->view;
+    if (!view->revision)
+        return RETRY_MS;
+    if (!view->leader[0] && election->cluster->lease)
+        return VACANT_MS;
+    uint64_t due_ms = election->renewed_ms + election->ttl_ms / 4, now = loop_now_ms();
+    if (now >= due_ms)
+        return RETRY_MS;
+    return due_ms - now < POLL_MS ? (unsigned)(due_ms - now) + 1 : POLL_MS;
+}
+
 /* The lease is renewed before each poll, so that the leader key is compared with a lease that is
  * known to be valid. */
 void *election_run(void *arg)
@@ -289,8 +306,7 @@ void *election_run(void *arg)
     while (!thread_pause(&cluster->threads[ELECTION], pause_ms)) {
         renew_lease(&election);
         poll_leader(&election);
-        bool vacant = election.view.revision && !election.view.leader[0] && cluster->lease;
-        pause_ms = election.term && !election.begun ? SOON_MS : vacant ? VACANT_MS : POLL_MS;
+        pause_ms = election.term && !election.begun ? SOON_MS : usual_pause(&election);
     }
     /* revoke the lease, so that other masters need not wait for it to expire */
     etcd_resume(election.etcd);

@@ -1,6 +1,6 @@
 /*
- * Probes each member of etcd once per second. Every member has its own thread, so a frozen member
- * delays nothing else.
+ * Probes each member of etcd. Every member has its own thread, so a frozen member delays nothing
+ * else.
  *
  * A probe asks for the member's status, which the member serves without the others. A member that
  * names a leader has a quorum: etcd's leader steps down, and its followers forget it, within two
@@ -16,7 +16,7 @@
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 
-enum { PROBE_MS = 1000, TIMEOUT_MS = 2000 };
+enum { PROBE_MS = 2000, TIMEOUT_MS = 1500 };
 
 struct etcd_probe {
     struct cluster *cluster;
@@ -90,6 +90,12 @@ enum status etcd_health_start(struct cluster *cluster)
 static size_t probe_count(const struct cluster *cluster)
 {
     return cluster && cluster->probes ? cluster->config->cluster.count : 0;
+}
+
+void etcd_health_wake(struct cluster *cluster)
+{
+    for (size_t i = 0; i < probe_count(cluster); i++)
+        thread_wake(&cluster->probes[i].thread);
 }
 
 void etcd_health_stop(struct cluster *cluster)

@@ -21,9 +21,10 @@
 #include "master/cluster/member.h"
 
 enum {
-    IDLE_MS = 50,    /* the pause after a poll that found nothing */
-    QUIET_MS = 2000, /* the same once the log has been idle this long; a new head ends the pause */
-    FAILED_MS = 500, /* the pause after a failure of etcd or the disk */
+    IDLE_MS = 50,      /* the pause once the index has caught up */
+    BUSY_MS = 2000,    /* how long after the last entry the pause is that short */
+    QUIET_MS = 10000,  /* the pause after that; a new head ends it */
+    FAILED_MS = 500,   /* the pause after a failure of etcd or the disk */
     PAUSE_MAX_MS = 50, /* the longest pause while catching up */
     REQUEST_MS = 3000, /* the timeout for a request to etcd */
     TRIES = 5,         /* attempts to attach while other masters race to create the log */
@@ -397,7 +398,7 @@ static void fetch(struct follower *follower)
     if (count)
         follower->fetched_ms = loop_now_ms();
     bool quiet = !cluster->config->stale_reads && cluster->head <= sequence &&
-                 loop_now_ms() - follower->fetched_ms >= QUIET_MS;
+                 loop_now_ms() - follower->fetched_ms >= BUSY_MS;
     /* entries are missing; the old index serves stale reads until a checkpoint replaces it */
     if (st == ST_CONFLICT) {
         (void)change_state(cluster, FOLLOWER_ACTIVE,
@@ -407,7 +408,7 @@ static void fetch(struct follower *follower)
                   index_sequence(index));
     } else if (st) {
         back_off(follower);
-    } else if (!count) {
+    } else if (!count || (count < OPLOG_FETCH && cluster->head <= index_sequence(index))) {
         pause_for(follower, quiet ? QUIET_MS : IDLE_MS);
     } else if (count == OPLOG_FETCH) {
         (void)throttle(follower);

@@ -150,6 +150,8 @@ void read_index_finish(struct read_index_wait *wait, enum status st);
 void read_index_end(struct cluster *cluster);
 
 enum status etcd_health_start(struct cluster *cluster) MUST_CHECK;
+/* Probes all members now, so that a request that times out knows which one to try next. */
+void etcd_health_wake(struct cluster *cluster);
 void etcd_health_stop(struct cluster *cluster);
 void etcd_health_free(struct cluster *cluster);
 /* Adds the member "etcd" to an open JSON object. */

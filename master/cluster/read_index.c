@@ -31,6 +31,7 @@ enum {
     HEAD_MS = 2000,     /* the timeout for fetching the head from etcd */
     LEADER_MS = 250,    /* how long a read waits for the leader, or for the leader's own append */
     AVOID_MS = 3000,    /* how long the leader is not asked after it has failed to respond */
+    PROBE_MS = 1000,    /* the shortest interval between extra probes of etcd's members */
     POLL_MS = 100       /* the interval between checks for reads that have timed out */
 };
 
@@ -193,6 +194,16 @@ static bool ask_leader(struct cluster *cluster, uint64_t *avoid_ms, uint64_t *he
     return false;
 }
 
+/* If the leader has failed, its machine's member of etcd has probably failed too. */
+static enum status ask_etcd(struct cluster *cluster, uint64_t *probed_ms, uint64_t *head)
+{
+    if (loop_now_ms() - *probed_ms >= PROBE_MS) {
+        *probed_ms = loop_now_ms();
+        etcd_health_wake(cluster);
+    }
+    return oplog_head(&cluster->keys, cluster->etcds[READ_INDEX], 0, HEAD_MS, head);
+}
+
 /* Lets the reads in `list` wait for the next attempt, after etcd has failed to respond. If it has
  * been failing for longer than an election takes, they fail at once. */
 static void retry(struct cluster *cluster, struct read_index_wait *list)
@@ -215,7 +226,7 @@ static void retry(struct cluster *cluster, struct read_index_wait *list)
 void *read_index_run(void *arg)
 {
     struct cluster *cluster = arg;
-    uint64_t avoid_ms = 0;
+    uint64_t avoid_ms = 0, probed_ms = 0;
     while (!thread_pause(&cluster->threads[READ_INDEX], POLL_MS)) {
         (void)pthread_mutex_lock(&cluster->lock);
         struct read_index_wait *list = cluster->awaiting_head;
@@ -224,7 +235,7 @@ void *read_index_run(void *arg)
         uint64_t head = 0;
         enum status st = ST_OK;
         if (list && !ask_leader(cluster, &avoid_ms, &head))
-            st = oplog_head(&cluster->keys, cluster->etcds[READ_INDEX], 0, HEAD_MS, &head);
+            st = ask_etcd(cluster, &probed_ms, &head);
         if (st == ST_UNAVAILABLE)
             retry(cluster, list);
         else if (st)

@@ -36,11 +36,12 @@ class QuotaCases:
             c.etcd("maintenance/alarm", action="DEACTIVATE", alarm="NOSPACE",
                    memberID=alarm["memberID"])
 
-    def new_full(self, etcds, *options):
+    def new_full(self, etcds):
         """Masters over an etcd at its quota, whose log a member that is away keeps from being
         trimmed."""
         c = self.new_masters(etcds=etcds, etcd_options=["--quota-backend-bytes", str(16 << 20)],
-                             master_options=["--overwrite", "--grace", "100ms", *options], start=False)
+                             master_options=["--overwrite", "--grace", "100ms",
+                                             "--session-ttl", "%ds" % self.TTL], start=False)
         start_together(c.volumes)
         c.start_master()
         self.assertEqual(c.etcd("kv/put", key=base64_of(b"/larder/positions/away:1"),

@@ -36,9 +36,9 @@ class CertificateTest(MastersTest):
         c = self.new_masters(masters=1, start=False)
         (master,) = c.masters
         plain = master.argv
-        for option, why in (("--cluster-cert", "cannot use the file"), ("--cluster-ca", "cannot use the file")):
+        for option in ("--cluster-cert", "--cluster-ca"):
             master.argv = plain + [option, c.path("absent")]
-            self.refuse(master, "%s %s: %s" % (option, c.path("absent"), why))
+            self.refuse(master, "%s %s: cannot use the file" % (option, c.path("absent")))
         master.argv = plain + ["--cluster-cert", c.authority.cert]
         self.refuse(master, "found no private key")
         master.argv = plain + ["--cluster-cert", c.both, "--cluster-ca", c.authority.cert]
@@ -65,7 +65,8 @@ class ClusterOptionsTest(MastersTest):
         said = poll("the difference is reported", 60 * SLOW,
                     lambda: c.state(founder).get("options_differ"), every=0.5)
         for option in ("--protect", "--s3-domain=example.com"):
-            self.assertIn("%s runs with %s, but %s without it" % (joiner.address, option, founder.address), said)
+            self.assertIn("%s runs with %s, but %s without it" % (joiner.address, option, founder.address),
+                          said)
         self.assertNotIn("--replicas", said)
         joiner.stop()
         poll("it is over", 30 * SLOW, lambda: "options_differ" not in c.state(founder))
@@ -93,7 +94,7 @@ class ClusterOptionsTest(MastersTest):
         until = time.monotonic() + 30 * SLOW
         while time.monotonic() < until:
             for volume in c.volumes:  # A volume server would forget the term after a minute.
-                self.expect(fetch("GET", volume.url + "/admin/health", headers={"Larder-Term": "1000000"}), 200)
+                self.expect(fetch("GET", volume.url + "/admin/health", headers={"Larder-Term": "99999"}), 200)
             if c.put_at(c.master, "/" + os.urandom(4).hex(), "value").status == 201:
                 return
             time.sleep(0.2)

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import SLOW, Raw, fetch, free_port, poll, start_together
 from masters import MastersTest, base64_of
 from s3 import door_of
-from timing import has_speed_limit, speed_limit
+from timing import has_speed_limit, real_timeouts, speed_limit
 
 
 def timed(request):
@@ -20,6 +20,7 @@ def timed(request):
 
 
 class ElectionTest(MastersTest):
+    @real_timeouts
     @has_speed_limit
     def test_writes_wait_for_the_next_leader(self):
         c = self.new_masters(start=False)
@@ -38,7 +39,8 @@ class ElectionTest(MastersTest):
             for status, seconds in results:
                 # A slow machine may exceed the limit of the wait, but nothing may fail at once.
                 self.assertTrue(status in (200, 201) or seconds > 1.5, (fault, results))
-                speed_limit("seconds for a write during an election", seconds if status in (200, 201) else 60, 10)
+                speed_limit("seconds for a write during an election",
+                            seconds if status in (200, 201) else 60, 10)
             (leader.start if fault == "kill" else leader.resume)()
             c.wait_master_ready()
 

@@ -38,7 +38,7 @@ class FullEtcdTest(MastersTest):
     def test_maintenance_with_a_leader(self):
         c = self.new_full("--cluster-maintain", masters=1, etcds=3)
         self.delete(c, b"/filler/", b"/filler0")
-        poll("etcd is defragmented", 90 * SLOW, lambda: "event=defragmented" in c.master.log_text(), every=0.2)
+        poll("etcd is defragmented", 90 * SLOW, lambda: "event=defragmented" in c.master.log_text())
         c.put_soon(c.master, "/after", "value", seconds=90)
 
     def test_maintenance_without_a_leader(self):
