@@ -48,8 +48,10 @@ class Row:
 
     def score(self):
         """(median, worst, best) as parts of the target: 1 is reached."""
-        parts = [self.target / v if self.less else v / self.target for v in self.values() if v]
-        middle = self.target / self.median() if self.less else self.median() / self.target
+        def part(value):  # A cost of nothing counts as ten times better than the target.
+            return value / self.target if not self.less else self.target / value if value else 10.0
+        parts = [part(v) for v in self.values()]
+        middle = part(self.median())
         return middle, min(parts), max(parts)
 
 

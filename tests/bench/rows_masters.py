@@ -17,12 +17,12 @@ RECORD_BYTES = 100
 class Several(Masters):
     """Three of each; the last master answers from what it has."""
 
-    def __init__(self, etcds_only=False):
-        super().__init__(volumes=0 if etcds_only else 3, start=False,
+    def __init__(self, etcds_only=False, start=True, etcd_options=()):
+        super().__init__(volumes=0 if etcds_only else 3, start=False, etcd_options=etcd_options,
                          master_options=["--log-level", "error"],
                          volume_options=["--scrub-days", "0", "--reserve", "64M", "--log-level",
                                          "error"])
-        if not etcds_only:
+        if start and not etcds_only:
             self.masters[-1].argv.append("--stale-reads")
             for volume in self.volumes:
                 volume.start()
@@ -73,12 +73,12 @@ def request_rows(b, one, several):
               "one master", 1.0, "/s"), lambda: gets(b, stale), lambda: gets(b, one.url))
 
 
-def set_aside(b, several):
+def set_aside(b, several, name="three-masters"):
     """Ends it; its files stay until all is removed (means.py says why)."""
     for server in several.servers():
         if server.running():
             server.kill()
-    os.rename(several.dir, b.folder("three-masters"))
+    os.rename(several.dir, b.folder(name))
     several.close(check=False)
 
 

@@ -16,6 +16,7 @@ import means
 import report
 import rows
 import rows_base
+import rows_cluster_cost
 import rows_cpu
 import rows_masters
 import rows_reads
@@ -90,6 +91,7 @@ def main(wanted):
                 bench.nginx = means.Nginx(os.path.join(root, "nginx")).start()
             rows.all_rows(bench)
             rows_masters.all_rows(bench)
+            rows_cluster_cost.all_rows(bench)
             rows_shards.all_rows(bench)
             rows_s3.all_rows(bench)
             rows_tool.all_rows(bench)
