@@ -17,7 +17,8 @@
 
 #define LOOPBACK "127.0.0.1"
 
-enum { DEFAULT_PORT = 3000 };
+/* A client takes up to 16 masters, and needs room for those to which it is redirected. */
+enum { DEFAULT_PORT = 3000, MASTERS_KEPT = 8 };
 
 /* The options that matter to a client, from any of the configuration files. */
 struct settings {
@@ -63,7 +64,7 @@ static int read_file(const char *dir, const char *name)
     int error = !st ? 0 : st == ST_CORRUPT ? EFBIG : errno;
     if (!st && !options_config_subset(&program, buf_text(&text), text.len, buf_text(&path)))
         error = EINVAL;
-    if (error == EACCES)
+    if (error == EACCES || error == EIO)
         local_config_skip(buf_text(&path));
     buf_free(&path);
     buf_free(&text);
@@ -97,7 +98,7 @@ static void keep_files(const char *accounts_path)
 /* Keeps the settings of client.conf or volume.conf. Returns false if it names no master. */
 static bool keep_masters(void)
 {
-    for (size_t i = 0; i < parsed.masters.count; i++)
+    for (size_t i = 0; i < parsed.masters.count && i < MASTERS_KEPT; i++)
         add_master(parsed.masters.items[i]);
     if (parsed.masters.count)
         keep_files(parsed.accounts);
@@ -106,41 +107,144 @@ static bool keep_masters(void)
     return parsed.masters.count > 0;
 }
 
-bool local_config_load_store(const char *dir)
+/* Appends the directory of the configuration files. If that is not /etc/larder, `make install`
+ * records it in PREFIX/share/larder/config-dir, so that the program need not be compiled again. */
+static void find_config_dir(struct buf *dir)
 {
-    int error = read_file(dir, "client.conf");
-    bool found = !error && keep_masters();
-    if (error == ENOENT || error == ENOTDIR)
-        output_error("--store or LARDER_STORE: %s has no client.conf. Name a directory on which "
-                     "'larder server' has run, or name a master with -m URL",
-                     dir);
-    else if (error && error != EINVAL)
-        output_error("--store or LARDER_STORE: cannot read %s/client.conf: %s%s", dir,
-                     strerror(error), error == EACCES ? ". Run the command with sudo" : "");
-    else if (!found)
-        output_error("--store or LARDER_STORE: %s/client.conf is invalid or names no master. "
-                     "Restart 'larder server' to write it again",
-                     dir);
-    options_free(&program);
-    from_server = found;
-    return found;
+    const char *variable = getenv("LARDER_CONFIG_DIR");
+    if (variable) {
+        buf_adds(dir, variable);
+        return;
+    }
+    char self[PATH_MAX] = "";
+    const char *name =
+        readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
+    struct buf path = BUF_INIT;
+    if (name)
+        buf_addf(&path, "%.*s/../share/larder/config-dir", (int)(name - self), self);
+    if (durable_read(AT_FDCWD, buf_text(&path), dir)) {
+        buf_clear(dir);
+        buf_adds(dir, "/etc/larder");
+    }
+    buf_truncate(dir, strcspn(buf_text(dir), "\n"));
+    buf_free(&path);
 }
 
-static bool try_server(const char *config_dir)
+/* --- The disks of `larder server`, each of which has a client.conf --- */
+
+/* Returns 0 if the file can be read, and otherwise an errno. access() misses a failing disk. */
+static int read_error(const char *path)
+{
+    char byte;
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int error = fd < 0 || read(fd, &byte, 1) < 0 ? errno : 0;
+    if (fd >= 0)
+        (void)close(fd);
+    return error;
+}
+
+static bool is_lost(const struct buf *path)
+{
+    int error = path->len ? read_error(buf_text(path)) : 0;
+    return error && error != EACCES;
+}
+
+/* The client.conf of an older release names the files on the first disk. If `path` is one of those
+ * and is lost, this replaces it with the copy on the disk `dir`. */
+static void prefer_surviving_copy(struct buf *path, const char *dir, const char *name)
+{
+    struct buf copy = BUF_INIT;
+    const char *folder = strstr(buf_text(path), "/security/");
+    buf_addf(&copy, "%s/security-copy/%s", dir, name);
+    if (folder && !strcmp(strrchr(folder, '/') + 1, name) && is_lost(path) && !is_lost(&copy)) {
+        buf_clear(path);
+        buf_adds(path, buf_text(&copy));
+    }
+    buf_free(&copy);
+}
+
+/* Replaces the results with those of DIR/client.conf. Returns 0, or an errno as read_file() does,
+ * in which case the results are unchanged. */
+static int load_disk(const char *dir)
+{
+    int error = read_file(dir, "client.conf");
+    if (error || !parsed.masters.count)
+        return error ? error : EINVAL;
+    struct buf *results[] = {&master, &ca, &secret, &accounts, &s3};
+    for (size_t i = 0; i < sizeof results / sizeof results[0]; i++)
+        buf_clear(results[i]);
+    from_server = keep_masters();
+    prefer_surviving_copy(&ca, dir, "ca.pem");
+    prefer_surviving_copy(&secret, dir, "secret");
+    return 0;
+}
+
+static bool has_usable_disk(void)
+{
+    return from_server && !is_lost(&ca) && !is_lost(&secret);
+}
+
+static bool is_same_path(const char *a, const char *b)
+{
+    size_t same = 0;
+    while (a[same] && a[same] == b[same])
+        same++;
+    return !a[same + strspn(a + same, "/")] && !b[same + strspn(b + same, "/")];
+}
+
+/* Loads the first disk in server.conf whose files can be read, or else the last that has a
+ * client.conf. If `member` is not NULL, this does nothing unless that is one of the disks. */
+static bool try_server(const char *config_dir, const char *member)
 {
     if (read_file(config_dir, "server.conf"))
         return false;
     struct option_list dirs = parsed.dirs;
     parsed.dirs = (struct option_list){0};
-    bool found = false;
+    bool applies = !member;
+    for (size_t i = 0; i < dirs.count && !applies; i++)
+        applies = is_same_path(dirs.items[i], member);
     for (size_t i = 0; i < dirs.count; i++) {
-        found = found || (!read_file(dirs.items[i], "client.conf") && keep_masters());
+        if (applies && !has_usable_disk())
+            (void)load_disk(dirs.items[i]);
         free(dirs.items[i]);
     }
     free(dirs.items);
-    from_server = found;
-    return found;
+    return from_server;
 }
+
+static void report_unusable_store(const char *dir, int error)
+{
+    static const char other_disk[] = "If that disk has failed, name another disk of the store";
+    if (error == ENOENT || error == ENOTDIR)
+        output_error("--store or LARDER_STORE: %s has no client.conf. Name a directory on which "
+                     "'larder server' has run, or name a master with -m URL. %s",
+                     dir, other_disk);
+    else if (error != EINVAL)
+        output_error("--store or LARDER_STORE: cannot read %s/client.conf: %s. %s", dir,
+                     strerror(error), error == EACCES ? "Run the command with sudo" : other_disk);
+    else
+        output_error("--store or LARDER_STORE: %s/client.conf is invalid or names no master. "
+                     "Restart 'larder server' to write it again",
+                     dir);
+}
+
+bool local_config_load_store(const char *dir)
+{
+    int error = load_disk(dir);
+    if (error != EACCES && !has_usable_disk()) {
+        struct buf config_dir = BUF_INIT;
+        find_config_dir(&config_dir);
+        if (config_dir.len)
+            (void)try_server(config_dir.data, dir);
+        buf_free(&config_dir);
+    }
+    if (!from_server)
+        report_unusable_store(dir, error);
+    options_free(&program);
+    return from_server;
+}
+
+/* --- The services of the package --- */
 
 /* The package installs master.conf on every machine, so the file counts only if it has a setting
  * that makes a difference to clients. */
@@ -179,34 +283,11 @@ static bool try_volume(const char *config_dir)
     return !is_default && keep_masters();
 }
 
-/* Appends the directory of the configuration files. If that is not /etc/larder, `make install`
- * records it in PREFIX/share/larder/config-dir, so that the program need not be compiled again. */
-static void find_config_dir(struct buf *dir)
-{
-    const char *variable = getenv("LARDER_CONFIG_DIR");
-    if (variable) {
-        buf_adds(dir, variable);
-        return;
-    }
-    char self[PATH_MAX] = "";
-    const char *name =
-        readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    struct buf path = BUF_INIT;
-    if (name)
-        buf_addf(&path, "%.*s/../share/larder/config-dir", (int)(name - self), self);
-    if (durable_read(AT_FDCWD, buf_text(&path), dir)) {
-        buf_clear(dir);
-        buf_adds(dir, "/etc/larder");
-    }
-    buf_truncate(dir, strcspn(buf_text(dir), "\n"));
-    buf_free(&path);
-}
-
 void local_config_discover(void)
 {
     struct buf dir = BUF_INIT;
     find_config_dir(&dir);
-    if (dir.len && !try_server(dir.data) && !try_master(dir.data))
+    if (dir.len && !try_server(dir.data, NULL) && !try_master(dir.data))
         (void)try_volume(dir.data);
     options_free(&program);
     buf_free(&dir);
@@ -252,10 +333,11 @@ void local_config_skip(const char *path)
 {
     if (skipped.len)
         return;
-    int error = access(path, R_OK) == 0 ? 0 : errno;
+    int error = read_error(path);
     buf_addf(&skipped, ". This machine's %s could not be %s (%s); %s, or use an access key", path,
              error ? "read" : "used", error ? strerror(error) : "its content is invalid",
-             error == EACCES ? "run the command with sudo" : "restore the file");
+             error == EACCES ? "run the command with sudo"
+                             : "restore the file, name another disk with --store");
 }
 
 void local_config_advise(struct buf *message)

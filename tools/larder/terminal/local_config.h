@@ -14,7 +14,8 @@
 
 struct buf;
 
-/* Loads DIR/client.conf. On failure, it prints an error and returns false. */
+/* Loads DIR/client.conf. If that disk has failed and server.conf lists it, this loads another of
+ * the disks there. On failure, it prints an error and returns false. */
 bool local_config_load_store(const char *dir) MUST_CHECK;
 /* Loads the first of server.conf, master.conf and volume.conf that describes a store. It skips
  * files that are missing, unreadable or invalid. */
