@@ -52,7 +52,8 @@ Description: replicated object store with an S3 endpoint
  automatically.
  .
  This package contains both servers, the larder command, and a service that
- runs a whole store.
+ runs a whole store. With etcd-server, a store of three machines stays
+ available if any one of them fails.
 END
 mkdir -p "$1"
 dpkg-deb --root-owner-group --build "$root" "$package" >/dev/null
