@@ -16,6 +16,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/objects/health.h"
 
 struct exchange {
     struct worker *worker;
@@ -44,6 +45,8 @@ static void read_stored(void *arg)
 {
     struct exchange *exchange = arg;
     exchange->st = index_get_roster(exchange->worker->master->index, &exchange->stored);
+    if (!exchange->st)
+        health_note_roster();
 }
 
 /* Reads the stored roster on the thread pool, and then calls `done`. */

@@ -15,6 +15,8 @@
  * - `machines`, `crowded` and `single_master` are as in survival.h. `crowded` includes internal
  *   keys.
  *
+ * availability_report.c describes `availability`.
+ *
  * `census` has these members:
  *
  * - `keys` and `unlinked` count visible and unlinked keys. The last element of `copies` includes
@@ -59,6 +61,7 @@
 #include "common/http/http_text.h"
 #include "common/http/http_tls.h"
 #include "master/admin/admin.h"
+#include "master/admin/availability.h"
 #include "master/admin/status_shards.h"
 #include "master/admin/survival.h"
 #include "master/cluster/cluster.h"
@@ -73,7 +76,84 @@
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
 
-enum { SHARD_MS = 1500 }; /* The timeout for a shard's status response. */
+enum {
+    SHARD_MS = 1500, /* The timeout for a shard's status response. */
+    ROSTER_MS = 1000 /* After this time, the response goes without the roster. */
+};
+
+/* --- Reading the roster --- */
+
+/* A request for either page. It first reads the roster on the thread pool. The pages are needed
+ * most when the index disk hangs, so the read may outlast the response. */
+struct page_request {
+    struct worker *worker;
+    struct http_request *req;
+    void (*respond)(struct page_request *request); /* It must call release() after responding. */
+    struct availability_input input;
+    unsigned references;
+    struct loop_timer *timeout; /* NULL once `respond` has been called. */
+    struct pool_job job;
+    struct availability_input read; /* It belongs to the job until that is done. */
+};
+
+static void release(struct page_request *request)
+{
+    if (--request->references)
+        return;
+    roster_free(request->read.roster);
+    free(request);
+}
+
+static void stop_waiting(void *arg)
+{
+    struct page_request *request = arg;
+    loop_timer_free(request->timeout);
+    request->timeout = NULL;
+    request->respond(request);
+}
+
+static void read_input(void *arg)
+{
+    struct page_request *request = arg;
+    availability_read(request->worker->master, &request->read);
+}
+
+static void input_read(void *arg)
+{
+    struct page_request *request = arg;
+    if (!request->timeout) {
+        release(request);
+        return;
+    }
+    request->references--;
+    request->input = request->read;
+    stop_waiting(request);
+}
+
+static void begin_page(struct worker *worker, struct http_request *req,
+                       void (*respond)(struct page_request *request))
+{
+    struct page_request *request = malloc(sizeof *request);
+    if (!request) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *request = (struct page_request){
+        .worker = worker,
+        .req = req,
+        .respond = respond,
+        .references = 1,
+        .timeout = loop_timer_new(worker->loop, stop_waiting, request),
+        .job = {.run = read_input, .done = input_read, .arg = request, .loop = worker->loop}};
+    /* A shard that collects the parts of a status does not use the others' availability. */
+    if (request->timeout && !http_request_has(req, "part") &&
+        pool_submit(worker->master->pool, &request->job)) {
+        request->references++;
+        loop_timer_set(request->timeout, ROSTER_MS);
+    } else {
+        stop_waiting(request);
+    }
+}
 
 /* Returns the HTTP statistics summed over all event loops. */
 static struct http_server_stats sum_http_stats(const struct master *master)
@@ -233,9 +313,11 @@ static void add_requests(const struct master *master, struct buf *out)
 
 /* Sends the status. `all` holds the responses of all shards, or is NULL to describe only this
  * master. */
-static void reply_status(struct master *master, struct http_request *req,
-                         const struct shard_responses *all)
+static void reply_status(const struct page_request *request, const struct shard_responses *all)
 {
+    struct master *master = request->worker->master;
+    struct http_request *req = request->req;
+    struct availability availability;
     bool part = http_request_has(req, "part");
     struct buf text = BUF_INIT;
     const struct config *config = master->config;
@@ -265,6 +347,9 @@ static void reply_status(struct master *master, struct http_request *req,
     json_begin(&text);
     health_json(&health, &text);
     survival_json(&survival, &census, config, &text);
+    text.failed |= !availability_assess(&availability, master, &request->input, &census, &survival);
+    availability_json(&availability, &text);
+    availability_free(&availability);
     add_store(master, &text);
     add_index(master, &text);
     json_put_uint(&text, "work", waiting);
@@ -288,34 +373,31 @@ static void reply_status(struct master *master, struct http_request *req,
     buf_free(&text);
 }
 
-struct status_request {
-    struct master *master;
-    struct http_request *req;
-};
-
 /* Responds when the shards' statuses have arrived. A master that has not joined the store yet
  * reports only its own. */
 static void status_gathered(void *arg, const struct shard_responses *all)
 {
-    struct status_request *request = arg;
+    struct page_request *request = arg;
     if (all)
-        reply_status(request->master, request->req, all->map->self ? all : NULL);
+        reply_status(request, all->map->self ? all : NULL);
     else
         http_reply_status(request->req, ST_NO_MEMORY, NULL);
-    free(request);
+    release(request);
+}
+
+static void gather_status(struct page_request *request)
+{
+    if (shards_should_broadcast(request->worker, request->req)) {
+        shards_broadcast(request->worker, "GET", STATUS_PART, SHARD_MS, status_gathered, request);
+    } else {
+        reply_status(request, NULL);
+        release(request);
+    }
 }
 
 void status_page_start(struct worker *worker, struct http_request *req)
 {
-    struct status_request *request;
-    if (!shards_should_broadcast(worker, req)) {
-        reply_status(worker->master, req, NULL);
-    } else if ((request = malloc(sizeof *request))) {
-        *request = (struct status_request){worker->master, req};
-        shards_broadcast(worker, "GET", STATUS_PART, SHARD_MS, status_gathered, request);
-    } else {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-    }
+    begin_page(worker, req, gather_status);
 }
 
 /* --- GET /admin/metrics --- */
@@ -372,11 +454,18 @@ static void add_latency_metrics(const struct master *master, struct buf *out)
 }
 
 /* A number that is not known is left out, so that it cannot be mistaken for 0. */
-static void add_survival_metrics(struct master *master, const struct census_report *census,
-                                 unsigned shard, struct buf *out)
+static void add_survival_metrics(struct master *master, const struct availability_input *input,
+                                 const struct census_report *census, unsigned shard,
+                                 struct buf *out)
 {
     struct survival survival = survival_assess(master, census);
+    struct availability availability;
+    out->failed |= !availability_assess(&availability, master, input, census, &survival);
     const struct metric always[] = {
+        {"larder_failover_wanted", "1 if the store is meant to outlast a machine's failure.",
+         availability.wanted},
+        {"larder_failover_ready", "1 if the store stays available if any one machine fails.",
+         availability.ready},
         {"larder_survives_known", "1 if it is known which failures the store survives.",
          !survival.unknown},
         {"larder_single_master", "1 if no other master can take over.", survival.single_master},
@@ -391,13 +480,15 @@ static void add_survival_metrics(struct master *master, const struct census_repo
         {"larder_survives_volumes", "Volumes that may fail without data loss.",
          (uint64_t)survival.volumes},
     };
+    availability_free(&availability);
     add_metrics(out, shard, always, sizeof always / sizeof *always);
     for (size_t i = 0; i < sizeof if_known / sizeof *if_known; i++)
         if (if_known[i].value != UINT64_MAX)
             add_metrics(out, shard, &if_known[i], 1);
 }
 
-static void add_store_metrics(struct master *master, struct buf *out)
+static void add_store_metrics(struct master *master, const struct availability_input *input,
+                              struct buf *out)
 {
     unsigned wanted = master->config->replicas;
     struct health health;
@@ -430,7 +521,7 @@ static void add_store_metrics(struct master *master, struct buf *out)
     };
     add_metrics(out, 0, store, sizeof store / sizeof *store);
     add_metrics(out, view.name, shard, sizeof shard / sizeof *shard);
-    add_survival_metrics(master, &census, view.name, out);
+    add_survival_metrics(master, input, &census, view.name, out);
 }
 
 static void add_master_metrics(struct master *master, struct buf *out)
@@ -470,20 +561,26 @@ static void add_master_metrics(struct master *master, struct buf *out)
         buf_addf(out, "larder_requests_total{class=\"%dxx\"} %" PRIu64 "\n", i, sum.responses[i]);
 }
 
-void status_page_metrics(struct worker *worker, struct http_request *req)
+static void reply_metrics(struct page_request *request)
 {
-    struct master *master = worker->master;
+    struct master *master = request->worker->master;
     struct buf text = BUF_INIT;
     buf_adds(&text, "# HELP larder_build_info Always 1, with the version as a label.\n"
                     "# TYPE larder_build_info gauge\n"
                     "larder_build_info{version=\"" LARDER_VERSION "\"} 1\n");
-    add_store_metrics(master, &text);
+    add_store_metrics(master, &request->input, &text);
     add_master_metrics(master, &text);
     add_latency_metrics(master, &text);
     http_tls_metrics("larder_", &text);
     janitor_metrics(master->janitor, &text);
     cluster_metrics(master->cluster, &text);
     volumes_metrics(master->volumes, &text);
-    http_text_reply(req, 200, HTTP_TEXT_METRICS, &text);
+    http_text_reply(request->req, 200, HTTP_TEXT_METRICS, &text);
     buf_free(&text);
+    release(request);
+}
+
+void status_page_metrics(struct worker *worker, struct http_request *req)
+{
+    begin_page(worker, req, reply_metrics);
 }

@@ -15,6 +15,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/options.h"
 #include "common/format/iso_time.h"
 #include "common/http/http_tls.h"
 #include "master/cluster/cluster.h"
@@ -195,6 +196,57 @@ static void check_trust(const struct master *master, enum health_effect partial,
         health_add(health, trust_may_read(master) ? partial : HEALTH_ALL, advice, "%s", cause);
 }
 
+static atomic_bool has_roster;
+
+void health_note_roster(void)
+{
+    has_roster = true;
+}
+
+/* The advice also reaches clients during a short outage, so it must not invite --sole-master. */
+#define NO_QUORUM_ADVICE                                                                           \
+    "Bring a second machine with etcd back, or check the network. Only if two of the three are "   \
+    "lost for good, continue with 'larder server --sole-master'; see larder-recovery(7)"
+
+static void report_lost_etcd(enum health_effect effect, struct health *health)
+{
+    char trouble[ETCD_PROBLEM_MAX];
+    const char *cause = etcd_problem(trouble) ? trouble : "etcd is not responding";
+    if (etcd_is_emptied())
+        health_add(health, effect,
+                   has_roster
+                       ? "Restart 'larder server' on this machine. If no machine serves then, "
+                         "use 'larder server --sole-master'; see larder-recovery(7)"
+                       : ETCD_EMPTIED_ADVICE,
+                   ETCD_EMPTIED);
+    else if (has_roster)
+        health_add(health, effect, NO_QUORUM_ADVICE, "this machine reaches no quorum (%s)", cause);
+    else
+        health_add(health, effect,
+                   "Check that a majority of etcd's nodes are up. GETs with ?stale still work",
+                   "%s", cause);
+}
+
+/* Reports what would hurt only after the next failure or handover. */
+static void check_standby(struct cluster *cluster, struct health *health)
+{
+    char difference[CLUSTER_DIFFERENCE_MAX];
+    struct cluster_etcd member;
+    if (!cluster || !cluster_reaches_etcd(cluster))
+        return;
+    if (cluster_options_differ(cluster, difference))
+        health_add(health, HEALTH_WARNING,
+                   "Restart the masters with the same options. Otherwise, the store's behaviour "
+                   "changes with its leader",
+                   "the masters' options differ: %s", difference);
+    for (size_t i = 0; has_roster && cluster_etcd_member(cluster, i, &member); i++)
+        if (!member.healthy)
+            health_add(health, HEALTH_WARNING,
+                       "Start that machine, or see the log of 'larder server' there",
+                       "etcd at %s is down, so the failure of another machine could stop the store",
+                       options_redact(member.url));
+}
+
 /* Reports problems with etcd or the leader. Being a follower is not a problem, because changes are
  * sent to the leader. */
 static void check_cluster(struct master *master, struct health *health)
@@ -207,17 +259,15 @@ static void check_cluster(struct master *master, struct health *health)
     enum health_effect unusable = master->config->stale_reads ? HEALTH_WRITES : HEALTH_ALL;
     if (why_void)
         health_add(health, HEALTH_ALL, "Use another master", "%s", why_void);
-    else if (etcd_is_emptied())
-        health_add(health, unusable, ETCD_EMPTIED_ADVICE, ETCD_EMPTIED);
-    else if (no_etcd)
-        health_add(health, unusable,
-                   "Check that a majority of etcd's nodes are up. GETs with ?stale still work",
-                   "%s", etcd_problem(trouble) ? trouble : "etcd is not responding");
+    else if (etcd_is_emptied() || no_etcd)
+        report_lost_etcd(unusable, health);
     else if (st == ST_LAGGING)
         health_add(health, HEALTH_WRITES, "Wait, or use another master",
                    "this master has not caught up with the log in etcd yet");
     else if (st)
-        health_add(health, HEALTH_WRITES, "Another master will take over within --session-ttl",
+        health_add(health, HEALTH_WRITES,
+                   has_roster ? "Another master will take over within seconds"
+                              : "Another master will take over within --session-ttl",
                    "%s", etcd_problem(trouble) ? trouble : "there is currently no leader");
 }
 
@@ -250,9 +300,12 @@ static void check_index(struct master *master, struct health *health)
                    "the index disk (%s) has less than %" PRIu64 " MiB free (--reserve)", path,
                    reserve >> 20);
     else if (st == ST_NO_SPACE && master->cluster)
-        health_add(health, HEALTH_WRITES,
-                   "Free up space in etcd: etcdctl compact, etcdctl defrag, etcdctl alarm disarm",
-                   "%s", etcd_problem(trouble) ? trouble : "etcd is out of space");
+        health_add(
+            health, HEALTH_WRITES,
+            master->config->cluster_maintain
+                ? "Wait while the masters free up space in etcd"
+                : "Free up space in etcd: etcdctl compact, etcdctl defrag, etcdctl alarm disarm",
+            "%s", etcd_problem(trouble) ? trouble : "etcd is out of space");
     else if (st && st != ST_NO_SPACE)
         health_add(health, HEALTH_WRITES, "See the master's log for the error",
                    "the index in %s cannot be written: %s", path, status_text(st));
@@ -730,6 +783,7 @@ void health_of_master(struct master *master, struct health *health)
         check_volumes(master, health);
     else
         check_trust(master, HEALTH_SOME_READS, health);
+    check_standby(master->cluster, health);
     check_reloads(master, health);
     check_clock(master, health);
 }

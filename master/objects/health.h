@@ -53,6 +53,10 @@ void health_assess(struct master *master, struct health *health);
  * keys are unreadable or under-replicated. */
 void health_of_master(struct master *master, struct health *health);
 
+/* Records that the index has a roster, so that the advice is for `larder server`, which looks after
+ * etcd. Any thread may call it. */
+void health_note_roster(void);
+
 /* Returns the effect of the worst finding, or HEALTH_OK if there is none. */
 enum health_effect health_effect(const struct health *health);
 /* Returns true if the master should receive requests, because it accepts PUTs of at least some

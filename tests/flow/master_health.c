@@ -59,6 +59,18 @@ bool cluster_reaches_etcd(struct cluster *cluster UNUSED)
     return true;
 }
 
+bool cluster_options_differ(struct cluster *cluster UNUSED, char text[CLUSTER_DIFFERENCE_MAX])
+{
+    *text = 0;
+    return false;
+}
+
+bool cluster_etcd_member(struct cluster *cluster UNUSED, size_t i UNUSED,
+                         struct cluster_etcd *member UNUSED)
+{
+    return false;
+}
+
 bool etcd_is_emptied(void)
 {
     return false;

@@ -33,6 +33,14 @@ groups:
           summary: "The index of {{ $labels.instance }} has corrupt records"
           description: "The master's log lists them; see larder-recovery(7)."
 
+      - alert: LarderFailoverNotReady
+        expr: max by (store, shard) (larder_failover_wanted) > max by (store, shard) (larder_failover_ready)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The failure of one machine could stop the store"
+          description: "Run 'larder status', and read the lines below 'availability:'."
+
       - alert: LarderVolumeDown
         expr: min by (store, volume) (larder_volume_up) == 0
         for: 2m

@@ -10,10 +10,10 @@ scrape_configs:
     metrics_path: /admin/metrics
     scheme: https
     tls_config: {ca_file: larder-ca.pem}
-    # Add this line to the masters' credentials file: prometheus SECRET admin
+    # Create this access key with: larder key add prometheus --permissions admin
     basic_auth: {username: prometheus, password_file: larder-password}
     static_configs:
-      - targets: ["localhost:3000"]
+      - targets: ["localhost:3000"] # Add every master that `larder status` lists.
         labels: {store: main}
 
   - job_name: larder-volume

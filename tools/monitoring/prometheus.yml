@@ -9,7 +9,7 @@ scrape_configs:
   - job_name: larder-master
     metrics_path: /admin/metrics
     static_configs:
-      - targets: ["localhost:3000"]
+      - targets: ["localhost:3000"] # Add every master that `larder status` lists.
         labels: {store: main}
 
   - job_name: larder-volume

@@ -41,14 +41,27 @@ static void add_bytes_of(struct buf *out, uint64_t bytes, uint64_t total)
 
 /* --- The health summary --- */
 
-/* Prints which failures the store survives. Older masters do not report that. */
-static void print_survival(const struct json *survives)
+/* Prints which failures the store survives, or its availability, if the master reports that. */
+static void print_statement(const char *label, const struct json *statement)
 {
-    const char *text = json_text(json_member(survives, "text"));
+    const char *text = json_text(json_member(statement, "text"));
     if (text)
-        say("survives: %s\n", text);
-    for (size_t i = 0; (text = json_text(json_item(json_member(survives, "notes"), i))); i++)
+        say("%s: %s\n", label, text);
+    for (size_t i = 0; (text = json_text(json_item(json_member(statement, "notes"), i))); i++)
         say("  %s\n", text);
+}
+
+static void print_machines(const struct json *machines)
+{
+    if (!json_count(machines))
+        return;
+    say("%-33s %-10s %s\n", "MACHINE", "MASTER", "ETCD");
+    for (size_t i = 0; i < json_count(machines); i++) {
+        const struct json *machine = json_item(machines, i);
+        say("%-33s %-10s %s\n", string_member(machine, "address"), string_member(machine, "master"),
+            string_member(machine, "etcd"));
+    }
+    say("\n");
 }
 
 /* Prints the master's summary sentence, each problem with its advice, and what the store survives.
@@ -73,7 +86,8 @@ static bool print_health(const struct json *master)
         if (advice && *advice)
             say("  %s.\n", advice);
     }
-    print_survival(json_member(master, "survives"));
+    print_statement("survives", json_member(master, "survives"));
+    print_statement("availability", json_member(master, "availability"));
     if (json_int(json_member(master, "replicas"), 0) == 1)
         say("note: each object has only one replica, so a failed disk loses data.\n"
             "  To keep more, give 'larder server' directories on further disks. With a separate\n"
@@ -220,6 +234,7 @@ static const struct {
     {"verdict", NULL, NULL},
     {"problems", NULL, NULL},
     {"survives", NULL, NULL},
+    {"availability", NULL, NULL},
     {"partial", NULL, NULL},
     {"shards", NULL, NULL},
     {"move", NULL, NULL},
@@ -505,6 +520,7 @@ static int print_status(const struct buf *master, const struct buf *volumes, boo
     } else {
         bool good = print_health(master_json);
         result = print_volumes(list) && good ? EXIT_OK : EXIT_FAILED;
+        print_machines(json_member(json_member(master_json, "availability"), "machines"));
         print_shards(master_json);
         print_figures(master_json);
     }
@@ -546,10 +562,10 @@ int status_run(int argc, char **argv)
     const struct option_program program = {
         "larder status", "[OPTION]...",
         "Shows whether the store accepts writes and serves reads, any problems and what to do,\n"
-        "and which failures the store survives without losing data.\n"
-        "Then prints tables of the volumes and shards, and the master's figures, one 'NAME VALUE'\n"
-        "per line. KIND is larder, or plain for a WebDAV server. A disk is listed only if it\n"
-        "has a problem of its own. larder(1) explains each line.\n"
+        "which failures the store survives without losing data, and which would stop it.\n"
+        "Then prints tables of the volumes, machines and shards, and the master's figures, one\n"
+        "'NAME VALUE' per line. KIND is larder, or plain for a WebDAV server. A disk is listed\n"
+        "only if it has a problem of its own. larder(1) explains each line.\n"
         "States: up, draining, full, read-only, down, unknown (not checked yet), slow (missed a\n"
         "health check or has a stalled disk), lost (down for longer than --down-after), foreign\n"
         "(wrong identity, or a duplicate of another volume). Disks can be stalled or given-up.\n"

@@ -110,6 +110,34 @@ static void add_survival(struct buf *out, const struct json *survives)
     html(out, "</p>");
 }
 
+/* Appends which failure would stop the store, and the machines. The master reports that only for a
+ * store of several machines or masters. */
+static void add_availability(struct buf *out, const struct json *availability)
+{
+    const struct json *notes = json_member(availability, "notes");
+    const struct json *machines = json_member(availability, "machines");
+    if (!availability)
+        return;
+    html(out, "<section id=availability><h2>Availability</h2><div class=card>");
+    html(out, "<div class=work><p><b>$s.</b><br>", string_member(availability, "text"));
+    for (size_t i = 0; i < json_count(notes); i++)
+        html(out, "$t ", json_text(json_item(notes, i)));
+    html(out, "</p></div>\n");
+    for (size_t i = 0; i < json_count(machines); i++) {
+        const struct json *machine = json_item(machines, i);
+        const char *master = string_member(machine, "master"),
+                   *etcd = string_member(machine, "etcd");
+        const char *tone = flag(machine, "serves") ? "good" : "busy";
+        if (!strcmp(master, "down") || !strcmp(master, "refused") || !strcmp(etcd, "down"))
+            tone = "bad";
+        html(out, "<div class=work><p><b>$t</b><small>master: $t, etcd: $t</small></p>",
+             string_member(machine, "address"), master, etcd);
+        html(out, "<span class='state $t'>$t</span></div>\n", tone,
+             flag(machine, "serves") ? "serving" : "not serving");
+    }
+    html(out, "</div></section>\n");
+}
+
 /* Starts the page with the health summary. The heading says "Your data is safe" only if all keys
  * have been counted and have more than one replica, and no single disk is known to hold all the
  * replicas of a key. */
@@ -162,6 +190,7 @@ static void add_health(struct page *page, const struct json *status)
     }
     add_survival(out, survives);
     html(out, "</section>\n");
+    add_availability(out, json_member(status, "availability"));
 }
 
 /* Appends a bar that shows the used space of the store, a volume or a disk. */

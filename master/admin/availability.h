@@ -1,0 +1,85 @@
+/*
+ * This module states which machines serve clients, and which failure would stop the store. It
+ * combines the roster, the volumes, and the health of the masters and of etcd. Whether a failure
+ * would lose data is a different question, which survival.h answers.
+ *
+ * availability.c collects the facts, and availability_report.c puts them into words.
+ */
+#ifndef LARDER_MASTER_AVAILABILITY_H
+#define LARDER_MASTER_AVAILABILITY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+#include "common/format/roster.h"
+
+struct census_report;
+struct master;
+struct survival;
+
+/* What must be read from disk. The caller frees `roster`. */
+struct availability_input {
+    bool is_read;          /* False if the index could not be read in time. */
+    struct roster *roster; /* NULL if `larder server` does not run the store. */
+    bool rotating;         /* This master's index is on a rotating disk. */
+};
+/* Fills in `input`. It blocks, so call it on the thread pool. */
+void availability_read(struct master *master, struct availability_input *input);
+
+/* The states from MASTER_SINGLE on serve clients. */
+enum master_state {
+    MASTER_NONE,
+    MASTER_UNKNOWN,
+    MASTER_DOWN,
+    MASTER_STARTING,
+    MASTER_REFUSED,
+    MASTER_SINGLE,
+    MASTER_FOLLOWER,
+    MASTER_LEADER
+};
+enum seat_state { SEAT_NONE, SEAT_STARTING, SEAT_DOWN, SEAT_UP };
+
+struct machine_state {
+    const struct roster_machine *entry;
+    enum master_state master;
+    enum seat_state seat;
+    bool responds;     /* At least one of its volumes is not down. */
+    unsigned writable; /* The number of its volumes that accept objects. */
+    bool critical;     /* The store would stop if this machine failed. */
+};
+
+/* Whether every object could still be read after the loss of a machine. */
+enum replica_state { REPLICAS_UNKNOWN, REPLICAS_MISSING, REPLICAS_TOGETHER, REPLICAS_SPREAD };
+
+struct availability {
+    const struct roster *roster;
+    enum roster_mode mode;          /* ROSTER_CLUSTER for a cluster without a roster. */
+    struct machine_state *machines; /* One for each machine in the roster. */
+    size_t count;
+    /* The hosts of volumes that belong to no machine in the roster, separated by ", ". */
+    struct buf unlisted;
+    size_t unlisted_count;
+    unsigned writable;       /* All volumes that accept objects. */
+    unsigned masters;        /* The running masters that have the index. */
+    unsigned seats, healthy; /* The members of etcd, and those that are healthy. */
+    bool quorum;             /* This master reaches a majority of etcd's members. */
+    enum replica_state replicas;
+    bool rotating, sharded;
+    bool shown;  /* The store has several machines or masters, so there is something to report. */
+    bool wanted; /* The store is meant to stay available if any one machine fails. */
+    bool ready;  /* It would. */
+};
+
+/* `input` must outlive the result. Returns false if memory runs out. The result must be freed in
+ * either case. May be called on any event loop. */
+bool availability_assess(struct availability *availability, struct master *master,
+                         const struct availability_input *input, const struct census_report *census,
+                         const struct survival *survival) MUST_CHECK;
+void availability_free(struct availability *availability);
+
+/* Adds the member "availability" to an open JSON object, if there is something to report. */
+void availability_json(const struct availability *availability, struct buf *out);
+
+#endif

@@ -1,0 +1,271 @@
+/*
+ * Writes the member "availability" of /admin/status, which has these members:
+ *
+ * - `ready` and `wanted` are as in availability.h. `mode` is the roster's, or "manual" for a
+ *   cluster without one.
+ * - `text` is the statement that `larder status` prints, and `notes` has the sentences below it.
+ * - `machines` is empty without a roster. Each has `address`, `master`, `etcd`, `serves`,
+ *   `critical` and `release`; see larder(1), 'status'.
+ */
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/json_writer.h"
+#include "master/admin/availability.h"
+
+#define NOT_ASSURED "another master can take over, but some requests may fail if a machine does"
+
+enum { NOTE_SIZE = 1024, NAMES_MAX = 6 };
+
+static void note(struct buf *out, const char *format, ...) PRINTF_LIKE(2, 3);
+static void note(struct buf *out, const char *format, ...)
+{
+    char text[NOTE_SIZE];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    json_break(out);
+    json_put_text(out, NULL, text);
+}
+
+typedef bool machine_test(const struct machine_state *machine);
+
+static bool is_critical(const struct machine_state *machine)
+{
+    return machine->critical;
+}
+
+static bool is_single(const struct machine_state *machine)
+{
+    return machine->master == MASTER_SINGLE;
+}
+
+static bool is_offline(const struct machine_state *machine)
+{
+    return !machine->responds && machine->master <= MASTER_DOWN && machine->seat != SEAT_UP;
+}
+
+static bool has_not_stopped(const struct machine_state *machine)
+{
+    return !is_single(machine) && !machine->entry->stopped;
+}
+
+/* Lists the addresses of the machines that pass `test`, and returns whether there are any. */
+static bool list_machines(const struct availability *availability, machine_test *test,
+                          const char *separator, char names[NOTE_SIZE])
+{
+    size_t found = 0;
+    *names = 0;
+    for (size_t i = 0; i < availability->count && found <= NAMES_MAX; i++) {
+        size_t len = strlen(names);
+        if (!test(&availability->machines[i]))
+            continue;
+        (void)snprintf(names + len, NOTE_SIZE - len, "%s%s", found ? separator : "",
+                       found < NAMES_MAX ? availability->machines[i].entry->address : "others");
+        found++;
+    }
+    return found > 0;
+}
+
+/* --- The statement --- */
+
+static void state_manual(const struct availability *availability, struct buf *text)
+{
+    const char *subject = availability->sharded ? "this shard" : "the store";
+    if (availability->ready)
+        buf_addf(text, "%s stays available if one master or one member of etcd fails", subject);
+    else if (availability->masters < 2)
+        buf_addf(text, "%s stops if its only master with the index fails", subject);
+    else
+        buf_adds(text, NOT_ASSURED);
+}
+
+static void add_statement(const struct availability *availability, struct buf *out)
+{
+    struct buf text = BUF_INIT;
+    char names[NOTE_SIZE];
+    if (availability->mode == ROSTER_CLUSTER && !availability->quorum)
+        buf_adds(&text, "this master serves no clients, because it reaches no quorum of etcd");
+    else if (!availability->roster)
+        state_manual(availability, &text);
+    else if (availability->ready)
+        buf_addf(&text, "%s stays available if any one machine fails",
+                 availability->sharded ? "this shard" : "the store");
+    else if (list_machines(availability, is_critical, " or ", names))
+        buf_addf(&text, "the store stops if %s fails", names);
+    else
+        buf_adds(&text, NOT_ASSURED);
+    json_put_text(out, "text", buf_text(&text));
+    out->failed |= !buf_ok(&text);
+    buf_free(&text);
+}
+
+/* --- The notes --- */
+
+/* The roster's reasons are complete phrases with advice. */
+static void note_obstacles(const struct availability *availability, struct buf *out)
+{
+    for (size_t i = 0; i < availability->count; i++) {
+        const struct roster_machine *entry = availability->machines[i].entry;
+        if (entry->no_master[0])
+            note(out, "%s cannot run a master: %s.", entry->address, entry->no_master);
+        if (entry->no_etcd[0])
+            note(out, "%s cannot run etcd: %s.", entry->address, entry->no_etcd);
+    }
+    if (availability->unlisted_count)
+        note(out,
+             "The volumes on %.400s belong to an older release, or not to 'larder server', so no "
+             "master runs there. Upgrade those machines.",
+             buf_text(&availability->unlisted));
+}
+
+static void note_single(const struct availability *availability, struct buf *out)
+{
+    const struct roster *roster = availability->roster;
+    char names[NOTE_SIZE];
+    if (roster->failover == FAILOVER_OFF) {
+        note(out, "Failover is turned off. To turn it on, start 'larder server --failover' once.");
+        return;
+    }
+    if (availability->count + availability->unlisted_count < ROSTER_SEATS) {
+        note(out, "Failover needs a third machine; see larder-disks(7), 'Add a machine'.");
+        return;
+    }
+    if (roster->failover == FAILOVER_UNSET)
+        note(out, "To run a master on every machine, start 'larder server --failover' once on any "
+                  "of them; see larder-install(7), 'Upgrade'.");
+    else if (roster->failure[0])
+        note(out, "An attempt to form a cluster failed, and will be repeated: %s.",
+             roster->failure);
+    else if (list_machines(availability, is_offline, " and ", names))
+        note(out, "A cluster forms when three machines with etcd are up. Start %s.", names);
+    else
+        note(out, "A cluster forms when three machines with etcd are up.");
+    note_obstacles(availability, out);
+}
+
+static void note_machine(const struct machine_state *machine, struct buf *out)
+{
+    const char *address = machine->entry->address;
+    if (is_offline(machine)) {
+        note(out, "%s is down. Start it, or see larder-disks(7), 'Replace a machine'.", address);
+        return;
+    }
+    if (machine->master == MASTER_DOWN)
+        note(out, "The master on %s is down; see the log of 'larder server' there.", address);
+    else if (machine->master == MASTER_STARTING)
+        note(out, "The master on %s does not have the current index yet.", address);
+    else if (machine->master == MASTER_REFUSED)
+        note(out, "The index on %s does not belong to this cluster; see the log there.", address);
+    if (machine->seat == SEAT_STARTING)
+        note(out, "etcd on %s is joining the cluster.", address);
+    else if (machine->seat == SEAT_DOWN && !machine->entry->no_etcd[0])
+        note(out,
+             "etcd on %s is down%s. See the log of 'larder server' there, and check that the "
+             "machines can reach the two ports below the master's.",
+             address, machine->master >= MASTER_FOLLOWER ? ", although its master serves" : "");
+}
+
+static void note_replicas(const struct availability *availability, struct buf *out)
+{
+    static const char *const notes[] = {
+        [REPLICAS_UNKNOWN] = "It is not known yet whether every object has its replicas.",
+        [REPLICAS_MISSING] = "Some objects lack replicas; 'larder repair --wait' waits for them.",
+        [REPLICAS_TOGETHER] = "Some objects may have all their replicas on the same machine; see "
+                              "larder-disks(7), 'Zones and weights'."};
+    if (availability->replicas != REPLICAS_SPREAD)
+        note(out, "%s", notes[availability->replicas]);
+}
+
+static void note_cluster(const struct availability *availability, struct buf *out)
+{
+    bool any_offline = false;
+    for (size_t i = 0; i < availability->count; i++) {
+        const struct machine_state *machine = &availability->machines[i];
+        any_offline |= is_offline(machine);
+        if (availability->quorum || is_offline(machine))
+            note_machine(machine, out);
+    }
+    note_obstacles(availability, out);
+    if (availability->quorum && !any_offline)
+        note_replicas(availability, out);
+}
+
+static void note_manual(const struct availability *availability, struct buf *out)
+{
+    note(out, "%u of the %u members of etcd in --cluster %s healthy.", availability->healthy,
+         availability->seats, availability->healthy == 1 ? "is" : "are");
+    if (availability->seats < ROSTER_SEATS)
+        note(out, "etcd needs three members to survive a failure. List them all in --cluster.");
+    if (availability->quorum)
+        note_replicas(availability, out);
+}
+
+static void add_notes(const struct availability *availability, struct buf *out)
+{
+    char names[NOTE_SIZE];
+    json_open_array(out, "notes");
+    if (list_machines(availability, is_single, "", names))
+        note(out, "Only %s serves clients.", names);
+    if (!availability->roster)
+        note_manual(availability, out);
+    else if (availability->mode == ROSTER_SINGLE)
+        note_single(availability, out);
+    else if (availability->mode == ROSTER_FORMING)
+        note(out, "The machines are forming a cluster, which takes up to a minute.");
+    else if (availability->mode == ROSTER_CLUSTER)
+        note_cluster(availability, out);
+    else if (list_machines(availability, has_not_stopped, " and ", names))
+        note(out,
+             "The cluster is dissolving, and waits for the master on %s to stop. Make sure that "
+             "'larder server' runs there.",
+             names);
+    else
+        note(out, "The cluster is dissolving.");
+    if (availability->rotating && availability->mode == ROSTER_CLUSTER)
+        note(out, "This master's index is on a rotating disk, whose slow syncs can stall a "
+                  "cluster. Prefer an SSD. Some virtual disks only claim to rotate.");
+    json_close_array(out);
+}
+
+/* --- The JSON --- */
+
+static void add_machine(const struct machine_state *machine, struct buf *out)
+{
+    static const char *const masters[] = {
+        [MASTER_NONE] = "none",         [MASTER_UNKNOWN] = "unknown", [MASTER_DOWN] = "down",
+        [MASTER_STARTING] = "starting", [MASTER_REFUSED] = "refused", [MASTER_SINGLE] = "single",
+        [MASTER_FOLLOWER] = "follower", [MASTER_LEADER] = "leader"};
+    static const char *const seats[] = {
+        [SEAT_NONE] = "none", [SEAT_STARTING] = "starting", [SEAT_DOWN] = "down", [SEAT_UP] = "up"};
+    json_break(out);
+    json_open_object(out, NULL);
+    json_put_text(out, "address", machine->entry->address);
+    json_put_text(out, "master", masters[machine->master]);
+    json_put_text(out, "etcd", seats[machine->seat]);
+    json_put_bool(out, "serves", machine->master >= MASTER_SINGLE);
+    json_put_bool(out, "critical", machine->critical);
+    json_put_text(out, "release", machine->entry->release);
+    json_close_object(out);
+}
+
+void availability_json(const struct availability *availability, struct buf *out)
+{
+    if (!availability->shown)
+        return;
+    json_open_object(out, "availability");
+    json_put_bool(out, "ready", availability->ready);
+    json_put_bool(out, "wanted", availability->wanted);
+    json_put_text(out, "mode",
+                  availability->roster ? roster_mode_name(availability->mode) : "manual");
+    add_statement(availability, out);
+    add_notes(availability, out);
+    json_open_array(out, "machines");
+    for (size_t i = 0; i < availability->count; i++)
+        add_machine(&availability->machines[i], out);
+    json_close_array(out);
+    json_close_object(out);
+    json_break(out);
+}
