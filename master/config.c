@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/access/account_table.h"
 #include "common/access/secret.h"
 #include "common/base/text.h"
 #include "common/format/address.h"
@@ -128,6 +129,10 @@ static const struct option_spec specs[] = {
      "proxies whose X-Forwarded-For header names the client"},
     {"credentials", 0, OPTION_TEXT, &parsed.credentials, 0, 0, NULL, "FILE",
      "access keys and their permissions (default: open to everyone)"},
+    {"credentials-role", 0, OPTION_CHOICE, &parsed.credentials_role, 0, 0, ACCOUNT_SOURCES, "ROLE",
+     "separate (default); 'larder server' uses mirror or import"},
+    {"previous-secret", 0, OPTION_TEXT, &parsed.previous_secret, 0, 0, NULL, "FILE",
+     "former cluster secret, to seal the stored access keys again"},
     {"secret", 0, OPTION_TEXT, &parsed.secret, 0, 0, NULL, "FILE",
      "cluster secret, used to sign requests between servers"},
 };
@@ -338,7 +343,12 @@ static bool finish_config(struct config *config)
     if (drop_if_empty(&config->s3_domain) && !read_s3_domain(config->s3_domain))
         return false;
     char secret_error[SECRET_WHY];
-    if (!secret_setup(config->secret, secret_error))
+    if (drop_if_empty(&config->previous_secret) && !config->secret)
+        return usage_error("--previous-secret needs the new secret in --secret FILE");
+    if (config->credentials_role != SOURCE_SEPARATE && (!config->credentials || !config->secret))
+        return usage_error("--credentials-role needs --credentials FILE and --secret FILE");
+    if (!secret_setup(config->secret, secret_error) ||
+        !secret_setup_previous(config->previous_secret, secret_error))
         return usage_error(secret_error);
     char why[HTTP_TLS_WHY_SIZE];
     if (!http_tls_setup(&config->tls, why))

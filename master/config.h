@@ -60,9 +60,11 @@ struct config {
     bool relay;
     struct option_list cors;
     struct option_list trusted_proxies;
-    char *credentials;  /* The path of the credentials file, or NULL. */
-    char *secret;       /* The path of the cluster secret, or NULL. */
-    unsigned log_level; /* An enum log_level. */
+    char *credentials;         /* The path of the credentials file, or NULL. */
+    unsigned credentials_role; /* An enum account_source. */
+    char *previous_secret;     /* The path of the former cluster secret, or NULL. */
+    char *secret;              /* The path of the cluster secret, or NULL. */
+    unsigned log_level;        /* An enum log_level. */
 };
 
 /* Parses the command line, and prints any error to standard error. Sets *rest to the index of the

@@ -27,6 +27,7 @@
 #include "common/format/roster.h"
 #include "common/http/http_latency.h"
 #include "common/http/http_server.h"
+#include "master/admin/accounts_route.h"
 #include "master/admin/admin.h"
 #include "master/admin/replica_info.h"
 #include "master/api/account.h"
@@ -136,6 +137,10 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, "/admin/versions", .start = list_versions_part},
     {GET, PERMIT_ADMIN, "/admin/events", .start = watch_feed},
     {GET, PERMIT_ADMIN, "/admin/shards", .start = shards_show},
+    /* api/permit.c also requires the keys permission for this path. */
+    {GET, PERMIT_ADMIN, ACCOUNTS_PATH, accounts_show, ON_ADMIN("revision? sealed? "),
+     .reads_index = true},
+    {POST, PERMIT_ADMIN, ACCOUNTS_PATH, accounts_edit, ON_ADMIN("merge discard? sealed? ")},
     {GET, PERMIT_ADMIN, ROSTER_PATH, .start = machines_show},
     {POST, PERMIT_ADMIN, ROSTER_PATH, machines_change, ON_ADMIN("log revision ")},
     {POST, PERMIT_ADMIN, "/admin/shards", admin_shards, ON_ADMIN("join? remove? ")},
@@ -272,8 +277,10 @@ static void dispatch(struct worker *worker, struct http_request *req, const stru
 static bool is_local(const struct http_request *req, const struct route *route)
 {
     const struct http_head *head = http_request_head(req);
+    /* `larder server` asks for the revision every second, and does not mind an older one. */
+    bool polls = route->start == accounts_show && http_request_has(req, "revision");
     return key_is_admin(head->path, head->path_len) && head->path_len > strlen(KEY_ADMIN) &&
-           !route->reads_index && !http_request_has(req, "rows");
+           (!route->reads_index || polls) && !http_request_has(req, "rows");
 }
 
 static void pass_gate(struct worker *worker, struct http_request *req, const struct route *route)

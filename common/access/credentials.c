@@ -1,5 +1,5 @@
 /*
- * Parses the credentials file into a search tree of accounts. A reload builds a new tree and swaps
+ * Parses the credentials file into a search tree of accounts. A change builds a new tree and swaps
  * it in under the lock, so lookups never see a partly loaded file.
  */
 #include "common/access/credentials.h"
@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <search.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,11 +16,13 @@
 #include "common/base/file_advice.h"
 #include "common/base/file_writers.h"
 #include "common/base/text.h"
+#include "common/format/iso_time.h"
 #include "common/format/key.h"
 
 struct account {
     atomic_uint refs;
     unsigned permissions;
+    uint64_t expires_ms;
     const char *name, *secret;
     /* The allowed key prefixes, each followed by a NUL. Empty if all keys are allowed. */
     struct buf prefixes;
@@ -32,7 +35,8 @@ struct account {
 struct credentials {
     pthread_mutex_t lock;
     void *accounts; /* The root of a tsearch() tree. */
-    char path[];
+    const char *_Atomic why_incomplete;
+    _Atomic uint64_t now_s;
 };
 
 static struct account nobody = {.name = ANONYMOUS};
@@ -70,6 +74,11 @@ bool account_is_anonymous(const struct account *a)
 unsigned account_permissions(const struct account *a)
 {
     return a->permissions;
+}
+
+uint64_t account_expires_ms(const struct account *a)
+{
+    return a->expires_ms;
 }
 
 const char *account_next_prefix(const struct account *a, const char *previous)
@@ -134,6 +143,8 @@ static char *next_word(char **at)
 
 unsigned credentials_permission(const char *word)
 {
+    if (strcasecmp(word, "keys") == 0)
+        return RIGHT_READ | RIGHT_WRITE | RIGHT_ADMIN | RIGHT_KEYS;
     if (strcasecmp(word, "admin") == 0)
         return RIGHT_READ | RIGHT_WRITE | RIGHT_ADMIN;
     if (strcasecmp(word, "write") == 0)
@@ -143,10 +154,43 @@ unsigned credentials_permission(const char *word)
     return strcasecmp(word, "read") == 0 ? RIGHT_READ : 0;
 }
 
+bool credentials_parse_time(const char *text, uint64_t *ms)
+{
+    char start[ISO_TIME_TEXT];
+    (void)snprintf(start, sizeof start, "%.11sT00:00:00", text);
+    if (!iso_time_parse(text, ms) && !iso_time_parse(start, ms))
+        return false;
+    *ms -= *ms % 1000;
+    return *ms > 0;
+}
+
+static bool names_expiry(const char *word)
+{
+    return strncasecmp(word, CREDENTIALS_EXPIRES, strlen(CREDENTIALS_EXPIRES)) == 0;
+}
+
+static const char *add_permission(struct account *a, const char *word)
+{
+    a->permissions |= credentials_permission(word);
+    if (credentials_permission(word))
+        return NULL;
+    if (!names_expiry(word))
+        return "the third word must list permissions: download, read, write, admin or keys, "
+               "separated by commas";
+    if (account_is_anonymous(a))
+        return "the account 'anonymous' cannot expire";
+    return a->expires_ms ||
+                   !credentials_parse_time(word + strlen(CREDENTIALS_EXPIRES), &a->expires_ms)
+               ? "give one expiry date, as in read,expires=2030-01-31 or "
+                 "read,expires=2030-01-31T12:00:00Z"
+               : NULL;
+}
+
 static const char *add_prefix(struct account *a, const char *word)
 {
-    /* Files from before the download permission may have "download" as a prefix. */
-    if (credentials_permission(word) & ~(unsigned)RIGHT_DOWNLOAD || *word == ',')
+    /* Files from before these permissions may have "download" or "keys" as a prefix. */
+    unsigned named = credentials_permission(word);
+    if ((named > RIGHT_DOWNLOAD && !(named & RIGHT_KEYS)) || *word == ',' || names_expiry(word))
         return "separate permissions with commas, as in read,write; if this is a prefix, start it "
                "with '/'";
     if (strpbrk(word, "*,;\"\\") || word[strlen(word) - 1] == '\'' || strstr(word, "://"))
@@ -174,6 +218,10 @@ static const char *add_prefixes(struct account *a, char *at)
         error = add_prefix(a, word);
         unfinished = word[strlen(word) - 1] != '/';
     }
+    while (!error && strcmp(word, CREDENTIALS_KEYS_MARK) == 0) {
+        a->permissions |= a->permissions & RIGHT_ADMIN ? RIGHT_KEYS : 0;
+        word = next_word(&at);
+    }
     a->comment_at = (size_t)(word - a->line);
     return error;
 }
@@ -195,15 +243,13 @@ static const char *parse_account(struct account *a)
     if (account_is_anonymous(a) != (strcmp(a->secret, "-") == 0))
         return "the secret key must be '-' for anonymous, and only for anonymous";
     while (permissions) {
-        unsigned named = credentials_permission(strsep(&permissions, ","));
-        if (!named)
-            return "the third word must list permissions: download, read, write or admin, "
-                   "separated by commas";
-        a->permissions |= named;
+        const char *error = add_permission(a, strsep(&permissions, ","));
+        if (error)
+            return error;
         if (permissions && !*permissions) /* A space follows the comma. */
             permissions = next_word(&at);
     }
-    return add_prefixes(a, at);
+    return a->permissions ? add_prefixes(a, at) : "name a permission before the expiry date";
 }
 
 static int by_name(const void *a, const void *b)
@@ -310,66 +356,121 @@ static void share_public_access(void *accounts)
         twalk_r(accounts, link_to_public, *anonymous);
 }
 
-static enum status load(struct credentials *c, bool is_reload, struct buf *why)
+/* Appends the decoded content, without a last line that the parser has skipped. */
+static bool add_parsed_text(const struct parser *parser, const struct buf *content,
+                            struct buf *text)
+{
+    if (!text_decode(text, buf_text(content), content->len))
+        return false;
+    const char *end = strrchr(text->data, strchr(text->data, '\n') ? '\n' : '\r');
+    if (parser->has_skipped && end)
+        buf_truncate(text, (size_t)(end - text->data) + 1);
+    return true;
+}
+
+enum status credentials_read(const char *path, bool is_reload, bool is_optional, struct buf *text,
+                             struct buf *why)
 {
     struct buf content = BUF_INIT;
     bool is_finished;
-    enum status st = file_writers_read(c->path, &content, &is_finished);
+    enum status st = file_writers_read(path, &content, &is_finished);
     struct parser parser = {.is_unfinished = !is_finished};
-    if (st)
-        buf_addf(why, "cannot read %s: %s", c->path,
+    if (st == ST_NOT_FOUND && is_optional)
+        st = ST_OK;
+    else if (st)
+        buf_addf(why, "cannot read %s: %s", path,
                  st == ST_CORRUPT ? "it is larger than 1 MiB"
-                                  : file_advice_unreadable(c->path, errno));
+                                  : file_advice_unreadable(path, errno));
     else if (is_finished || !is_reload)
-        st = parse(&parser, &content, c->path, why);
+        st = parse(&parser, &content, path, why);
     if (!st && !is_finished && !parser.accounts) {
-        buf_addf(why, "a process has %s open for writing, and must close it first", c->path);
+        buf_addf(why, "a process has %s open for writing, and must close it first", path);
         st = ST_LOCKED;
     } else if (!st && parser.has_skipped) {
         buf_addf(why, "a process has %s open for writing, so its last line is ignored for now",
-                 c->path);
-    } else if (!st && !parser.accounts) {
+                 path);
+    } else if (!st && !parser.accounts && !is_optional) {
         buf_addf(why,
                  "%s has no accounts; run 'larder key add', or add a line ACCESS-KEY SECRET "
                  "PERMISSIONS [PREFIX...]",
-                 c->path);
+                 path);
         st = ST_BAD_REQUEST;
     }
-    if (!st) {
-        share_public_access(parser.accounts);
-        pthread_mutex_lock(&c->lock);
-        void *old = c->accounts;
-        c->accounts = parser.accounts;
-        pthread_mutex_unlock(&c->lock);
-        parser.accounts = old;
+    if (!st && parser.accounts && !add_parsed_text(&parser, &content, text)) {
+        buf_addf(why, "cannot read %s: %s", path, status_text(ST_NO_MEMORY));
+        st = ST_NO_MEMORY;
     }
     tdestroy(parser.accounts, release);
     buf_free(&content);
     return st;
 }
 
-enum status credentials_reload(struct credentials *c, struct buf *why)
+struct credentials *credentials_new(void)
 {
-    return load(c, true, why);
+    struct credentials *c = calloc(1, sizeof *c);
+    if (c)
+        pthread_mutex_init(&c->lock, NULL);
+    return c;
+}
+
+bool credentials_replace(struct credentials *c, const struct buf *lines, const char *why_incomplete)
+{
+    struct parser parser = {0};
+    struct buf why = BUF_INIT;
+    bool ok = buf_ok(lines) && !parse(&parser, lines, "", &why);
+    if (!ok) {
+        tdestroy(parser.accounts, release);
+        parser.accounts = NULL;
+    }
+    share_public_access(parser.accounts);
+    pthread_mutex_lock(&c->lock);
+    void *old = c->accounts;
+    c->accounts = parser.accounts;
+    c->why_incomplete = ok ? why_incomplete : "the master has too little memory for its accounts";
+    pthread_mutex_unlock(&c->lock);
+    tdestroy(old, release);
+    buf_free(&why);
+    return ok;
 }
 
 enum status credentials_open(struct credentials **opened, const char *path, struct buf *why)
 {
-    *opened = NULL;
-    size_t size = strlen(path) + 1;
-    struct credentials *c = calloc(1, sizeof *c + size);
-    if (!c) {
+    struct buf text = BUF_INIT;
+    enum status st = credentials_read(path, false, false, &text, why);
+    *opened = st ? NULL : credentials_new();
+    if (!st && (!*opened || !credentials_replace(*opened, &text, NULL))) {
         buf_addf(why, "cannot read %s: %s", path, status_text(ST_NO_MEMORY));
-        return ST_NO_MEMORY;
+        credentials_free(*opened);
+        *opened = NULL;
+        st = ST_NO_MEMORY;
     }
-    pthread_mutex_init(&c->lock, NULL);
-    memcpy(c->path, path, size);
-    enum status st = load(c, false, why);
-    if (st)
-        credentials_free(c);
-    else
-        *opened = c;
+    buf_free(&text);
     return st;
+}
+
+const char *credentials_why_incomplete(const struct credentials *c)
+{
+    return c->why_incomplete;
+}
+
+bool credentials_are_empty(struct credentials *c)
+{
+    pthread_mutex_lock(&c->lock);
+    bool empty = !c->accounts;
+    pthread_mutex_unlock(&c->lock);
+    return empty;
+}
+
+/* Every request calls this function, so it writes only once per second. */
+void credentials_set_time(struct credentials *c, uint64_t now_ms)
+{
+    if (c->now_s != now_ms / 1000)
+        c->now_s = now_ms / 1000;
+}
+
+bool credentials_have_expired(const struct credentials *c, const struct account *a)
+{
+    return a->expires_ms && a->expires_ms / 1000 <= c->now_s;
 }
 
 void credentials_free(struct credentials *c)

@@ -6,6 +6,7 @@
  *   # ACCESS-KEY SECRET PERMISSIONS [PREFIX...]
  *   backup    s3cr3t read,write /backups/ /my%20files/
  *   anonymous -      read       /public/
+ *   visitor   s3same read,expires=2030-01-31
  *
  * Every account may also download and list whatever the account "anonymous" may.
  *
@@ -16,44 +17,70 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
 #define ANONYMOUS "anonymous"
 
-/* An admin account also has all other permissions. */
+/* In the list of permissions, this introduces the time at which the account stops working. */
+#define CREDENTIALS_EXPIRES "expires="
+/* At the start of an admin account's comment, this word grants the keys permission. Releases that
+ * do not know that permission can read such a line. */
+#define CREDENTIALS_KEYS_MARK "#+keys"
+
+/* Each of the last two permissions includes all those before it. */
 enum right {
     RIGHT_DOWNLOAD = 1, /* Get an object whose key is known. */
     RIGHT_LIST = 2,     /* List and watch keys. The file grants this only as part of "read". */
     RIGHT_READ = RIGHT_DOWNLOAD | RIGHT_LIST,
     RIGHT_WRITE = 4,
-    RIGHT_ADMIN = 8
+    RIGHT_ADMIN = 8,
+    RIGHT_KEYS = 16 /* Manage the stored accounts. */
 };
 
 struct buf;
 struct credentials;
 /* An account is one line of the file. It is immutable and reference-counted, so it stays valid
- * after a reload or credentials_free(). A store without credentials uses NULL as the account. The
- * functions below treat NULL as an account that is named "larder" and has every permission. */
+ * after credentials_replace() or credentials_free(). A store without credentials uses NULL as the
+ * account. The functions below treat NULL as an account that is named "larder" and has every
+ * permission. */
 struct account;
 
-/* Load or reload the file. Both block. On failure, they leave the accounts unchanged, and append
- * the file name, line number and cause to `why`. The message never quotes the file, which contains
- * secret keys.
+/* Reads and checks the file, and appends its text. The function blocks. On failure, it appends the
+ * file name, line number and cause to `why`. The message never quotes the file, which contains
+ * secret keys. If `is_optional` is set, a file that is missing or has no accounts yields no text.
  *
- * If the file is being written, a reload fails with ST_LOCKED. credentials_open() has no accounts
- * to keep, so it loads the complete lines, and appends a warning to `why` if it skips the rest. */
+ * If the file is being written, a reload fails with ST_LOCKED. The first read has no accounts to
+ * keep, so it returns the complete lines, and appends a warning to `why` if it skips the rest. */
+enum status credentials_read(const char *path, bool is_reload, bool is_optional, struct buf *text,
+                             struct buf *why) MUST_CHECK;
+/* Reads the file for the first time, and makes a set of its accounts. */
 enum status credentials_open(struct credentials **opened, const char *path,
                              struct buf *why) MUST_CHECK;
-enum status credentials_reload(struct credentials *c, struct buf *why) MUST_CHECK;
 void credentials_free(struct credentials *c); /* Accepts NULL. */
+
+/* Makes a set without accounts, or returns NULL if memory runs out. */
+struct credentials *credentials_new(void) MUST_CHECK;
+/* Replaces all accounts with those in `lines`. `why_incomplete` is NULL, or a static text that says
+ * why further accounts may exist. Returns false, and leaves no account, if that fails. */
+bool credentials_replace(struct credentials *c, const struct buf *lines,
+                         const char *why_incomplete) MUST_CHECK;
+const char *credentials_why_incomplete(const struct credentials *c);
+bool credentials_are_empty(struct credentials *c) MUST_CHECK;
+
+/* Sets the time by which credentials_have_expired() judges an account. */
+void credentials_set_time(struct credentials *c, uint64_t now_ms);
+bool credentials_have_expired(const struct credentials *c, const struct account *a) MUST_CHECK;
+/* Parses a time of ISO 8601, or a date, which stands for its start in UTC. */
+bool credentials_parse_time(const char *text, uint64_t *ms) MUST_CHECK;
 
 /* A line that defines an account. Its members are valid only during the call that receives it. */
 struct account_line {
     unsigned number; /* The first line has the number 1. */
     const struct account *account;
-    const char *comment; /* The end of the line from its '#' on, or "". */
+    const char *comment; /* The comment from its '#' on, without CREDENTIALS_KEYS_MARK, or "". */
 };
 typedef void account_visitor(void *arg, const struct account_line *line);
 
@@ -82,6 +109,7 @@ bool account_is_anonymous(const struct account *a) MUST_CHECK;
  * prefix, and the result is NULL after the last. `a` must not be NULL. */
 unsigned account_permissions(const struct account *a);
 const char *account_next_prefix(const struct account *a, const char *previous);
+uint64_t account_expires_ms(const struct account *a); /* Returns 0 if it never expires. */
 /* Returns whether the account has the permission for `key`, which includes the leading '/'.
  * Permissions are granted by prefix, so a true result also holds for every key that starts with
  * `key`. */

@@ -107,7 +107,7 @@ bool credentials_edit_line(struct buf *out, const struct buf *content, unsigned 
 void credentials_add_permissions(struct buf *out, unsigned permissions)
 {
     if (permissions & RIGHT_ADMIN) {
-        buf_adds(out, "admin");
+        buf_adds(out, permissions & RIGHT_KEYS ? "admin,keys" : "admin");
         return;
     }
     if (permissions & RIGHT_READ)

@@ -32,8 +32,8 @@
 
 enum { LIFETIME_S = 15 * 60, SECRET_MIN = 16, PROOF_SIZE = 20 + 1 + SHA256_HEX + 1 };
 
-static bool is_set;
-static unsigned char key[SHA256_SIZE];
+static bool is_set, has_previous;
+static unsigned char key[SHA256_SIZE], previous_key[SHA256_SIZE];
 
 static const char *const ticket_kinds[] = {
     [TICKET_FOR_VOLUME] = "volume", [TICKET_FOR_MASTER] = "master"};
@@ -114,12 +114,22 @@ static bool split_ticket(const char *query, size_t *len, char proof[PROOF_SIZE])
 }
 
 /* No text that prove() signs begins with this prefix. */
-bool secret_derive(const char *purpose, unsigned char derived[SECRET_DERIVED_SIZE])
+static bool derive(const unsigned char from[SHA256_SIZE], const char *purpose,
+                   unsigned char derived[SECRET_DERIVED_SIZE])
 {
     char text[128];
     size_t len = (size_t)snprintf(text, sizeof text, "derive %s", purpose);
-    return is_set && len < sizeof text &&
-           crypto_hmac(CRYPTO_SHA256, key, sizeof key, text, len, derived);
+    return len < sizeof text && crypto_hmac(CRYPTO_SHA256, from, SHA256_SIZE, text, len, derived);
+}
+
+bool secret_derive(const char *purpose, unsigned char derived[SECRET_DERIVED_SIZE])
+{
+    return is_set && derive(key, purpose, derived);
+}
+
+bool secret_derive_previous(const char *purpose, unsigned char derived[SECRET_DERIVED_SIZE])
+{
+    return has_previous && derive(previous_key, purpose, derived);
 }
 
 /* --- Signing --- */
@@ -307,7 +317,8 @@ static const char *derive_key(const struct buf *raw, unsigned char derived[SHA25
 /* Reads the file and derives the key. On failure, fills `why` and returns false. The message
  * deliberately suggests no command for creating the file, because that command could overwrite the
  * only copy of the secret. */
-static bool read_key(const char *path, unsigned char derived[SHA256_SIZE], char why[SECRET_WHY])
+static bool read_key(const char *option, const char *path, unsigned char derived[SHA256_SIZE],
+                     char why[SECRET_WHY])
 {
     struct buf raw = BUF_INIT;
     enum status st = durable_read(AT_FDCWD, path, &raw);
@@ -317,8 +328,8 @@ static bool read_key(const char *path, unsigned char derived[SHA256_SIZE], char 
     buf_free(&raw);
     if (error)
         (void)snprintf(
-            why, SECRET_WHY, "--secret: cannot use the file %s: %s%s", path, error,
-            st && st != ST_NOT_FOUND
+            why, SECRET_WHY, "%s: cannot use the file %s: %s%s", option, path, error,
+            (st && st != ST_NOT_FOUND) || derived == previous_key
                 ? ""
                 : ". If the store already has a secret, copy it from one of its servers; "
                   "for a new store, see larder-security(7)");
@@ -330,10 +341,16 @@ bool secret_setup(const char *path, char why[SECRET_WHY])
     static struct http_signer signer = {.sign = sign_request};
     if (!path)
         return true;
-    is_set = read_key(path, key, why);
+    is_set = read_key("--secret", path, key, why);
     if (is_set)
         http_signing_add(&signer);
     return is_set;
+}
+
+bool secret_setup_previous(const char *path, char why[SECRET_WHY])
+{
+    has_previous = path && read_key("--previous-secret", path, previous_key, why);
+    return has_previous || !path;
 }
 
 /* Checks only regular files, because a secret that came through a pipe cannot be read again. */
@@ -344,7 +361,7 @@ void secret_check_file(const char *path, struct buf *failures)
     struct stat info;
     if (!path || (stat(path, &info) == 0 && !S_ISREG(info.st_mode)))
         return;
-    if (read_key(path, current, why)) {
+    if (read_key("--secret", path, current, why)) {
         if (memcmp(current, key, sizeof key) == 0)
             return;
         (void)snprintf(why, sizeof why,

@@ -45,6 +45,12 @@ void secret_check_file(const char *path, struct buf *failures);
 enum { SECRET_DERIVED_SIZE = 32 };
 bool secret_derive(const char *purpose, unsigned char derived[SECRET_DERIVED_SIZE]) MUST_CHECK;
 
+/* Reads the secret that the store had before. It serves only to derive the keys of what is still
+ * sealed with it, and authenticates nothing. The functions work like those above. */
+bool secret_setup_previous(const char *path, char why[SECRET_WHY]) MUST_CHECK;
+bool secret_derive_previous(const char *purpose,
+                            unsigned char derived[SECRET_DERIVED_SIZE]) MUST_CHECK;
+
 /* Appends a ticket to `url`, to which `request` is being redirected. Does nothing if there is no
  * secret. If `request` has a ticket itself, the new ticket expires no later than that one. On
  * failure, marks `url` as failed. */

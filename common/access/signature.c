@@ -402,11 +402,25 @@ static enum status check_any(struct check *c)
     return strcasecmp(scheme, "Basic") == 0 ? check_basic(c, rest) : ST_AUTHORIZATION;
 }
 
-/* Refuses an unknown access key, and zeroes the signer after any failure. */
-static enum status conclude(struct signer *signer, enum status st)
+static enum status refuse_because(const struct check *c, enum status st, const char *why)
 {
+    if (c->context && c->context->why)
+        snprintf(c->context->why, SIGNATURE_WHY, "%s", why);
+    return st;
+}
+
+/* Refuses an unknown or expired access key, and zeroes the signer after any failure. While accounts
+ * may be missing, an unknown key gets a status that clients retry. */
+static enum status conclude(const struct check *c, enum status st)
+{
+    struct signer *signer = c->signer;
+    const char *incomplete = credentials_why_incomplete(c->credentials);
     if (!signer->account && (st == ST_OK || st == ST_SIGNATURE || st == ST_BODY_SIGNED))
-        st = ST_NO_ACCOUNT;
+        st = incomplete ? refuse_because(c, ST_LAGGING, incomplete) : ST_NO_ACCOUNT;
+    else if (st == ST_UNSIGNED && incomplete && credentials_are_empty(c->credentials))
+        st = refuse_because(c, ST_LAGGING, incomplete);
+    else if (!st && credentials_have_expired(c->credentials, signer->account))
+        st = refuse_because(c, ST_NO_ACCOUNT, "the access key has expired");
     if (st) {
         account_release(signer->account);
         *signer = (struct signer){0};
@@ -423,7 +437,7 @@ enum status signature_check(struct credentials *credentials, const struct http_h
     char scratch[HTTP_HEAD_MAX];
     struct check c = {credentials, head,          context, signer, (time_t)(context->now_ms / 1000),
                       scratch,     sizeof scratch};
-    return conclude(signer, check_any(&c));
+    return conclude(&c, check_any(&c));
 }
 
 /* --- Forms, which sign only their policy --- */
@@ -470,5 +484,5 @@ enum status signature_check_form(struct credentials *credentials, const struct f
                       .signer = signer,
                       .scratch = scratch,
                       .scratch_left = sizeof scratch};
-    return conclude(signer, form->algorithm ? check_v4_form(&c, form) : check_v2_form(&c, form));
+    return conclude(&c, form->algorithm ? check_v4_form(&c, form) : check_v2_form(&c, form));
 }

@@ -13,19 +13,25 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/account_table.h"
 #include "common/access/secret.h"
 #include "common/access/signature.h"
 #include "common/base/loop.h"
+#include "common/format/index_keys.h"
 #include "common/format/key.h"
 #include "common/format/properties.h"
 #include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
+#include "master/buckets/sealed_accounts.h"
 #include "master/context.h"
 #include "master/http/authorize.h"
 #include "master/http/client_address.h"
 #include "master/http/input.h"
 #include "master/http/sandbox.h"
+#include "master/objects/settings_change.h"
+#include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
+#include "master/shards/settings_copies.h"
 
 struct permit {
     struct worker *worker;
@@ -266,6 +272,22 @@ bool permit_check_copy(struct worker *worker, struct http_request *req, const st
     return decision == ACCESS_ALLOWED;
 }
 
+static bool has_path(const struct permit *permit, const char *path)
+{
+    return permit->len == strlen(path) && memcmp(permit->path, path, permit->len) == 0;
+}
+
+/* Returns whether the request lists the stored accounts or could change them. The decoded path
+ * decides, because a ticket is valid for every spelling of its path. */
+static bool needs_keys_permission(const struct permit *permit)
+{
+    enum http_method method = http_request_method(permit->req);
+    return has_path(permit, ACCOUNTS_PATH) || has_path(permit, SETTINGS_COPIES_PATH) ||
+           has_path(permit, SETTINGS_CHANGE_PATH ACCOUNTS_BUCKET) ||
+           (has_path(permit, SHARD_RPC_PATH KEY_SETTINGS ACCOUNTS_BUCKET) && method != HTTP_GET &&
+            method != HTTP_HEAD);
+}
+
 static void check_account(struct permit *permit)
 {
     if (!authenticate(permit))
@@ -275,7 +297,11 @@ static void check_account(struct permit *permit)
         authorize_key(permit);
         return;
     }
-    if (account_may(permit->account, RIGHT_ADMIN, "/", 1))
+    if (needs_keys_permission(permit) && !account_may(permit->account, RIGHT_KEYS, "/", 1))
+        refuse(permit, ST_DENIED,
+               "this request needs an access key with the keys permission and no prefix "
+               "restriction; see larder-key(1)");
+    else if (account_may(permit->account, RIGHT_ADMIN, "/", 1))
         permit->next.to_gate(permit->worker, permit->req, permit->next.route);
     else
         refuse(permit, ST_DENIED,

@@ -124,7 +124,8 @@ static enum access_decision decide_across_buckets(const struct master *master,
         struct access inside = *access;
         inside.key = key;
         inside.len = (size_t)(stpcpy(stpcpy(key + 1, settings->bucket), "/") - key);
-        if (access->len >= inside.len || memcmp(key, access->key, access->len) != 0)
+        if (access->len >= inside.len || memcmp(key, access->key, access->len) != 0 ||
+            key_is_admin(key, inside.len))
             continue;
         if (settings->unknown)
             return ACCESS_NOT_KNOWN;

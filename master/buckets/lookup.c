@@ -36,18 +36,24 @@ bool bucket_settings_incomplete(const struct master *master)
     return list->incomplete || buckets->left_behind || (buckets->expects_copies && !list->count);
 }
 
+static const struct bucket_settings none, unknown = {.unknown = true};
+
+const struct bucket_settings *bucket_settings_named(const struct master *master, const char *name,
+                                                    size_t len)
+{
+    if (bucket_settings_incomplete(master))
+        return &unknown;
+    const struct bucket_settings *found = buckets_find(master->buckets, name, len);
+    return found ? found : &none;
+}
+
 const struct bucket_settings *bucket_settings_of(const struct master *master, const char *path,
                                                  size_t len)
 {
-    static const struct bucket_settings none, unknown = {.unknown = true};
     const char *end = master->buckets && len > 1 ? memchr(path + 1, '/', len - 1) : NULL;
     if (!end || key_is_admin(path, len))
         return &none;
-    if (bucket_settings_incomplete(master))
-        return &unknown;
-    const struct bucket_settings *found =
-        buckets_find(master->buckets, path + 1, (size_t)(end - path) - 1);
-    return found ? found : &none;
+    return bucket_settings_named(master, path + 1, (size_t)(end - path) - 1);
 }
 
 const struct bucket_settings *bucket_settings_next(const struct master *master, const char *after)

@@ -29,6 +29,7 @@ enum setting {
     SETTING_PUBLIC_ACCESS,
     SETTING_OBJECT_LOCK,
     SETTING_LIFECYCLE,
+    SETTING_ACCOUNTS, /* No bucket has this one; see sealed_accounts.h. */
     SETTING_COUNT
 };
 
@@ -64,6 +65,9 @@ struct bucket_settings {
  * loop's current callback returns. */
 const struct bucket_settings *bucket_settings_of(const struct master *master, const char *path,
                                                  size_t len);
+/* Works like bucket_settings_of(), but takes a name, which may be that of sealed_accounts.h. */
+const struct bucket_settings *bucket_settings_named(const struct master *master, const char *name,
+                                                    size_t len);
 /* Returns the first bucket, in the order of names, that comes after the name `after` and has ever
  * had settings. Returns NULL if there is none. Start with "". The rules of bucket_settings_of()
  * apply. */

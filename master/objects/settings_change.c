@@ -129,9 +129,8 @@ static enum status validate(struct changing *changing, const struct bucket_setti
 
 static const struct bucket_settings *current(const struct changing *changing)
 {
-    char path[KEY_BUCKET_MAX + 3];
-    int len = snprintf(path, sizeof path, "/%s/", changing->bucket);
-    return bucket_settings_of(changing->worker->master, path, (size_t)len);
+    return bucket_settings_named(changing->worker->master, changing->bucket,
+                                 strlen(changing->bucket));
 }
 
 /* Builds `value`, and makes it the source of the PUT. Returns ST_EXISTS if nothing would change,

@@ -25,8 +25,8 @@ const struct bucket_settings *s3_settings(const struct s3 *s3)
 enum setting s3_setting_of(const struct s3 *s3)
 {
     enum setting setting = s3->key.len == s3->bucket_len ? 0 : SETTING_COUNT;
-    while (setting < SETTING_COUNT &&
-           !(setting_kind(setting) && s3_has_parameter(s3, setting_name(setting))))
+    while (setting < SETTING_COUNT && !(setting != SETTING_ACCOUNTS && setting_kind(setting) &&
+                                        s3_has_parameter(s3, setting_name(setting))))
         setting++;
     return setting;
 }

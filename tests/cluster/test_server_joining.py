@@ -37,7 +37,7 @@ class JoiningTest(NetworkTest):
         self.assertIn("the master can reach their ports at " + other.host, hidden.await_banner())
         (second / "token").write_bytes(text.replace("\n", "\r\n").encode("utf-16"))
         self.assertIn("has joined the store", second.start("--token", "token", "a"))
-        self.assertIn("on its first machine", second.larder("key", "add", "app", status=2))
+        self.assertIn("Added 'app'", second.larder("key", "add", "app"))
         plain = subprocess.run([*first.prefix, LARDER, "status"], capture_output=True, text=True, timeout=60)
         self.assertIn("use --store DIR", plain.stderr)
         second.stop()

@@ -35,8 +35,13 @@ static enum status load_bytes(const char *bytes, size_t len)
     snprintf(path, sizeof path, "/proc/self/fd/%d", file);
     ck_assert(ftruncate(file, 0) == 0 && pwrite(file, bytes, len, 0) == (ssize_t)len);
     buf_clear(&why);
-    return credentials ? credentials_reload(credentials, &why)
-                       : credentials_open(&credentials, path, &why);
+    if (!credentials)
+        return credentials_open(&credentials, path, &why);
+    struct buf lines = BUF_INIT;
+    enum status st = credentials_read(path, true, false, &lines, &why);
+    ck_assert(st || credentials_replace(credentials, &lines, NULL));
+    buf_free(&lines);
+    return st;
 }
 
 static enum status load(const char *text)

@@ -1,17 +1,28 @@
 /*
- * Implements `larder key`, which adds, changes, lists and removes the accounts in a master's
- * credentials file. It contacts no server, because the master notices the change automatically.
+ * Implements `larder key`, which adds, changes, lists and removes accounts. It sends the change to
+ * a master, which stores it, or it edits a credentials file.
+ *
+ * The local store of `larder server` gets both: the request while it can store the change, and
+ * otherwise an edit of its file, which it stores later.
  */
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/account_request.h"
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
+#include "common/access/secret.h"
 #include "common/base/durable.h"
+#include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/loop.h"
 #include "common/base/options.h"
+#include "tools/larder/api/accounts.h"
+#include "tools/larder/api/client.h"
 #include "tools/larder/files/edited_file.h"
+#include "tools/larder/server/mirror.h"
+#include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/account_options.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -20,14 +31,6 @@
 
 #define REGION "us-east-1"
 
-/* The parts of an account's line. */
-struct account_text {
-    struct buf secret;
-    unsigned permissions;
-    struct buf prefixes; /* Each prefix is percent-encoded and preceded by a space. */
-    struct buf comment;
-};
-
 /* What a credentials file contains. */
 struct survey {
     const char *name; /* The account to look for, or NULL. */
@@ -35,14 +38,17 @@ struct survey {
     struct account_text account;
     size_t accounts, admins;
     size_t name_width;
+    bool any_expires;
 };
 
 struct key_command {
-    char *file, *store, *import_secret;
+    char *file, *store, *master, *ca, *secret, *import_secret, *expires;
     struct option_list permissions, prefixes, buckets;
     bool update, rotate, force, json;
 
-    const char *path, *name;
+    const char *name;
+    const char *path;           /* The credentials file, or NULL if there is none. */
+    struct client *client;      /* NULL if the command works on the file. */
     struct account_text wanted; /* The parts that the options give. The others are empty. */
     struct edited_file edited;
     struct survey before, after;
@@ -57,11 +63,10 @@ void key_set_default_file(const char *path)
     default_file = path;
 }
 
-static void account_text_free(struct account_text *account)
+/* Names what the command works on, for messages. */
+static const char *place(const struct key_command *key)
 {
-    buf_free(&account->secret);
-    buf_free(&account->prefixes);
-    buf_free(&account->comment);
+    return key->client ? "the store" : key->path;
 }
 
 static bool is_anonymous(const char *name)
@@ -78,16 +83,14 @@ static void survey_account(void *arg, const struct account_line *line)
     const struct account *account = line->account;
     const char *name = account_name(account);
     survey->accounts++;
+    survey->any_expires |= account_expires_ms(account) != 0;
     survey->admins += account_may(account, RIGHT_ADMIN, "/", 1);
     if (strlen(name) > survey->name_width)
         survey->name_width = strlen(name);
     if (!survey->name || strcmp(name, survey->name) != 0)
         return;
     survey->line = line->number;
-    survey->account.permissions = account_permissions(account);
-    buf_adds(&survey->account.secret, account_secret(account));
-    credentials_add_prefixes(&survey->account.prefixes, account);
-    buf_adds(&survey->account.comment, line->comment);
+    account_text_read(&survey->account, line);
 }
 
 static bool out_of_memory(struct key_command *key)
@@ -99,12 +102,10 @@ static bool out_of_memory(struct key_command *key)
 static bool survey_content(struct key_command *key, const struct buf *content,
                            struct survey *survey)
 {
-    const struct account_text *account = &survey->account;
     survey->name = key->name;
-    if (credentials_scan_eager(content, key->path, survey_account, survey, &key->why))
+    if (credentials_scan_eager(content, place(key), survey_account, survey, &key->why))
         return false;
-    return (buf_ok(&account->secret) && buf_ok(&account->prefixes) && buf_ok(&account->comment)) ||
-           out_of_memory(key);
+    return account_text_ok(&survey->account) || out_of_memory(key);
 }
 
 /* Reads the file, and locks it if the command names an account to change. */
@@ -160,27 +161,116 @@ static bool save(struct key_command *key, const char *line)
     return ok;
 }
 
-/* --- Output --- */
+/* --- The store. On failure, these functions append a message to key->why. --- */
 
-/* Appends a JSON array of the words in `text`, which are separated by commas or spaces. */
-static void add_json_words(struct buf *out, const char *name, const char *text)
+static bool is_mirror(const char *path)
 {
-    json_open_array(out, name);
-    for (text += strspn(text, ", "); *text;) {
-        size_t len = strcspn(text, ", ");
-        json_put_bytes(out, NULL, text, len);
-        text += len + strspn(text + len, ", ");
+    size_t len = strlen(path), suffix = strlen("/" MIRROR_NAME);
+    return len >= suffix && strcmp(path + len - suffix, "/" MIRROR_NAME) == 0;
+}
+
+static void turn_to_file(struct key_command *key)
+{
+    client_free(key->client);
+    key->client = NULL;
+    buf_clear(&key->why);
+    if (key->name && is_mirror(key->path))
+        output_note("The store cannot be changed at present, so this command edits the credentials "
+                    "file. Other machines get the change once the store accepts writes.");
+}
+
+/* Returns the response, or NULL. If key->client is then NULL, the file is to be used instead. */
+static struct json *call_store(struct key_command *key, struct accounts_call call)
+{
+    call.retries = !key->path;
+    struct json *json = accounts_call(key->client, &call, &key->why);
+    if (call.was_unavailable && key->path)
+        turn_to_file(key);
+    return json;
+}
+
+static bool post(void *client, const char *path, const char *body, struct buf *response)
+{
+    size_t len;
+    bool ok = !client_post(client, path, body) && client_status(client) == 200;
+    if (ok)
+        buf_adds(response, client_body(client, &len));
+    return ok;
+}
+
+/* `larder server` would do this within a second or two, but the user may have edited the file just
+ * before this command, and may read it just after. Only a file with a stamp is surely a mirror. */
+static void exchange_file(const struct key_command *key)
+{
+    struct mirror mirror = {.path = key->path, .post = post, .arg = key->client};
+    if (key->path && secret_is_set() && mirror_read(&mirror)) {
+        mirror.source = is_mirror(key->path) ? SOURCE_MIRROR : SOURCE_IMPORT;
+        if (mirror.source == SOURCE_IMPORT || account_table_stamp(buf_text(&mirror.content)))
+            (void)!mirror_exchange(&mirror);
     }
-    json_close_array(out);
+    mirror_free(&mirror);
 }
 
-/* Appends the last members of an account's JSON object, and closes it. */
-static void add_json_access(struct buf *out, const char *permissions, const char *prefixes)
+/* The operator's own file is not written, so it may keep a secret key that has been given up. */
+static void warn_of_own_line(const struct key_command *key)
 {
-    add_json_words(out, "permissions", permissions);
-    add_json_words(out, "prefixes", prefixes);
-    json_close_object(out);
+    struct mirror own = {.path = key->path};
+    struct account_table table = {0};
+    if (key->path && !is_mirror(key->path) && mirror_read(&own) &&
+        !account_table_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
+        account_table_line(&table, key->name))
+        output_note("Your own credentials file still has the old line of this account. Delete or "
+                    "change it too, because that file applies while the stored access keys cannot "
+                    "be read.");
+    account_table_free(&table);
+    mirror_free(&own);
 }
+
+static bool change_store(struct key_command *key, enum account_action action)
+{
+    struct account_request request = {.action = action, .wanted = key->wanted, .force = key->force};
+    struct buf body = BUF_INIT;
+    buf_adds(&request.name, key->name);
+    account_request_format(&request, &body);
+    struct json *json = call_store(
+        key, (struct accounts_call){.body = &body, .is_repeatable = action != ACCOUNT_REMOVE});
+    const char *why = account_text_parse_json(&key->after.account, json);
+    bool ok = json && !why;
+    if (why)
+        buf_addf(&key->why, "the master's response is invalid: %s", why);
+    if (ok) {
+        exchange_file(key);
+        warn_of_own_line(key);
+    }
+    json_free(json);
+    buf_free(&request.name);
+    buf_free(&body);
+    return ok;
+}
+
+/* Makes the store's accounts the content of key->edited, with a dummy for each secret key. */
+static bool load_store(struct key_command *key)
+{
+    struct json *json = call_store(key, (struct accounts_call){0});
+    const struct json *list = json_member(json, "accounts");
+    struct buf *lines = &key->edited.content;
+    bool ok = json != NULL;
+    for (size_t i = 0; i < json_count(list); i++) {
+        struct account_text account = {0};
+        lines->failed |= account_text_parse_json(&account, json_item(list, i)) != NULL;
+        buf_adds(&account.secret, "secret");
+        account_text_compose(lines, string_member(json_item(list, i), "access_key"), &account,
+                             &account);
+        buf_addc(lines, '\n');
+        account_text_free(&account);
+    }
+    json_free(json);
+    if (!buf_ok(lines))
+        buf_adds(&key->why, "the master's list of accounts is invalid");
+    return ok && buf_ok(lines) && survey_content(key, lines, &key->before);
+}
+
+/* --- Output --- */
 
 static const char *shown_prefixes(const struct buf *prefixes)
 {
@@ -189,42 +279,55 @@ static const char *shown_prefixes(const struct buf *prefixes)
 
 /* --- larder key list --- */
 
+static void list_row(const struct key_command *key, const char *name, const char *permissions,
+                     const char *expires, const char *prefixes)
+{
+    say("%-*s  %-14s  ", (int)key->before.name_width, name, permissions);
+    if (key->before.any_expires)
+        say("%-20s  ", expires);
+    say("%s\n", prefixes);
+}
+
 static void list_account(void *arg, const struct account_line *line)
 {
     struct key_command *key = arg;
-    struct buf permissions = BUF_INIT, prefixes = BUF_INIT, json = BUF_INIT;
+    struct account_text account = {0};
+    struct buf out = BUF_INIT;
+    char time[ISO_TIME_TEXT];
     const char *name = account_name(line->account);
-    credentials_add_permissions(&permissions, account_permissions(line->account));
-    credentials_add_prefixes(&prefixes, line->account);
+    account_text_read(&account, line);
     if (key->json) {
         if (key->listed++)
-            buf_addc(&json, ','); /* The earlier accounts have been printed already. */
-        json_begin(&json);
-        json_put_text(&json, "access_key", name);
-        add_json_access(&json, buf_text(&permissions), buf_text(&prefixes));
-        say("%s", buf_text(&json));
+            buf_addc(&out, ','); /* The earlier accounts have been printed already. */
+        json_begin(&out);
+        json_put_text(&out, "access_key", name);
+        account_text_add_json(&out, &account);
+        json_close_object(&out);
+        say("%s", buf_text(&out));
     } else {
-        say("%-*s  %-14s  %s\n", (int)key->before.name_width, name, buf_text(&permissions),
-            shown_prefixes(&prefixes));
+        credentials_add_permissions(&out, account.permissions);
+        const char *expires = account_text_time(account.expires_ms, time);
+        if (account.expires_ms <= loop_wall_ms())
+            expires = account.expires_ms ? "expired" : "never";
+        list_row(key, name, buf_text(&out), expires, shown_prefixes(&account.prefixes));
     }
-    if (!buf_ok(&permissions) || !buf_ok(&prefixes) || !buf_ok(&json))
+    if (!account_text_ok(&account) || !buf_ok(&out))
         (void)out_of_memory(key);
-    buf_free(&permissions);
-    buf_free(&prefixes);
-    buf_free(&json);
+    account_text_free(&account);
+    buf_free(&out);
 }
 
 static bool list_accounts(struct key_command *key)
 {
     static const char heading[] = "ACCESS KEY";
     key->before.name_width = strlen(heading);
-    if (!load(key, true))
+    if (!(key->client && load_store(key)) && (key->client || !load(key, true)))
         return false;
     if (key->json)
         say("[");
     else
-        say("%-*s  %-14s  PREFIXES\n", (int)key->before.name_width, heading, "PERMISSIONS");
-    if (credentials_scan_eager(&key->edited.content, key->path, list_account, key, &key->why))
+        list_row(key, heading, "PERMISSIONS", "EXPIRES", "PREFIXES");
+    if (credentials_scan_eager(&key->edited.content, place(key), list_account, key, &key->why))
         return false;
     if (key->json)
         say("]\n");
@@ -235,10 +338,26 @@ static bool list_accounts(struct key_command *key)
 
 static bool remove_account(struct key_command *key)
 {
-    if (!load(key, true) || !require_account(key) || !save(key, NULL))
-        return false;
-    say("Removed '%s' from %s.\n", key->name, key->path);
-    return true;
+    bool ok = key->client && change_store(key, ACCOUNT_REMOVE);
+    if (!key->client)
+        ok = load(key, true) && require_account(key) && save(key, NULL);
+    if (ok)
+        say("Removed '%s' from %s.\n", key->name, place(key));
+    return ok;
+}
+
+/* --- larder key discard --- */
+
+static bool discard_accounts(struct key_command *key)
+{
+    const struct buf nothing = BUF_INIT;
+    struct accounts_call call = {.query = "discard", .body = &nothing};
+    struct json *json = accounts_call(key->client, &call, &key->why);
+    bool ok = json != NULL;
+    json_free(json);
+    if (ok)
+        say("Discarded the stored access keys. Those in credentials files remain.\n");
+    return ok;
 }
 
 /* --- larder key add --- */
@@ -248,6 +367,8 @@ static bool print_account(struct key_command *key, const char *secret)
 {
     const struct account_text *account = &key->after.account;
     struct buf permissions = BUF_INIT, out = BUF_INIT;
+    char time[ISO_TIME_TEXT];
+    bool changes = key->update || key->rotate;
     credentials_add_permissions(&permissions, account->permissions);
     if (key->json) {
         json_begin(&out);
@@ -255,12 +376,15 @@ static bool print_account(struct key_command *key, const char *secret)
         if (secret)
             json_put_text(&out, "secret_key", secret);
         json_put_text(&out, "region", REGION);
-        add_json_access(&out, buf_text(&permissions), buf_text(&account->prefixes));
+        account_text_add_json(&out, account);
+        json_close_object(&out);
         json_break(&out);
     } else {
         buf_addf(&out, "%s '%s' %s %s.\n  Permissions:  %s\n  Prefixes:     %s\n",
-                 key->before.line ? "Changed" : "Added", key->name, key->before.line ? "in" : "to",
-                 key->path, buf_text(&permissions), shown_prefixes(&account->prefixes));
+                 changes ? "Changed" : "Added", key->name, changes ? "in" : "to", place(key),
+                 buf_text(&permissions), shown_prefixes(&account->prefixes));
+        if (account->expires_ms)
+            buf_addf(&out, "  Expires:      %s\n", account_text_time(account->expires_ms, time));
     }
     if (secret && !key->json)
         buf_addf(&out,
@@ -278,11 +402,13 @@ static bool print_account(struct key_command *key, const char *secret)
 /* Points out the consequences that the user may not expect. */
 static void print_notes(const struct key_command *key)
 {
-    if (!key->edited.exists)
+    /* The mirror of a secured store need not have all accounts. */
+    bool is_whole = !key->client && !(local_config_secret() && is_mirror(key->path));
+    if (is_whole && !key->edited.exists)
         output_note("This is a new credentials file. A store that uses it is no longer open: every "
                     "client needs an access key, on loopback too. 'larder server' uses its file "
                     "automatically; larder-master needs --credentials FILE and a restart.");
-    if (!key->before.accounts && !key->after.admins)
+    if (is_whole && !key->before.accounts && !key->after.admins)
         output_note("No account can administer the store yet. Add one with 'larder key add admin "
                     "--permissions admin'.");
     if (key->buckets.count && !key->json)
@@ -309,28 +435,21 @@ static bool check_is_new(struct key_command *key)
     return !key->before.line;
 }
 
-/* Appends the account's new line. The parts that the options do not give are taken from the old
- * line, or get their defaults. */
-static void compose_line(const struct key_command *key, const char *generated, struct buf *line)
+static bool add_to_file(struct key_command *key, bool changes)
 {
-    const struct account_text *wanted = &key->wanted, *old = &key->before.account;
-    bool anonymous = is_anonymous(key->name);
-    const char *secret = buf_text(wanted->secret.len ? &wanted->secret : &old->secret);
-    unsigned permissions = wanted->permissions ? wanted->permissions : old->permissions;
-    if (!permissions)
-        permissions = anonymous ? RIGHT_DOWNLOAD : RIGHT_READ | RIGHT_WRITE;
-    buf_addf(line, "%s %s ", key->name, anonymous ? "-" : generated ? generated : secret);
-    credentials_add_permissions(line, permissions);
-    buf_adds(line, buf_text(wanted->prefixes.len ? &wanted->prefixes : &old->prefixes));
-    if (old->comment.len)
-        buf_addf(line, " %s", buf_text(&old->comment));
+    if (!load(key, changes) || !(changes ? require_account(key) : check_is_new(key)))
+        return false;
+    struct buf line = BUF_INIT;
+    account_text_compose(&line, key->name, &key->wanted, &key->before.account);
+    bool ok = (buf_ok(&line) || out_of_memory(key)) && save(key, buf_text(&line));
+    buf_free(&line);
+    return ok;
 }
 
+/* The secret key is generated here, so that repeating the request changes nothing more. */
 static bool add_account(struct key_command *key)
 {
     bool changes = key->update || key->rotate;
-    if (!load(key, changes) || !(changes ? require_account(key) : check_is_new(key)))
-        return false;
     char random[IDENTITY_SIZE + 1];
     bool generates = (key->rotate || !changes) && !key->import_secret && !is_anonymous(key->name);
     if (generates && durable_new_identity(random)) {
@@ -338,10 +457,13 @@ static bool add_account(struct key_command *key)
         return false;
     }
     const char *generated = generates ? random : NULL;
-    struct buf line = BUF_INIT;
-    compose_line(key, generated, &line);
-    bool ok = (buf_ok(&line) || out_of_memory(key)) && save(key, buf_text(&line));
-    buf_free(&line);
+    if (generated)
+        buf_adds(&key->wanted.secret, generated);
+    if (!account_text_ok(&key->wanted))
+        return out_of_memory(key);
+    bool ok = key->client && change_store(key, changes ? ACCOUNT_UPDATE : ACCOUNT_ADD);
+    if (!key->client)
+        ok = add_to_file(key, changes);
     if (!ok)
         return false;
     if (print_account(key, generated) && output_flush()) {
@@ -386,16 +508,20 @@ static bool parse_add_options(struct key_command *key)
     if ((!changes && !account_options_name(key->name)) ||
         !account_options_permissions(&key->permissions, &wanted->permissions) ||
         !account_options_prefixes(&key->buckets, true, &wanted->prefixes) ||
-        !account_options_prefixes(&key->prefixes, false, &wanted->prefixes))
+        !account_options_prefixes(&key->prefixes, false, &wanted->prefixes) ||
+        (key->expires && !account_options_expiry(key->expires, &wanted->expires_ms)))
         return false;
+    if (is_anonymous(key->name) && key->expires)
+        return refuse("the account 'anonymous' cannot expire");
     if (is_anonymous(key->name) && (key->rotate || key->import_secret))
         return refuse("the account 'anonymous' has no secret key");
     if (is_anonymous(key->name) && !changes && !wanted->prefixes.len)
         return refuse("name what becomes public with --bucket or --prefix ('--prefix /' for the "
                       "whole store)");
     if (key->update && !key->rotate && !key->import_secret && !wanted->permissions &&
-        !wanted->prefixes.len)
-        return refuse("--update needs --permissions, --bucket, --prefix or --import-secret");
+        !wanted->prefixes.len && !key->expires)
+        return refuse(
+            "--update needs --permissions, --bucket, --prefix, --expires or --import-secret");
     if (key->import_secret && !account_options_secret(key->import_secret, &wanted->secret))
         return false;
     return (buf_ok(&wanted->secret) && buf_ok(&wanted->prefixes)) || refuse("out of memory");
@@ -408,58 +534,99 @@ static bool check_options(struct key_command *key, key_action *action)
     if (action == add_account)
         return parse_add_options(key);
     if (key->permissions.count || key->prefixes.count || key->buckets.count || key->update ||
-        key->rotate || key->import_secret)
+        key->rotate || key->import_secret || key->expires)
         return refuse("the options that describe an account apply only to 'add'");
+    if (action == discard_accounts)
+        return (key->force && !key->json) || refuse("'discard' loses the stored access keys for "
+                                                    "good, so it needs --force; it has no --json");
     if (action == remove_account ? key->json : key->force)
         return refuse("'remove' has no --json, and 'list' has no --force");
     return true;
 }
 
-static bool find_file(struct key_command *key)
+/* --- Choosing between the store and a file. These functions return an exit status. --- */
+
+static int usage(const char *why)
+{
+    (void)refuse(why);
+    return EXIT_TROUBLE;
+}
+
+static int connect_to(struct key_command *key, const char *master)
+{
+    if (!arguments_connect(master, key->ca, key->secret))
+        return EXIT_TROUBLE;
+    if (!secret_is_set() && !access_key_is_set())
+        return usage(
+            "a master accepts this command only with an access key that has the keys "
+            "permission. Set LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or name a local file "
+            "with --file FILE or --store DIR");
+    return (key->client = client_new(master)) ? EXIT_OK : EXIT_TROUBLE;
+}
+
+/* The file is used if the store is open or stopped, or if its master was started separately. */
+static int try_local_store(struct key_command *key)
+{
+    if (!local_config_secret())
+        return EXIT_OK;
+    if (!arguments_connect(local_config_master(), key->ca, key->secret))
+        return EXIT_TROUBLE;
+    if (secret_is_set() || access_key_is_set())
+        key->client = client_new(local_config_master());
+    struct json *state =
+        key->client ? call_store(key, (struct accounts_call){.query = "revision"}) : NULL;
+    if (key->client && json_bool(json_member(state, "separate_file"), true))
+        turn_to_file(key);
+    if (key->client)
+        exchange_file(key);
+    json_free(state);
+    return EXIT_OK;
+}
+
+static int choose_place(struct key_command *key, bool needs_store)
 {
     key->path = key->file ? key->file : default_file;
-    if (key->path && key->store)
-        return refuse("--store and --file both select a credentials file; use only one");
+    if (!!key->path + !!key->store + !!key->master > 1)
+        return usage("--file, --store and --master each select the accounts; use only one");
+    if (key->path && needs_store)
+        return usage("'discard' applies to a store, not to a file");
     if (key->path)
-        return *key->path || refuse("--credentials is empty");
+        return *key->path ? EXIT_OK : usage("--credentials is empty");
+    if (key->master)
+        return connect_to(key, key->master);
     const char *store = key->store ? key->store : getenv("LARDER_STORE");
+    const char *master = key->store ? NULL : getenv("LARDER_MASTER");
     if (!store || !*store)
         local_config_discover();
     else if (!local_config_load_store(store))
-        return false;
-    /* A user who has named another master does not expect the local store to change. */
-    const char *master = key->store ? NULL : getenv("LARDER_MASTER");
+        return EXIT_TROUBLE;
     const char *local = local_config_master();
-    if (master && *master && local && strcmp(master, local) != 0)
-        return refuse("this command edits a local file, but --master or LARDER_MASTER may name "
-                      "another store. Name the file with --file FILE, or use --store DIR");
-    key->path = local_config_accounts();
-    if (key->path)
-        return true;
-    if (local_config_has_joined())
-        return refuse("this machine has joined a store, whose access keys are managed on its first "
-                      "machine. Run the command there");
-    return refuse("no credentials file is configured on this machine. On the master's machine, "
-                  "name it with --file FILE, or use --store DIR for a store of 'larder server'");
+    if (master && *master && (!local || strcmp(master, local) != 0))
+        return connect_to(key, master);
+    if (local && (needs_store || !local_config_accounts()))
+        return connect_to(key, local);
+    if ((key->path = local_config_accounts()))
+        return try_local_store(key);
+    return usage("no credentials file is configured on this machine. Name a master with --master "
+                 "URL, a store of 'larder server' with --store DIR, or a file with --file FILE");
 }
 
 static int run(struct key_command *key, char *const *args, int count)
 {
     const char *word = count ? args[0] : "";
-    key_action *action = strcmp(word, "add") == 0      ? add_account
-                         : strcmp(word, "list") == 0   ? list_accounts
-                         : strcmp(word, "remove") == 0 ? remove_account
-                                                       : NULL;
-    int expected = action == list_accounts ? 1 : 2;
-    if (!action) {
-        (void)refuse("the first argument must be add, list or remove");
-        return EXIT_TROUBLE;
-    }
+    key_action *action = strcmp(word, "add") == 0       ? add_account
+                         : strcmp(word, "list") == 0    ? list_accounts
+                         : strcmp(word, "remove") == 0  ? remove_account
+                         : strcmp(word, "discard") == 0 ? discard_accounts
+                                                        : NULL;
+    int expected = action == list_accounts || action == discard_accounts ? 1 : 2;
+    if (!action)
+        return usage("the first argument must be add, list, remove or discard");
     if (!arguments_check_count("larder key", count, expected, expected))
         return EXIT_TROUBLE;
     if (count == 2)
         key->name = is_anonymous(args[1]) ? ANONYMOUS : args[1];
-    if (!find_file(key) || !check_options(key, action))
+    if (!check_options(key, action) || choose_place(key, action == discard_accounts))
         return EXIT_TROUBLE;
     bool ok = action(key);
     edited_file_close(&key->edited);
@@ -470,19 +637,27 @@ static int run(struct key_command *key, char *const *args, int count)
 
 int key_run(int argc, char **argv)
 {
-    struct key_command key = {0};
+    struct key_command key = {.edited.dir_fd = -1};
     const struct option_spec options[] = {
         {"file", 0, OPTION_TEXT, &key.file, 0, 0, NULL, "FILE",
-         "the master's credentials file (default: the local store's)"},
+         "edit this credentials file instead of the store"},
         {"credentials", 0, OPTION_TEXT, &key.file, 0, 0, NULL, "FILE", "the same as --file"},
         {"store", 0, OPTION_TEXT, &key.store, 0, 0, NULL, "DIR",
-         "use the credentials file of this 'larder server' store"},
+         "use the store that 'larder server' runs on DIR"},
+        {"master", 'm', OPTION_TEXT, &key.master, 0, 0, NULL, "URL",
+         "use the store of this master (default: LARDER_MASTER)"},
+        {"tls-ca", 0, OPTION_TEXT, &key.ca, 0, 0, NULL, "FILE",
+         "CA certificates (default: LARDER_TLS_CA, otherwise the system's)"},
+        {"secret", 0, OPTION_TEXT, &key.secret, 0, 0, NULL, "FILE",
+         "file with the cluster secret (default: LARDER_SECRET_FILE)"},
         {"permissions", 0, OPTION_LIST, &key.permissions, 0, 0, NULL, "LIST",
-         "download, read, write or admin (default: read,write)"},
+         "download, read, write, admin or keys (default: read,write)"},
         {"bucket", 0, OPTION_LIST, &key.buckets, 0, 0, NULL, "LIST",
          "limit the account to these buckets"},
         {"prefix", 0, OPTION_LIST, &key.prefixes, 0, 0, NULL, "LIST",
          "limit it to these prefixes, such as s3://photos/2024/"},
+        {"expires", 0, OPTION_TEXT, &key.expires, 0, 0, NULL, "WHEN",
+         "a date (2030-01-31), a time, a duration (90d) or 'never'"},
         {"import-secret", 0, OPTION_TEXT, &key.import_secret, 0, 0, NULL, "FILE",
          "read an existing secret key from FILE (-: standard input)"},
         {"update", 0, OPTION_FLAG, &key.update, 0, 0, NULL, NULL,
@@ -495,11 +670,13 @@ int key_run(int argc, char **argv)
     };
     const struct option_program program = {
         "larder key",
-        "add NAME [OPTION]...\n   or: larder key list [--json]\n   or: larder key remove NAME",
-        "Edits the accounts in the master's credentials file; run it on the master's machine.\n"
-        "'add' creates the access key NAME and prints its secret key once. A running master\n"
-        "applies a change within a few seconds. To let anyone download from a bucket, run\n"
-        "'larder key add anonymous --bucket BUCKET'.\n"
+        "add NAME [OPTION]...\n   or: larder key list [--json]\n   or: larder key remove NAME\n"
+        "   or: larder key discard --force",
+        "Manages the store's access keys. 'add' creates the access key NAME and prints its secret\n"
+        "key once. To let anyone download from a bucket, run 'larder key add anonymous --bucket\n"
+        "BUCKET'. 'discard' gives up stored access keys that can no longer be read.\n"
+        "Away from the store's machines, give --master, and set LARDER_ACCESS_KEY and\n"
+        "LARDER_SECRET_KEY to an access key with the keys permission.\n"
         "Exit status: 0 success, 1 failure, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     int rest = 0;
@@ -508,6 +685,7 @@ int key_run(int argc, char **argv)
     if (parsed == OPTIONS_OK && !has_empty_option(&program))
         result = run(&key, argv + rest, argc - rest);
     options_free(&program);
+    client_free(key.client);
     account_text_free(&key.wanted);
     account_text_free(&key.before.account);
     account_text_free(&key.after.account);

@@ -25,6 +25,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/options.h"
+#include "tools/larder/server/access_keys.h"
 #include "tools/larder/server/membership.h"
 #include "tools/larder/server/network.h"
 #include "tools/larder/server/token.h"
@@ -38,7 +39,7 @@ enum {
 struct server_options {
     struct option_list dirs, replace, without, forget;
     char *settings[SETTINGS];
-    char *token, *master_config, *volume_config, *state_file;
+    char *token, *master_config, *volume_config, *state_file, *previous_secret;
     unsigned port, volume_port;     /* These have their defaults filled in. */
     unsigned s3_port, console_port; /* 0 means that the service is turned off. */
     unsigned replicas;
@@ -95,6 +96,7 @@ struct machine {
     struct security_paths paths;
     struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */
     bool created_credentials;
+    struct access_keys access_keys;
 
     struct http_fetcher *fetcher; /* The client for requests to the master, or NULL. */
 };

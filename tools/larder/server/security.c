@@ -157,13 +157,16 @@ static bool prepare_secret(struct machine *machine)
            read_path(machine->paths.secret, secret);
 }
 
-static bool prepare_credentials(struct machine *machine)
+/* `is_first` says that the store is only now being secured. Later, a missing file is a lost mirror,
+ * which the store fills again. */
+static bool prepare_credentials(struct machine *machine, bool is_first)
 {
     const char *given = machine->members->settings[SETTING_CREDENTIALS];
     set_path(machine, machine->paths.credentials, given, CREDENTIALS);
-    machine->created_credentials = !*given && !exists(machine, CREDENTIALS);
+    machine->created_credentials = is_first && !*given && !exists(machine, CREDENTIALS);
     return !machine->created_credentials ||
-           create_random(machine, CREDENTIALS, "admin ", SECRET_KEY_BYTES, " admin");
+           create_random(machine, CREDENTIALS, "admin ", SECRET_KEY_BYTES,
+                         " admin " CREDENTIALS_KEYS_MARK);
 }
 
 /* --- Certificates --- */
@@ -398,6 +401,17 @@ bool security_is_requested(const struct machine *machine)
            faccessat(directories_home(machine)->fd, files[CREDENTIALS].name, F_OK, 0) == 0;
 }
 
+/* The token is the last file that securing a store creates. */
+static bool has_had_token(const struct machine *machine)
+{
+    for (size_t i = 0; i < machine->members->disk_count; i++) {
+        const struct disk *disk = &machine->members->disks[i];
+        if (directories_uses(disk) && files_exist(disk, files[TOKEN].copy))
+            return true;
+    }
+    return exists(machine, TOKEN);
+}
+
 bool security_prepare(struct machine *machine)
 {
     struct membership *members = machine->members;
@@ -407,8 +421,10 @@ bool security_prepare(struct machine *machine)
     for (enum file file = CREDENTIALS; file <= CA_KEY && ok; file++)
         ok = restore(machine, file);
     members->secured = members->secured || security_is_requested(machine);
-    ok = ok && (!members->secured || prepare_secret(machine)) &&
-         (!members->secured || members->joined || prepare_credentials(machine)) &&
+    bool is_first = !members->joined && !machine->token.store[0] && !has_had_token(machine);
+    ok = ok &&
+         (!members->secured || (prepare_secret(machine) && access_keys_keep_secret(machine) &&
+                                prepare_credentials(machine, is_first))) &&
          (!members->tls || prepare_tls(machine));
     if (ok) {
         directories_save(machine);
@@ -449,6 +465,7 @@ void security_free(struct machine *machine)
 {
     token_free(&machine->token);
     buf_free(&machine->token_text);
+    access_keys_free(&machine->access_keys);
     for (size_t i = 0; i < SECURITY_FILES; i++)
         buf_free(&machine->copied[i]);
 }

@@ -158,6 +158,8 @@ static struct observation check_store(struct supervisor *supervisor)
     struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
     struct observation seen = monitor_check(machine);
+    if (seen.responded)
+        access_keys_sync(machine);
     if (seen.has_grown) {
         supervisor->rebalance_due_ms = loop_now_ms() + SETTLE_MS;
         supervisor->retry_ms = 0;
@@ -284,6 +286,7 @@ static bool keep_running(struct supervisor *supervisor)
         }
     }
     notify_manager("STOPPING=1");
+    access_keys_sync(supervisor->machine); /* A stopped store shows the access keys in its file. */
     return false;
 }
 

@@ -11,30 +11,52 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "common/access/account_text.h"
 #include "common/access/credentials.h"
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"
+#include "common/base/loop.h"
 #include "common/base/options.h"
+#include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "common/format/key.h"
 #include "tools/larder/terminal/output.h"
 
-#define S3_SCHEME "s3://"
+#define S3_SCHEME  "s3://"
+#define CENTURY_MS (100ULL * 365 * 86400 * 1000)
 
-enum { NAME_LENGTH_MAX = 128, SECRET_LENGTH_MAX = 256 };
+enum { SECRET_FILE_MAX = 4096 };
 
 bool account_options_name(const char *name)
 {
-    size_t len = 0;
-    while (name[len] > ' ' && name[len] <= '~' && !strchr("/:,\"'#", name[len]))
-        len++;
-    if (len && len <= NAME_LENGTH_MAX && !name[len])
-        return true;
-    output_error("key: a name must have 1 to %d printable ASCII characters, without spaces, "
-                 "quotes, '/', ':', ',' or '#'",
-                 NAME_LENGTH_MAX);
-    return false;
+    const char *why = account_text_check_name(name);
+    if (why)
+        output_error("key: %s", why);
+    return !why;
+}
+
+/* A number without a unit is refused, because 2030 is more likely a year than a number of seconds.
+ */
+bool account_options_expiry(const char *text, uint64_t *ms)
+{
+    unsigned long long duration;
+    uint64_t now_ms = loop_wall_ms();
+    const char *why = NULL;
+    if (strcasecmp(text, "never") == 0)
+        *ms = EXPIRES_NEVER;
+    else if (credentials_parse_time(text, ms))
+        why = *ms <= now_ms ? "is in the past" : NULL;
+    else if (text[strspn(text, "0123456789")] &&
+             !quantity_parse(QUANTITY_DURATION, text, strlen(text), &duration) && duration &&
+             duration <= CENTURY_MS)
+        *ms = (now_ms + duration + 999) / 1000 * 1000;
+    else
+        why = "is not a date (2030-01-31), a time (2030-01-31T12:00:00Z), a duration (90d) or "
+              "'never'";
+    if (why)
+        output_error("key: --expires: '%.100s' %s", options_redact(text), why);
+    return !why;
 }
 
 bool account_options_permissions(const struct option_list *words, unsigned *permissions)
@@ -43,7 +65,7 @@ bool account_options_permissions(const struct option_list *words, unsigned *perm
         const char *word = text_trim(words->items[i]);
         unsigned named = credentials_permission(word);
         if (!named) {
-            output_error("key: '%s' is not a permission; use download, read, write or admin, "
+            output_error("key: '%s' is not a permission; use download, read, write, admin or keys, "
                          "separated by commas",
                          word);
             return false;
@@ -103,23 +125,9 @@ static const char *read_secret(const char *path, struct buf *content)
         buf_adds(content, typed ? typed : "");
         return NULL;
     }
-    char bytes[16 * SECRET_LENGTH_MAX];
+    char bytes[SECRET_FILE_MAX];
     buf_add(content, bytes, fread(bytes, 1, sizeof bytes, stdin));
     return ferror(stdin) ? strerror(errno) : NULL;
-}
-
-/* Returns why the text is not a secret key, or NULL. */
-static const char *check_secret(const char *secret)
-{
-    size_t len = strlen(secret);
-    for (size_t i = 0; i < len; i++)
-        if ((unsigned char)secret[i] < ' ' || text_space(secret + i))
-            return "it must contain only the secret key, which cannot have spaces or line breaks";
-    if (!len || len > SECRET_LENGTH_MAX || strcmp(secret, "-") == 0)
-        return "it must contain a secret key of at most 256 bytes";
-    return strchr("\"'", *secret) && secret[len - 1] == *secret
-               ? "write the secret key without quotes"
-               : NULL;
 }
 
 bool account_options_secret(const char *path, struct buf *out)
@@ -131,7 +139,7 @@ bool account_options_secret(const char *path, struct buf *out)
     if (!why && strlen(buf_text(&text)) != text.len)
         why = "it is not text";
     const char *secret = text.len ? text_trim(text.data) : "";
-    why = why ? why : check_secret(secret);
+    why = why ? why : account_text_check_secret(secret);
     if (why)
         output_error("key: cannot use the file of --import-secret: %s", why);
     else

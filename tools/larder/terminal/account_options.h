@@ -7,6 +7,7 @@
 #define LARDER_TOOLS_ACCOUNT_OPTIONS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 
@@ -23,5 +24,7 @@ bool account_options_prefixes(const struct option_list *items, bool are_buckets,
 /* Appends the secret key in the file. If `path` is "-", it reads standard input, without echo if
  * that is a terminal. */
 bool account_options_secret(const char *path, struct buf *out) MUST_CHECK;
+/* Parses a time in the future, a duration, or "never", which yields EXPIRES_NEVER. */
+bool account_options_expiry(const char *text, uint64_t *ms) MUST_CHECK;
 
 #endif

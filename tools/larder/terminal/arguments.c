@@ -245,13 +245,13 @@ static const char *first_servers(const struct option_program *program)
 
 /* Chooses the URL scheme and loads the CA certificates. On failure, it prints an error and returns
  * false. Without the local CA file, the system's certificates may still do. */
-static bool set_up_tls(const struct option_program *program, char *option)
+static bool set_up_tls(const char *servers, char *option, const char *local_ca)
 {
     char why[HTTP_TLS_WHY_SIZE];
     char *ca = option ? option : getenv("LARDER_TLS_CA");
     has_ca = ca && *ca;
-    arguments_scheme(first_servers(program));
-    char *local = ca ? NULL : (char *)local_config_ca();
+    arguments_scheme(servers);
+    char *local = ca ? NULL : (char *)local_ca;
     if (local && !http_tls_setup(&(struct http_tls_files){.ca = local}, why))
         local_config_skip(local);
     if (!has_ca || http_tls_setup(&(struct http_tls_files){.ca = ca}, why))
@@ -279,6 +279,21 @@ static bool set_up_signing(const struct option_program *program, const char *cre
     if (use_local && !secret_setup(local_config_secret(), why))
         local_config_skip(local_config_secret());
     return true;
+}
+
+bool arguments_connect(const char *master, char *ca, const char *secret)
+{
+    char why[SECRET_WHY];
+    bool is_local = master == local_config_master();
+    if (!proxy_setup(NULL) || !set_up_tls(master, ca, is_local ? local_config_ca() : NULL))
+        return false;
+    if (!secret_setup(path_option(secret, "LARDER_SECRET_FILE"), why)) {
+        output_error("%s%s", secret ? "" : "LARDER_SECRET_FILE or ", why);
+        return false;
+    }
+    if (is_local && !secret_is_set() && !secret_setup(local_config_secret(), why))
+        local_config_skip(local_config_secret());
+    return secret_is_set() || access_key_setup(path_option(NULL, "LARDER_CREDENTIALS"));
 }
 
 enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
@@ -311,7 +326,8 @@ enum options_result arguments_parse(const struct option_program *program, int ar
     enum options_result parsed = options_parse(&combined, argc, argv, rest);
     if (parsed == OPTIONS_OK &&
         !(proxy_setup(proxy) && set_up_local(program, store, *rest < argc ? argv[*rest] : NULL) &&
-          set_up_tls(program, ca) && set_up_signing(program, credentials, secret)))
+          set_up_tls(first_servers(program), ca, local_config_ca()) &&
+          set_up_signing(program, credentials, secret)))
         parsed = OPTIONS_BAD;
     free(options);
     options_free(&(struct option_program){.options = shared, .count = shared_count});

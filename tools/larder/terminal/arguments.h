@@ -24,6 +24,10 @@ struct version_id;
  * command's masters or volumes. */
 enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
                                     int *rest) MUST_CHECK;
+/* Sets up the proxy, TLS and signing for `larder key`, which has its own --store and --credentials.
+ * `ca` and `secret` are its options, or NULL. If `master` is the local store's, the local secret is
+ * preferred to an access key, which is likely to be that of an application. */
+bool arguments_connect(const char *master, char *ca, const char *secret) MUST_CHECK;
 /* Returns the masters to use: `option` if it is not NULL or empty, otherwise LARDER_MASTER, the
  * local store's master, or 127.0.0.1:3000. */
 const char *arguments_master(const char *option);

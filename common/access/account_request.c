@@ -1,0 +1,187 @@
+/* Parses, formats and applies the requests of account_request.h. */
+#include "common/access/account_request.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "common/access/credentials.h"
+#include "common/base/durable.h"
+#include "common/base/json.h"
+#include "common/base/json_writer.h"
+#include "common/base/text.h"
+
+#define ACTIONS "add|update|remove"
+#define MEMBERS "action|access_key|secret_key|permissions|prefixes|expires|rotate|force"
+
+/* A mistyped member, such as "prefix", must not give access to all keys. */
+static void check_member(void *arg, const char *name, const struct json *value UNUSED)
+{
+    bool *all_known = arg;
+    *all_known &= text_choice(MEMBERS, name, strlen(name)) >= 0 &&
+                  !name[strspn(name, "abcdefghijklmnopqrstuvwxyz_")];
+}
+
+static const char *generate_secret(struct account_request *request)
+{
+    char random[IDENTITY_SIZE + 1];
+    if (durable_new_identity(random))
+        return "the kernel provides no random bytes";
+    buf_adds(&request->wanted.secret, random);
+    request->generated = true;
+    return NULL;
+}
+
+static const char *parse_object(struct account_request *request, const struct json *json)
+{
+    const char *word = string_member(json, "action"), *name = string_member(json, "access_key");
+    int action = text_choice(ACTIONS, word, strlen(word));
+    bool all_known = true, anonymous = strcasecmp(name, ANONYMOUS) == 0;
+    bool rotates = json_bool(json_member(json, "rotate"), false);
+    json_each(json, check_member, &all_known);
+    if (action < 0 || !*name)
+        return "send a JSON object with an 'action' (add, update or remove) and an 'access_key'";
+    if (!all_known)
+        return "the request has an unknown member; see larder-api(7)";
+    request->action = (enum account_action)action;
+    request->force = json_bool(json_member(json, "force"), false);
+    buf_adds(&request->name, anonymous ? ANONYMOUS : name);
+    const char *why = account_text_parse_json(&request->wanted, json);
+    if (why || (action == ACCOUNT_ADD && (why = account_text_check_name(name))))
+        return why;
+    if (anonymous && (rotates || request->wanted.secret.len))
+        return "the account 'anonymous' has no secret key";
+    if (anonymous && action == ACCOUNT_ADD && !request->wanted.prefixes.len)
+        return "name what becomes public in 'prefixes'";
+    bool generates = (action == ACCOUNT_ADD || rotates) && !request->wanted.secret.len;
+    return generates && !anonymous ? generate_secret(request) : NULL;
+}
+
+const char *account_request_parse(struct account_request *request, const struct buf *body)
+{
+    struct json *json = json_parse(buf_text(body), body->len, NULL);
+    const char *why = parse_object(request, json);
+    json_free(json);
+    return why || buf_ok(&request->name) ? why : status_text(ST_NO_MEMORY);
+}
+
+void account_request_format(const struct account_request *request, struct buf *out)
+{
+    static const char *const actions[] = {"add", "update", "remove"};
+    json_begin(out);
+    json_put_text(out, "action", actions[request->action]);
+    json_put_text(out, "access_key", buf_text(&request->name));
+    if (request->wanted.secret.len)
+        json_put_text(out, "secret_key", request->wanted.secret.data);
+    account_text_add_json(out, &request->wanted);
+    json_put_bool(out, "force", request->force);
+    json_close_object(out);
+}
+
+void account_request_free(struct account_request *request)
+{
+    buf_free(&request->name);
+    account_text_free(&request->wanted);
+}
+
+/* --- Applying --- */
+
+static void read_account(void *account, const struct account_line *line)
+{
+    account_text_read(account, line);
+}
+
+bool account_request_read_line(struct account_text *account, const char *line, struct buf *why)
+{
+    struct buf text = BUF_INIT;
+    buf_addf(&text, "%s\n", line);
+    bool ok = buf_ok(&text) &&
+              !credentials_scan_eager(&text, "the account", read_account, account, why) &&
+              account_text_ok(account) && account->permissions;
+    buf_free(&text);
+    return ok;
+}
+
+struct census {
+    size_t accounts, admins;
+};
+
+static void count_account(void *arg, const struct account_line *line)
+{
+    struct census *census = arg;
+    census->accounts++;
+    census->admins += account_may(line->account, RIGHT_ADMIN, "/", 1);
+}
+
+static bool count(struct census *census, const struct account_table *table, struct buf *why)
+{
+    struct buf lines = BUF_INIT;
+    account_table_add_lines(table, false, &lines);
+    bool ok = buf_ok(&lines) &&
+              !credentials_scan_eager(&lines, "the accounts", count_account, census, why);
+    buf_free(&lines);
+    return ok;
+}
+
+/* Adding the same account again succeeds, so that a client can repeat its request. */
+static enum status edit(const struct account_request *request, struct account_table *table,
+                        struct buf *why)
+{
+    const char *name = request->name.data, *present = account_table_line(table, name);
+    struct account_text old = {0};
+    struct buf line = BUF_INIT;
+    enum status st = ST_NO_MEMORY;
+    if (request->action != ACCOUNT_UPDATE || account_request_read_line(&old, present, why))
+        account_text_compose(&line, name, &request->wanted, &old);
+    if (line.len && buf_ok(&line))
+        st = request->action == ACCOUNT_ADD && present && strcmp(present, line.data) != 0
+                 ? ST_CONDITION
+                 : ST_OK;
+    if (st == ST_CONDITION)
+        buf_addf(why,
+                 "the store already has the account '%s'. To change it, use --update and give all "
+                 "the prefixes that it should have; for a new secret key, use --rotate",
+                 name);
+    if (!st)
+        account_table_set(table, name, request->action == ACCOUNT_REMOVE ? NULL : line.data);
+    table->changed = true;
+    account_text_free(&old);
+    buf_free(&line);
+    return st;
+}
+
+enum status account_request_apply(const struct account_request *request,
+                                  struct account_table *table, const struct account_table *others,
+                                  struct buf *why)
+{
+    const char *name = request->name.data;
+    struct census before = {0}, after = {0};
+    if (account_table_line(others, name)) {
+        buf_addf(why,
+                 "the master's credentials file defines '%s'; change it there, with 'larder key "
+                 "--file FILE'",
+                 name);
+        return ST_CONDITION;
+    }
+    if (request->action != ACCOUNT_ADD && !account_table_line(table, name)) {
+        buf_addf(why, "the store has no account '%s'; see 'larder key list'", name);
+        return ST_CONDITION;
+    }
+    if (!count(&before, table, why))
+        return ST_NO_MEMORY;
+    enum status st = edit(request, table, why);
+    if (st || !count(&after, table, why) || !count(&after, others, why))
+        return st ? st : ST_BAD_REQUEST;
+    if (!after.accounts)
+        buf_addf(why,
+                 "'%s' is the last account. Add another one first, or replace its secret key with "
+                 "'larder key add %s --rotate'",
+                 name, name);
+    else if (before.admins && !after.admins && !request->force)
+        buf_addf(why,
+                 "'%s' is the last account that can administer the store. Add another one first "
+                 "with 'larder key add NAME --permissions admin', or use --force",
+                 name);
+    else
+        return ST_OK;
+    return ST_CONDITION;
+}

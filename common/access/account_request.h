@@ -1,0 +1,36 @@
+/* A request to add, change or remove one stored account: the JSON body of a POST to ACCOUNTS_PATH
+ * (larder-api(7), 'Access keys'). */
+#ifndef LARDER_COMMON_ACCOUNT_REQUEST_H
+#define LARDER_COMMON_ACCOUNT_REQUEST_H
+
+#include "common/access/account_table.h"
+#include "common/access/account_text.h"
+
+enum account_action { ACCOUNT_ADD, ACCOUNT_UPDATE, ACCOUNT_REMOVE };
+
+struct account_request {
+    enum account_action action;
+    struct buf name;
+    struct account_text wanted;
+    bool force;     /* The last admin account may be removed or restricted. */
+    bool generated; /* The secret key in `wanted` was generated while parsing. */
+};
+
+/* Parses a request into a zeroed struct. Returns NULL, or what is wrong with it. Call
+ * account_request_free() in both cases. */
+const char *account_request_parse(struct account_request *request,
+                                  const struct buf *body) MUST_CHECK;
+void account_request_format(const struct account_request *request, struct buf *out);
+void account_request_free(struct account_request *request);
+
+/* Applies the request to the table. `others` are the accounts that exist besides the table's, and
+ * cannot be changed. On failure, it appends the reason to `why`. */
+enum status account_request_apply(const struct account_request *request,
+                                  struct account_table *table, const struct account_table *others,
+                                  struct buf *why) MUST_CHECK;
+
+/* Parses one line into a zeroed struct. Returns false unless it is a valid account. */
+bool account_request_read_line(struct account_text *account, const char *line,
+                               struct buf *why) MUST_CHECK;
+
+#endif

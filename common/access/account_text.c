@@ -1,0 +1,164 @@
+/* Converts between the parts of an account, its line and its JSON object (account_text.h). */
+#include "common/access/account_text.h"
+
+#include <string.h>
+
+#include "common/access/credentials.h"
+#include "common/access/credentials_edit.h"
+#include "common/base/json.h"
+#include "common/base/json_writer.h"
+#include "common/base/text.h"
+#include "common/format/key.h"
+
+enum { NAME_LENGTH_MAX = 128, SECRET_LENGTH_MAX = 256 };
+
+void account_text_read(struct account_text *account, const struct account_line *line)
+{
+    account->permissions = account_permissions(line->account);
+    account->expires_ms = account_expires_ms(line->account);
+    buf_adds(&account->secret, account_secret(line->account));
+    credentials_add_prefixes(&account->prefixes, line->account);
+    buf_adds(&account->comment, line->comment);
+}
+
+bool account_text_ok(const struct account_text *account)
+{
+    return buf_ok(&account->secret) && buf_ok(&account->prefixes) && buf_ok(&account->comment);
+}
+
+void account_text_free(struct account_text *account)
+{
+    buf_free(&account->secret);
+    buf_free(&account->prefixes);
+    buf_free(&account->comment);
+    *account = (struct account_text){0};
+}
+
+const char *account_text_time(uint64_t ms, char text[ISO_TIME_TEXT])
+{
+    char *point = strchr(iso_time_text(ms, text), '.');
+    if (point)
+        memcpy(point, "Z", 2);
+    return text;
+}
+
+void account_text_compose(struct buf *line, const char *name, const struct account_text *wanted,
+                          const struct account_text *old)
+{
+    char time[ISO_TIME_TEXT];
+    bool anonymous = strcmp(name, ANONYMOUS) == 0;
+    const char *secret = buf_text(wanted->secret.len ? &wanted->secret : &old->secret);
+    uint64_t expires_ms = wanted->expires_ms ? wanted->expires_ms : old->expires_ms;
+    unsigned permissions = wanted->permissions ? wanted->permissions : old->permissions;
+    if (!permissions)
+        permissions = anonymous ? RIGHT_DOWNLOAD : RIGHT_READ | RIGHT_WRITE;
+    buf_addf(line, "%s %s ", name, anonymous ? "-" : secret);
+    credentials_add_permissions(line, permissions & ~(unsigned)RIGHT_KEYS);
+    if (expires_ms && expires_ms != EXPIRES_NEVER)
+        buf_addf(line, "," CREDENTIALS_EXPIRES "%s", account_text_time(expires_ms, time));
+    buf_adds(line, buf_text(wanted->prefixes.len ? &wanted->prefixes : &old->prefixes));
+    if (permissions & RIGHT_KEYS)
+        buf_adds(line, " " CREDENTIALS_KEYS_MARK);
+    if (old->comment.len)
+        buf_addf(line, " %s", buf_text(&old->comment));
+    line->failed |= !account_text_ok(wanted) || !account_text_ok(old);
+}
+
+/* --- JSON --- */
+
+/* Appends a JSON array of the words in `text`, which are separated by commas or spaces. */
+static void add_words(struct buf *out, const char *name, const struct buf *words)
+{
+    const char *text = buf_text(words);
+    json_open_array(out, name);
+    for (text += strspn(text, ", "); *text;) {
+        size_t len = strcspn(text, ", ");
+        json_put_bytes(out, NULL, text, len);
+        text += len + strspn(text + len, ", ");
+    }
+    json_close_array(out);
+    out->failed |= !buf_ok(words);
+}
+
+void account_text_add_json(struct buf *out, const struct account_text *account)
+{
+    char time[ISO_TIME_TEXT];
+    struct buf permissions = BUF_INIT;
+    credentials_add_permissions(&permissions, account->permissions);
+    add_words(out, "permissions", &permissions);
+    add_words(out, "prefixes", &account->prefixes);
+    if (account->expires_ms == EXPIRES_NEVER)
+        json_put_text(out, "expires", "never");
+    else if (account->expires_ms)
+        json_put_text(out, "expires", account_text_time(account->expires_ms, time));
+    buf_free(&permissions);
+}
+
+static bool parse_permissions(struct account_text *account, const struct json *list)
+{
+    for (size_t i = 0; i < json_count(list); i++) {
+        const char *word = json_text(json_item(list, i));
+        if (!word || !credentials_permission(word))
+            return false;
+        account->permissions |= credentials_permission(word);
+    }
+    return !list || json_is_list(list);
+}
+
+static bool parse_prefixes(struct account_text *account, const struct json *list)
+{
+    char bytes[KEY_MAX];
+    for (size_t i = 0; i < json_count(list); i++) {
+        const char *word = json_text(json_item(list, i));
+        long len = word && *word == '/' ? key_decode(bytes, KEY_MAX, word, strlen(word)) : -1;
+        if (len < 0 || memchr(bytes, 0, (size_t)len) || strchr(word, '*'))
+            return false;
+        buf_addc(&account->prefixes, ' ');
+        key_encode(&account->prefixes, bytes, (size_t)len);
+    }
+    return !list || json_is_list(list);
+}
+
+const char *account_text_parse_json(struct account_text *account, const struct json *json)
+{
+    const char *expires = string_member(json, "expires");
+    const char *secret = string_member(json, "secret_key");
+    if (!parse_permissions(account, json_member(json, "permissions")))
+        return "'permissions' must be a list of download, read, write, admin or keys";
+    if (!parse_prefixes(account, json_member(json, "prefixes")))
+        return "'prefixes' must be a list of percent-encoded prefixes, such as /bucket/folder/";
+    if (strcmp(expires, "never") == 0)
+        account->expires_ms = EXPIRES_NEVER;
+    else if (json_member(json, "expires") && !credentials_parse_time(expires, &account->expires_ms))
+        return "'expires' must be 'never', a date, or a time such as 2030-01-31T12:00:00Z";
+    if (json_member(json, "secret_key") && account_text_check_secret(secret))
+        return "'secret_key' must have 1 to 256 bytes, without spaces or surrounding quotes";
+    buf_adds(&account->secret, secret);
+    return account_text_ok(account) ? NULL : status_text(ST_NO_MEMORY);
+}
+
+/* --- Checks --- */
+
+const char *account_text_check_name(const char *name)
+{
+    size_t len = 0;
+    while (name[len] > ' ' && name[len] <= '~' && !strchr("/:,\"'#", name[len]))
+        len++;
+    if (len && len <= NAME_LENGTH_MAX && !name[len])
+        return NULL;
+    return "a name must have 1 to 128 printable ASCII characters, without spaces, quotes, '/', "
+           "':', ',' or '#'";
+}
+
+const char *account_text_check_secret(const char *secret)
+{
+    size_t len = strlen(secret);
+    for (size_t i = 0; i < len; i++)
+        if ((unsigned char)secret[i] < ' ' || text_space(secret + i))
+            return "it must contain only the secret key, which cannot have spaces or line breaks";
+    if (!len || len > SECRET_LENGTH_MAX || strcmp(secret, "-") == 0)
+        return "it must contain a secret key of at most 256 bytes";
+    return strchr("\"'", *secret) && secret[len - 1] == *secret
+               ? "write the secret key without quotes"
+               : NULL;
+}

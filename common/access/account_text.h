@@ -1,0 +1,54 @@
+/* The parts of an account's line (credentials.h), and their forms as a line and as JSON. */
+#ifndef LARDER_COMMON_ACCOUNT_TEXT_H
+#define LARDER_COMMON_ACCOUNT_TEXT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+#include "common/format/iso_time.h"
+
+struct account_line;
+struct json;
+
+/* As the time of a change, this removes the expiry date. */
+#define EXPIRES_NEVER UINT64_MAX
+
+/* A part that is empty or 0 is absent. */
+struct account_text {
+    struct buf secret;
+    unsigned permissions;
+    uint64_t expires_ms;
+    struct buf prefixes; /* Each prefix is percent-encoded and preceded by a space. */
+    struct buf comment;
+};
+
+/* Fills in a zeroed struct. */
+void account_text_read(struct account_text *account, const struct account_line *line);
+/* Returns false if memory has run out. */
+bool account_text_ok(const struct account_text *account) MUST_CHECK;
+void account_text_free(struct account_text *account); /* Leaves a zeroed struct. */
+
+/* Appends the line of the account `name`. The parts that `wanted` lacks are taken from `old`, or
+ * get their defaults. */
+void account_text_compose(struct buf *line, const char *name, const struct account_text *wanted,
+                          const struct account_text *old);
+
+/* Adds the members "permissions", "prefixes" and, if there is a date, "expires" to an open JSON
+ * object. */
+void account_text_add_json(struct buf *out, const struct account_text *account);
+/* Reads those members and "secret_key" into a zeroed struct. Each may be missing. Returns NULL, or
+ * what is wrong with them. */
+const char *account_text_parse_json(struct account_text *account,
+                                    const struct json *json) MUST_CHECK;
+
+/* Writes an expiry time, without a fraction of a second, and returns `text`. */
+const char *account_text_time(uint64_t ms, char text[ISO_TIME_TEXT]);
+
+/* These checks are stricter than the parser of the credentials file. They refuse what clients
+ * cannot send, and what would add words or lines to the file. They return NULL, or the reason. */
+const char *account_text_check_name(const char *name) MUST_CHECK;
+const char *account_text_check_secret(const char *secret) MUST_CHECK;
+
+#endif

@@ -1,0 +1,69 @@
+/* Implements seal.h with OpenSSL's EVP interface. */
+#include "common/access/seal.h"
+
+#include <limits.h>
+#include <openssl/evp.h>
+#include <openssl/rand.h>
+#include <stdlib.h>
+
+#include "common/access/secret.h"
+#include "common/base/buf.h"
+#include "common/base/text.h"
+
+enum { NONCE_SIZE = 12, TAG_SIZE = 16, OVERHEAD = NONCE_SIZE + TAG_SIZE };
+
+/* `box` has the nonce, `len` bytes of ciphertext, and the tag. */
+static bool encrypt_box(const unsigned char *key, const void *text, int len, unsigned char *box)
+{
+    unsigned char *tag = box + NONCE_SIZE + len;
+    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+    bool ok = cipher && RAND_bytes(box, NONCE_SIZE) == 1 &&
+              EVP_EncryptInit_ex2(cipher, EVP_aes_256_gcm(), key, box, NULL) &&
+              EVP_EncryptUpdate(cipher, box + NONCE_SIZE, &len, text, len) &&
+              EVP_EncryptFinal_ex(cipher, tag, &len) &&
+              EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_GET_TAG, TAG_SIZE, tag) > 0;
+    EVP_CIPHER_CTX_free(cipher);
+    return ok;
+}
+
+static bool decrypt_box(const unsigned char *key, unsigned char *box, int len, void *text)
+{
+    unsigned char *tag = box + NONCE_SIZE + len;
+    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+    bool ok = cipher && EVP_DecryptInit_ex2(cipher, EVP_aes_256_gcm(), key, box, NULL) &&
+              EVP_DecryptUpdate(cipher, text, &len, box + NONCE_SIZE, len) &&
+              EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, TAG_SIZE, tag) > 0 &&
+              EVP_DecryptFinal_ex(cipher, tag, &len) > 0;
+    EVP_CIPHER_CTX_free(cipher);
+    return ok;
+}
+
+bool seal(struct buf *out, const char *purpose, const struct buf *text)
+{
+    unsigned char key[SECRET_DERIVED_SIZE];
+    unsigned char *box = text->len < INT_MAX ? malloc(text->len + OVERHEAD) : NULL;
+    bool ok = box && buf_ok(text) && secret_derive(purpose, key) &&
+              encrypt_box(key, buf_text(text), (int)text->len, box);
+    if (ok)
+        base64_add(out, box, text->len + OVERHEAD);
+    free(box);
+    return ok && buf_ok(out);
+}
+
+enum unsealed unseal(struct buf *out, const char *purpose, const char *sealed, size_t len)
+{
+    unsigned char key[SECRET_DERIVED_SIZE];
+    enum unsealed result = UNSEAL_FAILED;
+    buf_clear(out);
+    unsigned char *box = len > OVERHEAD && len < INT_MAX ? malloc(len) : NULL;
+    int size = box ? (int)base64_decode((char *)box, len, sealed, len) - OVERHEAD : -1;
+    char *text = size < 0 ? NULL : buf_extend(out, (size_t)size);
+    if (text && secret_derive(purpose, key) && decrypt_box(key, box, size, text))
+        result = UNSEALED;
+    else if (text && secret_derive_previous(purpose, key) && decrypt_box(key, box, size, text))
+        result = UNSEALED_PREVIOUS;
+    else
+        buf_clear(out);
+    free(box);
+    return result;
+}

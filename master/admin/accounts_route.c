@@ -1,0 +1,239 @@
+/*
+ * Secret keys cross the network in these requests. They therefore need TLS or loopback, unless the
+ * client has the cluster secret and seals the bodies with it (?sealed).
+ */
+#include "master/admin/accounts_route.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/account_request.h"
+#include "common/access/seal.h"
+#include "common/access/secret.h"
+#include "common/base/json_writer.h"
+#include "common/base/log.h"
+#include "common/base/text.h"
+#include "common/http/http_request.h"
+#include "common/http/http_text.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/objects/accounts.h"
+#include "master/objects/accounts_change.h"
+
+enum { BODY_MAX = 2 * 1024 * 1024 }; /* Enough for a sealed credentials file of any size. */
+
+static bool is_sealed(const struct http_request *req)
+{
+    return http_request_has(req, "sealed");
+}
+
+/* Returns false if it has refused the request. */
+static bool check_privacy(struct http_request *req)
+{
+    bool is_private = is_sealed(req) ? secret_is_set() : http_request_is_private(req);
+    if (!is_private)
+        http_reply_status(req, ST_DENIED,
+                          is_sealed(req)
+                              ? "this master has no cluster secret; give it --secret FILE"
+                              : "access keys can be managed only over TLS or loopback, "
+                                "or with the cluster secret");
+    return is_private;
+}
+
+static void respond(struct http_request *req, const struct buf *text)
+{
+    struct buf sealed = BUF_INIT;
+    http_reply_header(req, "Cache-Control", "no-store");
+    if (!is_sealed(req))
+        http_text_reply(req, 200, HTTP_TEXT_JSON, text);
+    else if (seal(&sealed, ACCOUNTS_RESPONSE, text))
+        http_reply(req, 200, sealed.data, sealed.len);
+    else
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+    buf_free(&sealed);
+}
+
+/* Adds the members of an account, without its secret key, to an open JSON object. */
+static void add_account(struct buf *out, const char *name, const char *line)
+{
+    struct account_text account = {0};
+    struct buf why = BUF_INIT;
+    json_put_text(out, "access_key", name);
+    out->failed |= !account_request_read_line(&account, line, &why);
+    account_text_add_json(out, &account);
+    account_text_free(&account);
+    buf_free(&why);
+}
+
+/* --- GET --- */
+
+static void add_list(const struct master *master, struct account_table *table, struct buf *out)
+{
+    bool is_separate = master->config->credentials_role == SOURCE_SEPARATE;
+    out->failed |= accounts_merge_file(master, table) != ST_OK;
+    json_open_array(out, "accounts");
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
+        if (!entry->line)
+            continue;
+        json_open_object(out, NULL);
+        add_account(out, entry->name, entry->line);
+        json_put_bool(out, "stored", !is_separate || !entry->in_file);
+        json_close_object(out);
+    }
+    json_close_array(out);
+}
+
+void accounts_show(struct worker *worker, struct http_request *req)
+{
+    const struct master *master = worker->master;
+    bool lists = !http_request_has(req, "revision");
+    if (lists && !check_privacy(req))
+        return;
+    struct stored_accounts stored = {0};
+    struct buf out = BUF_INIT;
+    const char *why = accounts_read_stored(master, &stored);
+    json_begin(&out);
+    json_put_uint(&out, "revision", stored.table.revision);
+    json_put_bool(&out, "needs_previous_secret", stored.needs_reseal);
+    json_put_bool(&out, "separate_file", master->config->credentials_role == SOURCE_SEPARATE);
+    if (!why && lists)
+        add_list(master, &stored.table, &out);
+    json_close_object(&out);
+    json_break(&out);
+    if (why)
+        http_reply_status(req, ST_LAGGING, why);
+    else
+        respond(req, &out);
+    account_table_free(&stored.table);
+    buf_free(&out);
+}
+
+/* --- POST --- */
+
+struct editing {
+    struct accounts_change change;
+    struct http_request *req;
+    struct buf body;
+    int source; /* The enum account_source of a file that is merged. */
+    struct account_request request;
+};
+
+static void editing_free(struct editing *editing)
+{
+    buf_free(&editing->body);
+    account_request_free(&editing->request);
+    free(editing);
+}
+
+static enum status merge_file(void *arg, struct account_table *table, struct buf *why)
+{
+    const struct editing *editing = arg;
+    return account_table_merge(table, &editing->body, (enum account_source)editing->source, why);
+}
+
+/* The request sees the accounts that are in force, so it first stores the edits of a mirrored or
+ * imported file that are still waiting. */
+static enum status apply_request(void *arg, struct account_table *table, struct buf *why)
+{
+    const struct editing *editing = arg;
+    const struct master *master = editing->change.worker->master;
+    struct account_table others = {0};
+    bool is_separate = master->config->credentials_role == SOURCE_SEPARATE;
+    enum status st = accounts_merge_file(master, is_separate ? &others : table);
+    if (!st)
+        st = account_request_apply(&editing->request, table, &others, why);
+    account_table_free(&others);
+    return st;
+}
+
+static void describe_result(const struct editing *editing, const struct account_table *table,
+                            struct buf *out)
+{
+    const struct account_request *request = &editing->request;
+    const char *name = buf_text(&request->name), *line = account_table_line(table, name);
+    if (editing->change.edit == merge_file) {
+        account_table_add_lines(table, false, out);
+        buf_addf(out, ACCOUNTS_STAMP "%" PRIu64 "\n", table->revision);
+        return;
+    }
+    log_event(LOG_INFO, "master", "request=%s peer=%s event=%s account=%s",
+              http_request_id(editing->req), http_request_peer(editing->req),
+              editing->change.discards ? "accounts-discarded"
+              : line                   ? "account-stored"
+                                       : "account-removed",
+              *name ? name : "-");
+    json_begin(out);
+    if (line)
+        add_account(out, name, line);
+    if (line && request->generated)
+        json_put_text(out, "secret_key", buf_text(&request->wanted.secret));
+    json_close_object(out);
+    json_break(out);
+}
+
+static void edited(void *arg, enum status st, const char *why, const struct account_table *table)
+{
+    struct editing *editing = arg;
+    struct buf out = BUF_INIT;
+    if (st) {
+        http_reply_status(editing->req, st, why);
+    } else {
+        describe_result(editing, table, &out);
+        respond(editing->req, &out);
+    }
+    buf_free(&out);
+    editing_free(editing);
+}
+
+/* Returns NULL, or what is wrong with the request. */
+static const char *parse(struct editing *editing, const struct buf *text)
+{
+    struct http_request *req = editing->req;
+    struct buf source = BUF_INIT;
+    if (!is_sealed(req))
+        buf_add(&editing->body, buf_text(text), text->len);
+    else if (unseal(&editing->body, ACCOUNTS_REQUEST, buf_text(text), text->len) != UNSEALED)
+        return "the body is not sealed with this master's cluster secret";
+    if (!http_request_has(req, "merge")) {
+        editing->change.edit = apply_request;
+        return account_request_parse(&editing->request, &editing->body);
+    }
+    editing->change.edit = merge_file;
+    if (!input_text(req, "merge", &source))
+        editing->source = text_choice(ACCOUNT_SOURCES, buf_text(&source), source.len);
+    buf_free(&source);
+    /* The response has all secret keys, so only the cluster secret may open it. */
+    return editing->source > SOURCE_SEPARATE && is_sealed(req)
+               ? NULL
+               : "?merge must be 'mirror' or 'import', and needs ?sealed";
+}
+
+static void begin(struct worker *worker, struct http_request *req, enum status st,
+                  const struct buf *text, int discards)
+{
+    struct editing *editing = st ? NULL : calloc(1, sizeof *editing);
+    if (!editing) {
+        http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
+        return;
+    }
+    editing->req = req;
+    editing->change = (struct accounts_change){.worker = worker,
+                                               .request_id = http_request_id(req),
+                                               .discards = discards,
+                                               .done = edited,
+                                               .arg = editing};
+    const char *why = discards ? NULL : parse(editing, text);
+    if ((st = why ? ST_BAD_REQUEST : accounts_change(&editing->change)))
+        edited(editing, st, why, NULL);
+}
+
+void accounts_edit(struct worker *worker, struct http_request *req)
+{
+    if (!check_privacy(req))
+        return;
+    if (http_request_has(req, "discard"))
+        begin(worker, req, ST_OK, NULL, true);
+    else
+        input_body(worker, req, BODY_MAX, begin, false, "send the request as JSON");
+}

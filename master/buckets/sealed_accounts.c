@@ -1,0 +1,25 @@
+/* Checks the outer form of the stored accounts, which needs no secret. */
+#include "master/buckets/sealed_accounts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/text.h"
+
+static bool parse(const char *bucket, const char *text, size_t len UNUSED, void **parsed UNUSED,
+                  struct setting_error *error)
+{
+    uint64_t base;
+    return (strcmp(bucket, ACCOUNTS_BUCKET) == 0 && decimal_next(&text, &base) && *text == ' ') ||
+           setting_refuse(error, "InvalidArgument", "These are not the store's sealed accounts");
+}
+
+static bool check(const struct bucket_settings *before, const struct bucket_settings *after,
+                  struct setting_error *error)
+{
+    const char *text = after->text[SETTING_ACCOUNTS];
+    return !text || strtoull(text, NULL, 10) == before->number ||
+           setting_refuse(error, ACCOUNTS_CONFLICT, "The accounts have changed meanwhile");
+}
+
+const struct setting_kind sealed_accounts_kind = {.parse = parse, .check = check};

@@ -1,0 +1,216 @@
+/*
+ * The accounts in force are computed again whenever a request finds that their inputs have changed.
+ * A change is therefore in force as soon as this master's index has it.
+ */
+#include "master/objects/accounts.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/credentials.h"
+#include "common/access/seal.h"
+#include "common/access/secret.h"
+#include "common/base/log.h"
+#include "master/buckets/sealed_accounts.h"
+#include "master/buckets/table.h"
+#include "master/cluster/cluster.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/index/clock.h"
+
+#define PURPOSE "accounts"
+
+#define NOT_RECEIVED "this master has not received the store's access keys yet; try again"
+#define NOT_READ                                                                                   \
+    "the store's access keys cannot be read from the volumes; start the volumes that are down"
+#define NO_SECRET                                                                                  \
+    "the store has access keys, which this master cannot read without the cluster secret; give "   \
+    "it --secret FILE"
+#define OTHER_SECRET                                                                               \
+    "the store's access keys are sealed with another cluster secret; restart the master with "     \
+    "that one in --previous-secret FILE"
+#define RESTORED                                                                                   \
+    "the index was restored or is outdated, so the access keys in it are not used; run 'larder "   \
+    "verify --repair' with the cluster secret"
+
+/* The bits of the inputs. The digest of the stored accounts follows them. */
+enum { VALID = 1, EXISTS = 2, UNKNOWN = 4, TRUSTED = 8, AWAITED = 16, DIGEST_SHIFT = 8 };
+
+struct accounts {
+    struct credentials *in_force;
+    _Atomic uint64_t inputs; /* What `in_force` was made from, or 0 if it must be made again. */
+    /* The lock protects the remaining members, and serializes the changes of `in_force`. */
+    pthread_mutex_t lock;
+    struct buf file; /* The last content of the file that was valid and had accounts. */
+    const char *logged;
+};
+
+/* --- The file --- */
+
+static enum status load_file(struct master *master, bool is_reload, struct buf *why)
+{
+    struct accounts *accounts = master->accounts;
+    struct buf text = BUF_INIT;
+    bool is_optional = master->config->credentials_role == SOURCE_MIRROR;
+    enum status st =
+        credentials_read(master->config->credentials, is_reload, is_optional, &text, why);
+    if (!st && text.len) {
+        (void)pthread_mutex_lock(&accounts->lock);
+        struct buf old = accounts->file;
+        accounts->file = text;
+        accounts->inputs = 0;
+        (void)pthread_mutex_unlock(&accounts->lock);
+        text = old;
+    }
+    buf_free(&text);
+    return st;
+}
+
+enum status accounts_open(struct master *master, struct buf *why)
+{
+    struct accounts *accounts = master->accounts = calloc(1, sizeof *accounts);
+    if (accounts)
+        (void)pthread_mutex_init(&accounts->lock, NULL);
+    if (!accounts || !(accounts->in_force = credentials_new())) {
+        buf_adds(why, status_text(ST_NO_MEMORY));
+        return ST_NO_MEMORY;
+    }
+    if (!master->config->credentials)
+        return ST_OK;
+    master->credentials = accounts->in_force;
+    return load_file(master, false, why);
+}
+
+enum status accounts_reload(struct master *master, struct buf *why)
+{
+    return load_file(master, true, why);
+}
+
+void accounts_free(struct master *master)
+{
+    struct accounts *accounts = master->accounts;
+    if (!accounts)
+        return;
+    credentials_free(accounts->in_force);
+    buf_free(&accounts->file);
+    (void)pthread_mutex_destroy(&accounts->lock);
+    free(accounts);
+}
+
+static enum status merge_file(const struct master *master, struct account_table *table)
+{
+    struct buf why = BUF_INIT;
+    enum status st =
+        account_table_merge(table, &master->accounts->file, master->config->credentials_role, &why);
+    buf_free(&why);
+    return st;
+}
+
+enum status accounts_merge_file(const struct master *master, struct account_table *table)
+{
+    (void)pthread_mutex_lock(&master->accounts->lock);
+    enum status st = merge_file(master, table);
+    (void)pthread_mutex_unlock(&master->accounts->lock);
+    return st;
+}
+
+/* --- The stored accounts --- */
+
+static const struct bucket_settings *find_settings(const struct master *master)
+{
+    return buckets_find(master->buckets, ACCOUNTS_BUCKET, strlen(ACCOUNTS_BUCKET));
+}
+
+/* Returns true if the store may have accounts that have not reached this index. */
+static bool is_awaited(const struct master *master)
+{
+    return bucket_settings_incomplete(master) ||
+           (master->cluster && cluster_why_no_index(master->cluster));
+}
+
+bool accounts_seal(struct buf *out, uint64_t base, const struct buf *text)
+{
+    buf_addf(out, "%" PRIu64 " ", base);
+    return seal(out, PURPOSE, text);
+}
+
+static const char *unseal_table(const char *document, struct stored_accounts *stored)
+{
+    struct buf text = BUF_INIT;
+    const char *sealed = strchr(document, ' ') + 1;
+    enum unsealed result = unseal(&text, PURPOSE, sealed, strlen(sealed));
+    bool parsed = result && account_table_parse(&stored->table, buf_text(&text));
+    stored->needs_reseal = result == UNSEALED_PREVIOUS;
+    buf_free(&text);
+    if (parsed)
+        return NULL;
+    account_table_free(&stored->table);
+    if (result)
+        return "this release cannot parse the store's access keys; upgrade this master";
+    return secret_is_set() ? OTHER_SECRET : NO_SECRET;
+}
+
+const char *accounts_read_stored(const struct master *master, struct stored_accounts *stored)
+{
+    const struct bucket_settings *settings = find_settings(master);
+    if (!settings)
+        return is_awaited(master) ? NOT_RECEIVED : NULL;
+    const char *document = settings->text[SETTING_ACCOUNTS];
+    const char *why = document ? unseal_table(document, stored) : NULL;
+    stored->number = settings->number;
+    if (!bucket_settings_trusted(master))
+        return RESTORED;
+    return settings->unknown ? NOT_READ : bucket_settings_incomplete(master) ? NOT_RECEIVED : why;
+}
+
+/* --- The accounts in force --- */
+
+static uint64_t current_inputs(const struct master *master)
+{
+    const struct bucket_settings *settings = find_settings(master);
+    uint64_t inputs = VALID | (is_awaited(master) ? AWAITED : 0);
+    if (settings)
+        inputs |= settings->digest << DIGEST_SHIFT | EXISTS | (settings->unknown ? UNKNOWN : 0) |
+                  (bucket_settings_trusted(master) ? TRUSTED : 0);
+    return inputs;
+}
+
+/* Stored accounts that may be outdated grant nothing, but they still keep an old file from reviving
+ * what they know to be removed. Returns false if memory runs out, which leaves no account. */
+static bool compute(struct master *master)
+{
+    struct accounts *accounts = master->accounts;
+    struct stored_accounts stored = {0};
+    struct buf lines = BUF_INIT;
+    const char *why = accounts_read_stored(master, &stored);
+    lines.failed = merge_file(master, &stored.table) != ST_OK;
+    account_table_add_lines(&stored.table, why != NULL, &lines);
+    if (why && why != accounts->logged && find_settings(master))
+        log_event(LOG_ERROR, "master", "event=accounts-unavailable error=\"%s\"", why);
+    accounts->logged = why;
+    if (!why && !lines.len && !stored.number)
+        why = NOT_RECEIVED;
+    bool ok = credentials_replace(accounts->in_force, &lines, why);
+    account_table_free(&stored.table);
+    buf_free(&lines);
+    return ok;
+}
+
+void accounts_refresh(struct master *master)
+{
+    struct accounts *accounts = master->accounts;
+    if (!master->credentials && !find_settings(master))
+        return;
+    credentials_set_time(accounts->in_force, clock_latest_ms(master));
+    if (accounts->inputs == current_inputs(master))
+        return;
+    (void)pthread_mutex_lock(&accounts->lock);
+    uint64_t inputs = current_inputs(master);
+    if (accounts->inputs != inputs) {
+        bool ok = compute(master);
+        master->credentials = accounts->in_force;
+        accounts->inputs = ok && inputs == current_inputs(master) ? inputs : 0;
+    }
+    (void)pthread_mutex_unlock(&accounts->lock);
+}

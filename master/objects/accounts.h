@@ -1,0 +1,44 @@
+/*
+ * Decides which accounts are in force on this master. They come from two places: the accounts that
+ * belong to the store (buckets/sealed_accounts.h), and the --credentials file. account_table.h has
+ * the rules that combine them.
+ *
+ * If the stored accounts cannot be read, or the index may be outdated, only those of the file work.
+ * A master that has seen stored accounts never becomes open.
+ */
+#ifndef LARDER_MASTER_ACCOUNTS_H
+#define LARDER_MASTER_ACCOUNTS_H
+
+#include "common/access/account_table.h"
+
+struct master;
+
+/* Sets master->accounts, and loads the file like credentials_open(). */
+enum status accounts_open(struct master *master, struct buf *why) MUST_CHECK;
+/* Loads the file again, like credentials_read(). Only the main thread may call it. */
+enum status accounts_reload(struct master *master, struct buf *why) MUST_CHECK;
+void accounts_free(struct master *master);
+
+/* The functions below must run on an event loop. */
+
+/* Brings master->credentials up to date. Call it at the start of each request. */
+void accounts_refresh(struct master *master);
+
+/* The stored accounts, as this master's index has them. */
+struct stored_accounts {
+    struct account_table table;
+    uint64_t number;   /* The number of the settings that hold them, or 0 if there are none. */
+    bool needs_reseal; /* They are sealed with the previous secret. */
+};
+
+/* Fills in a zeroed struct. Returns NULL, or why the accounts are not available. The caller frees
+ * the table in both cases. */
+const char *accounts_read_stored(const struct master *master,
+                                 struct stored_accounts *stored) MUST_CHECK;
+/* Appends the document of the setting that replaces the one with the number `base`. */
+bool accounts_seal(struct buf *out, uint64_t base, const struct buf *text) MUST_CHECK;
+/* Applies this master's file, if it has one, to a table. */
+enum status accounts_merge_file(const struct master *master,
+                                struct account_table *table) MUST_CHECK;
+
+#endif

@@ -1,0 +1,183 @@
+/* A change reads the table, edits it, and stores it unless another change has come first. */
+#include "master/objects/accounts_change.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/secret.h"
+#include "common/base/log.h"
+#include "master/buckets/sealed_accounts.h"
+#include "master/buckets/value.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/index/clock.h"
+#include "master/index/trust.h"
+#include "master/objects/accounts.h"
+#include "master/objects/health.h"
+#include "master/objects/settings_change.h"
+
+enum { RETRY_MS = 20, GIVE_UP_MS = 20000, RESEAL_MS = 500, DOCUMENT_MAX = SETTINGS_BYTES_MAX - 64 };
+
+static void finish(struct accounts_change *change, enum status st, const char *why)
+{
+    struct account_table table = change->table;
+    change->table = (struct account_table){0};
+    loop_timer_free(change->timer);
+    change->done(change->arg, st, why && *why ? why : NULL, &table);
+    account_table_free(&table);
+}
+
+static void changed(void *arg, enum status st, const struct setting_error *error)
+{
+    struct accounts_change *change = arg;
+    char text[HEALTH_TEXT];
+    bool was_overtaken = st == ST_CONFLICT || strcmp(error->code, ACCOUNTS_CONFLICT) == 0;
+    if (was_overtaken && loop_now_ms() < change->until_ms)
+        loop_timer_set(change->timer, 1 + (unsigned)worker_random(change->worker, RETRY_MS));
+    else if (was_overtaken)
+        finish(change, ST_BUSY, NULL);
+    else
+        finish(change, st,
+               error->why[0] ? error->why : health_explain(change->worker->master, st, text));
+}
+
+/* Reads the table that the change starts from. An index that cannot tell which keys exist cannot
+ * tell that the store has no accounts either. */
+static enum status read_table(const struct accounts_change *change, struct stored_accounts *stored,
+                              struct buf *why)
+{
+    const struct master *master = change->worker->master;
+    char text[TRUST_WHY];
+    const char *unavailable = accounts_read_stored(master, stored);
+    if (!master->credentials || !secret_is_set()) {
+        buf_adds(why, "the master must have --credentials and --secret to store access keys");
+        return ST_NOT_IMPLEMENTED;
+    }
+    if (!stored->number && trust_miss(master) != ST_NOT_FOUND) {
+        const char *cause = trust_why(master, text);
+        buf_adds(why, cause ? cause : "");
+        return ST_LAGGING;
+    }
+    if (change->discards && !unavailable) {
+        buf_adds(why, "the stored access keys are readable, so they are not discarded");
+        return ST_CONDITION;
+    }
+    if (change->discards) {
+        account_table_free(&stored->table);
+        stored->table.changed = true;
+    } else if (unavailable) {
+        buf_adds(why, unavailable);
+        return ST_LAGGING;
+    }
+    return ST_OK;
+}
+
+static enum status store(struct accounts_change *change, uint64_t base, struct buf *why)
+{
+    struct buf text = BUF_INIT, document = BUF_INIT;
+    account_table_commit(&change->table, clock_latest_ms(change->worker->master), &text);
+    enum status st = accounts_seal(&document, base, &text) ? ST_OK : ST_NO_MEMORY;
+    if (!st && document.len > DOCUMENT_MAX) {
+        buf_adds(why, "the stored access keys would exceed 512 KiB; remove some first");
+        st = ST_TOO_LARGE;
+    }
+    const struct settings_change update = {.text[SETTING_ACCOUNTS] = document.data};
+    if (!st)
+        st = settings_change(change->worker, change->request_id, ACCOUNTS_BUCKET, &update, changed,
+                             change);
+    buf_free(&text);
+    buf_free(&document);
+    return st;
+}
+
+static void attempt(void *arg)
+{
+    struct accounts_change *change = arg;
+    struct stored_accounts stored = {0};
+    struct buf why = BUF_INIT;
+    enum status st = read_table(change, &stored, &why);
+    account_table_free(&change->table);
+    change->table = stored.table;
+    if (!st && change->edit)
+        st = change->edit(change->arg, &change->table, &why);
+    if (!st && change->table.failed)
+        st = ST_NO_MEMORY;
+    bool must_store = change->table.changed || stored.needs_reseal;
+    if (st || !must_store || (st = store(change, stored.number, &why)))
+        finish(change, st, buf_text(&why));
+    buf_free(&why);
+}
+
+enum status accounts_change(struct accounts_change *change)
+{
+    if (!(change->timer = loop_timer_new(change->worker->loop, attempt, change)))
+        return ST_NO_MEMORY;
+    change->until_ms = loop_now_ms() + GIVE_UP_MS;
+    loop_timer_set(change->timer, 0);
+    return ST_OK;
+}
+
+/* --- Sealing with a new secret --- */
+
+struct reseal {
+    struct accounts_change change;
+    struct loop_timer *timer;
+    bool running, stopped;
+};
+
+static void resealed(void *arg, enum status st, const char *why UNUSED,
+                     const struct account_table *table UNUSED)
+{
+    struct reseal *reseal = arg;
+    reseal->running = false;
+    if (!st)
+        log_event(LOG_INFO, "master", "event=accounts-resealed");
+    if (!reseal->stopped)
+        loop_timer_set(reseal->timer, RESEAL_MS);
+}
+
+static void tick(void *arg)
+{
+    struct reseal *reseal = arg;
+    const struct master *master = reseal->change.worker->master;
+    struct stored_accounts stored = {0};
+    reseal->running = master_may_write(master) && !accounts_read_stored(master, &stored) &&
+                      stored.needs_reseal && !accounts_change(&reseal->change);
+    account_table_free(&stored.table);
+    if (!reseal->running)
+        loop_timer_set(reseal->timer, RESEAL_MS);
+}
+
+struct reseal *reseal_new(struct worker *worker)
+{
+    struct reseal *reseal = calloc(1, sizeof *reseal);
+    if (!reseal || !(reseal->timer = loop_timer_new(worker->loop, tick, reseal))) {
+        free(reseal);
+        return NULL;
+    }
+    reseal->change = (struct accounts_change){
+        .worker = worker, .request_id = "reseal", .done = resealed, .arg = reseal};
+    if (worker->master->config->previous_secret)
+        loop_timer_set(reseal->timer, 0);
+    return reseal;
+}
+
+void reseal_stop(void *job)
+{
+    struct reseal *reseal = job;
+    reseal->stopped = true;
+    loop_timer_clear(reseal->timer);
+}
+
+bool reseal_idle(const void *job)
+{
+    const struct reseal *reseal = job;
+    return !reseal->running;
+}
+
+void reseal_free(void *job)
+{
+    struct reseal *reseal = job;
+    loop_timer_free(reseal->timer);
+    free(reseal);
+}

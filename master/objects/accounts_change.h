@@ -1,0 +1,36 @@
+/* Changes the stored accounts (accounts.h) on all masters and shards. */
+#ifndef LARDER_MASTER_ACCOUNTS_CHANGE_H
+#define LARDER_MASTER_ACCOUNTS_CHANGE_H
+
+#include "common/access/account_table.h"
+
+struct worker;
+
+/* The caller owns this struct, which must stay valid until `done` is called. */
+struct accounts_change {
+    struct worker *worker; /* Its master must be the leader. */
+    const char *request_id;
+    /* Edits the table. It is called again, with a new table, if another change came first. If it
+     * fails, it may append the reason to `why`. If it is NULL, the table is only sealed again. */
+    enum status (*edit)(void *arg, struct account_table *table, struct buf *why);
+    bool discards; /* The stored accounts must be unreadable, and are replaced by none. */
+    /* Called once. After ST_OK, `table` is durable and in force. `why` may be NULL. */
+    void (*done)(void *arg, enum status st, const char *why, const struct account_table *table);
+    void *arg;
+    /* The remaining members are private. */
+    struct loop_timer *timer;
+    uint64_t until_ms;
+    struct account_table table;
+};
+
+/* Returns an error, and never calls `done`, if the change cannot start. */
+enum status accounts_change(struct accounts_change *change) MUST_CHECK;
+
+/* A background job that seals the accounts with the current secret if they have the previous one.
+ * It runs on the first event loop. */
+struct reseal *reseal_new(struct worker *worker) MUST_CHECK;
+void reseal_stop(void *job);
+bool reseal_idle(const void *job) MUST_CHECK;
+void reseal_free(void *job);
+
+#endif

@@ -1,0 +1,71 @@
+/* Implements api/accounts.h on top of the client for masters. */
+#include "tools/larder/api/accounts.h"
+
+#include "common/access/account_table.h"
+#include "common/access/seal.h"
+#include "common/access/secret.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/url.h"
+#include "common/http/http_client.h"
+#include "tools/larder/api/client.h"
+
+enum { RESPONSE_MS = 60 * 1000 };
+
+static enum status send_call(struct client *client, const struct accounts_call *call)
+{
+    struct buf path = BUF_INIT, sealed = BUF_INIT;
+    const struct buf *body = call->body && secret_is_set() ? &sealed : call->body;
+    buf_adds(&path, ACCOUNTS_PATH);
+    if (call->query)
+        url_put_flag(&path, call->query);
+    if (secret_is_set())
+        url_put_flag(&path, "sealed");
+    bool ok = buf_ok(&path) && (!body || buf_ok(call->body)) &&
+              (body != &sealed || seal(&sealed, ACCOUNTS_REQUEST, call->body));
+    const struct http_call_spec spec = {.method = body ? "POST" : "GET",
+                                        .repeatable = call->is_repeatable,
+                                        .has_body = body != NULL,
+                                        .body = body ? buf_text(body) : NULL,
+                                        .body_length = body ? (int64_t)body->len : 0,
+                                        .timeout_ms = RESPONSE_MS};
+    enum status st = ok ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
+    /* If no master responds at all, waiting rarely helps. */
+    for (unsigned tries = 0;
+         call->retries && st != ST_UNAVAILABLE && client_should_retry(client, st, &tries);)
+        st = client_send(client, &spec, path.data);
+    buf_free(&path);
+    buf_free(&sealed);
+    return st;
+}
+
+static struct json *parse_response(const struct client *client)
+{
+    if (!secret_is_set())
+        return client_json(client);
+    size_t len;
+    struct buf text = BUF_INIT;
+    const char *body = client_body(client, &len);
+    struct json *json = unseal(&text, ACCOUNTS_RESPONSE, body, len)
+                            ? json_parse(buf_text(&text), text.len, NULL)
+                            : NULL;
+    buf_free(&text);
+    return json;
+}
+
+struct json *accounts_call(struct client *client, struct accounts_call *call, struct buf *why)
+{
+    enum status st = send_call(client, call);
+    int http = st ? 0 : client_status(client);
+    struct json *json = http == 200 ? parse_response(client) : NULL;
+    call->was_unavailable = st ? st != ST_CLOSED : http >= 500;
+    if (http == 200 && !json) {
+        buf_addf(why, "%s sent an invalid response", client_responder(client));
+    } else if (!json && !(http == 412 && call->body && client_reason(client, why))) {
+        buf_adds(why, "the request for the store's access keys failed");
+        client_why(client, st, why);
+        if (http == 404)
+            buf_adds(why, ". That master's release cannot store access keys; upgrade it");
+    }
+    return json;
+}

@@ -1,0 +1,27 @@
+/* Sends requests about the stored accounts to a master (larder-api(7), 'Access keys'). */
+#ifndef LARDER_TOOLS_API_ACCOUNTS_H
+#define LARDER_TOOLS_API_ACCOUNTS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct client;
+struct json;
+
+struct accounts_call {
+    const char *query;      /* A parameter, or NULL. */
+    const struct buf *body; /* The body of a POST, or NULL for a GET. */
+    bool is_repeatable;
+    bool retries; /* A failure that may be temporary is retried. */
+    /* The result: no master has responded, or the store cannot handle the request at present. */
+    bool was_unavailable;
+};
+
+/* Returns the JSON response, which the caller frees. Both bodies are sealed if the process has the
+ * cluster secret. On failure, it appends the reason to `why` and returns NULL. */
+struct json *accounts_call(struct client *client, struct accounts_call *call,
+                           struct buf *why) MUST_CHECK;
+
+#endif

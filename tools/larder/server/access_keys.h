@@ -1,0 +1,39 @@
+/*
+ * Connects this machine's credentials file to the access keys that belong to the store. The file is
+ * the mirror in DIR/security, or the operator's own, which is only imported. In an open store,
+ * these functions do nothing.
+ */
+#ifndef LARDER_TOOLS_ACCESS_KEYS_H
+#define LARDER_TOOLS_ACCESS_KEYS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+
+struct child;
+struct machine;
+
+/* What access_keys_sync() remembers between its calls. */
+struct access_keys {
+    bool has_looked, has_synced;
+    struct buf seen;   /* The file's content at the last call. */
+    struct buf synced; /* Its content after the last exchange with the store. */
+    uint64_t revision; /* The store's revision after that exchange. */
+    uint64_t retry_ms; /* No exchange is attempted before this time. */
+    uint64_t failing_since_ms;
+    bool has_reported; /* The present failure has been printed. */
+};
+
+/* If the cluster secret differs from that of the last start, this keeps the old one until the
+ * access keys have been sealed again. Call it before the token is written. */
+bool access_keys_keep_secret(const struct machine *machine) MUST_CHECK;
+/* Adds the master's options for access keys. */
+void access_keys_add_options(const struct machine *machine, struct child *child);
+/* Sends the file's changes to the store, and the store's to the mirror. Call it every second or so.
+ * If nothing has changed, it reads the file and makes one small request. */
+void access_keys_sync(struct machine *machine);
+void access_keys_free(struct access_keys *keys);
+
+#endif

@@ -1,0 +1,36 @@
+/*
+ * Exchanges a credentials file with the store's accounts (common/access/account_table.h). The
+ * master merges the file, and a mirror is then rewritten from the result.
+ */
+#ifndef LARDER_TOOLS_MIRROR_H
+#define LARDER_TOOLS_MIRROR_H
+
+#include "common/access/account_table.h"
+#include "common/base/buf.h"
+
+#define MIRROR_NAME "security/credentials"
+
+struct mirror {
+    const char *path;
+    enum account_source source;
+    /* Sends a POST to the master, and appends the body of its response. Returns false, and appends
+     * the reason instead, if that fails. */
+    bool (*post)(void *arg, const char *path, const char *body, struct buf *response);
+    void *arg;
+    /* The remaining members are the results. */
+    struct buf content; /* What the file now contains. */
+    uint64_t revision;  /* The revision of the store's accounts. */
+    struct buf undone;  /* The names for which the store did not follow the file, or "". */
+    struct buf why;     /* The reason for a failure. */
+    bool is_local;      /* The mirror could not be written. */
+};
+
+/* Reads the file into `content`. A missing file counts as empty. Returns false if the file cannot
+ * be read or is being written, which the master reports. */
+bool mirror_read(struct mirror *mirror) MUST_CHECK;
+/* Sends `content`, and blocks. Returns false unless the store has merged it, and a mirror has been
+ * brought up to date. */
+bool mirror_exchange(struct mirror *mirror) MUST_CHECK;
+void mirror_free(struct mirror *mirror);
+
+#endif
