@@ -144,6 +144,7 @@ static enum status edit(const struct account_request *request, struct account_ta
     if (!st)
         account_table_set(table, name, request->action == ACCOUNT_REMOVE ? NULL : line.data);
     table->changed = true;
+    table->follows_mirror = false;
     account_text_free(&old);
     buf_free(&line);
     return st;

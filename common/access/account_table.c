@@ -148,7 +148,9 @@ static uint64_t forget_until(const struct account_table *table)
 
 void account_table_commit(struct account_table *table, uint64_t now_ms, struct buf *out)
 {
-    if (table->first)
+    if (table->follows_mirror)
+        table->revision++;
+    else if (table->first)
         table->revision = now_ms > table->revision ? now_ms : table->revision + 1;
     for (struct account_entry *entry = table->first; entry; entry = entry->next)
         if (entry->revision == UNCOMMITTED)
@@ -294,7 +296,7 @@ enum status account_table_merge(struct account_table *table, const struct buf *c
             merge_absence(&merge, entry);
     if (merge.stamp > table->revision) { /* The store has lost changes that the mirror has. */
         table->revision = table->horizon = merge.stamp;
-        table->changed = true;
+        table->changed = table->follows_mirror = true;
     }
     return table->failed ? ST_NO_MEMORY : ST_OK;
 }

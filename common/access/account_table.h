@@ -57,12 +57,16 @@ struct account_table {
     struct account_entry *first, *last;
     void *tree;   /* The entries by name. */
     bool changed; /* The table differs from its stored form. */
-    bool failed;  /* Memory has run out. */
+    /* The table has only caught up with a mirror. An even newer mirror may still replace it, so its
+     * next revision does not follow the clock. */
+    bool follows_mirror;
+    bool failed; /* Memory has run out. */
 };
 
 /* Parses the stored form into an empty table. Returns false if it is invalid. */
 bool account_table_parse(struct account_table *table, const char *text) MUST_CHECK;
-/* Gives the changes a revision, which is at least `now_ms`, and appends the stored form. */
+/* Gives the changes a revision, which is normally at least `now_ms`, and appends the stored form.
+ */
 void account_table_commit(struct account_table *table, uint64_t now_ms, struct buf *out);
 void account_table_free(struct account_table *table); /* Leaves an empty table. */
 

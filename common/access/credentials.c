@@ -497,3 +497,22 @@ bool credentials_find(struct credentials *c, const char *access_key, struct acco
     pthread_mutex_unlock(&c->lock);
     return *found != NULL;
 }
+
+static bool is_same(const struct account *a, const struct account *b)
+{
+    if (a == b || !a || !b)
+        return a == b;
+    return strcmp(a->secret, b->secret) == 0 && a->permissions == b->permissions &&
+           a->expires_ms == b->expires_ms && buf_equal(&a->prefixes, &b->prefixes);
+}
+
+bool credentials_still_have(struct credentials *c, const struct account *a)
+{
+    if (a == &nobody)
+        return true;
+    pthread_mutex_lock(&c->lock);
+    struct account **node = tfind(a, &c->accounts, by_name);
+    bool has = node && is_same(*node, a) && is_same((*node)->public, a->public);
+    pthread_mutex_unlock(&c->lock);
+    return has;
+}

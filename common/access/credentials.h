@@ -97,6 +97,9 @@ unsigned credentials_permission(const char *word);
 bool credentials_find(struct credentials *c, const char *access_key,
                       struct account **found) MUST_CHECK;
 
+/* Returns whether an account that was found earlier is still in the set, and unchanged. */
+bool credentials_still_have(struct credentials *c, const struct account *a) MUST_CHECK;
+
 /* Returns an anonymous account without permissions. It stands for an unsigned request if the file
  * has no "anonymous" line, because a bucket policy may still allow that request. */
 struct account *account_nobody(void);

@@ -28,6 +28,7 @@
 #include "master/http/client_address.h"
 #include "master/http/input.h"
 #include "master/http/sandbox.h"
+#include "master/objects/accounts.h"
 #include "master/objects/settings_change.h"
 #include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
@@ -173,7 +174,9 @@ static void decided(void *arg, enum status st, const char *why)
 static void index_current(void *arg, bool passed)
 {
     struct permit *permit = arg;
-    if (!passed) {
+    if (!passed || !accounts_confirm(permit->worker->master, permit->account)) {
+        if (passed)
+            refuse(permit, ST_LAGGING, ACCOUNT_CHANGED);
         permit_free(permit);
         return;
     }

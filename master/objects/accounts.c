@@ -214,3 +214,11 @@ void accounts_refresh(struct master *master)
     }
     (void)pthread_mutex_unlock(&accounts->lock);
 }
+
+bool accounts_confirm(struct master *master, const struct account *account)
+{
+    if (!master->cluster || !account)
+        return true;
+    accounts_refresh(master);
+    return credentials_still_have(master->credentials, account);
+}

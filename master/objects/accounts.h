@@ -11,7 +11,10 @@
 
 #include "common/access/account_table.h"
 
+struct account;
 struct master;
+
+#define ACCOUNT_CHANGED "the access key has just been changed or removed; try again"
 
 /* Sets master->accounts, and loads the file like credentials_open(). */
 enum status accounts_open(struct master *master, struct buf *why) MUST_CHECK;
@@ -23,6 +26,10 @@ void accounts_free(struct master *master);
 
 /* Brings master->credentials up to date. Call it at the start of each request. */
 void accounts_refresh(struct master *master);
+
+/* A member of a cluster authenticates a request before its index has caught up. Afterwards, this
+ * returns whether the account is still the same. `account` may be NULL. */
+bool accounts_confirm(struct master *master, const struct account *account) MUST_CHECK;
 
 /* The stored accounts, as this master's index has them. */
 struct stored_accounts {

@@ -7,6 +7,7 @@
 #include "master/buckets/access_settings.h"
 #include "master/context.h"
 #include "master/http/authorize.h"
+#include "master/objects/accounts.h"
 #include "master/objects/stored.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/dispatch.h"
@@ -209,6 +210,10 @@ static bool check_extras(struct s3 *s3)
 
 void s3_authorize_eager(struct s3 *s3, void (*allowed)(struct s3 *s3))
 {
+    if (!accounts_confirm(s3->worker->master, s3->signer.account)) {
+        s3_fail(s3, ST_LAGGING, ACCOUNT_CHANGED);
+        return;
+    }
     if (is_exempt(s3)) {
         allowed(s3);
         return;

@@ -89,7 +89,8 @@ class TwoMachines(MirrorTest):
         first.stop()
         wipe(first / "a")
         first.start("--token", second / "a/security/token", "--replace", "a")
-        self.assertEqual([self.status(first, user) for user in (kept, ":".join(admin), gone)], [200, 200, 403])
+        self.assertEqual([self.status(first, user) for user in (kept, ":".join(admin))], [200, 200])
+        first.until("the removed key is refused", lambda: self.status(first, gone) == 403)
         self.await_stored(first)
         self.assertEqual(first.account(), admin)
 
