@@ -136,6 +136,15 @@ class OneMaster(KeysTest, BackupTest):
         c.start_master(ready=False)
         self.assertEqual([self.status(c.master, user) for user in (gone, newer)], [403, 200])
 
+    def test_a_master_without_any_account_is_not_open(self):
+        c = self.secured()
+        os.truncate(self.file, 0)
+        for path in (self.file, c.path("missing")):
+            self.restart(c, *c.master_options, "--credentials", path, "--credentials-role", "mirror")
+            for account in (None, ROOT):
+                self.expect(door_of(c.master, account=account).get("/bucket"), 503)
+            self.assertIn(b"not received", self.expect(curl(c.url + "/key"), 503).body)
+
     def test_missing_and_changed_secrets(self):
         c = self.secured()
         app, file = self.add(c.master, "app"), ["--credentials", self.file]
