@@ -121,6 +121,7 @@ static void survey_volumes(struct availability *availability, struct volumes *vo
             add_unlisted(availability, volume->facts.address);
             continue;
         }
+        machine->has_volumes = true;
         machine->responds |= volume->state != VOLUME_DOWN;
         machine->writable += volume_writable(state);
         /* Replicas in different zones may then be on the same machine. */
@@ -211,7 +212,7 @@ static bool is_critical(const struct availability *availability,
 }
 
 /* In a store with a roster, only its machines count as masters and members. Returns true if the
- * store depends on any one of them. */
+ * store depends on any one of them, or is about to lose a seat. */
 static bool survey_machines(struct availability *availability, struct master *master)
 {
     bool depends = false;
@@ -226,7 +227,7 @@ static bool survey_machines(struct availability *availability, struct master *ma
     for (size_t i = 0; i < availability->count; i++) {
         struct machine_state *machine = &availability->machines[i];
         machine->critical = is_critical(availability, machine, master->config->min_replicas);
-        depends |= machine->critical;
+        depends |= machine->critical || (machine->seat != SEAT_NONE && !machine->has_volumes);
     }
     return depends;
 }

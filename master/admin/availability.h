@@ -45,6 +45,7 @@ struct machine_state {
     const struct roster_machine *entry;
     enum master_state master;
     enum seat_state seat;
+    bool has_volumes;  /* If not, they were removed, and the machine is leaving the roster. */
     bool responds;     /* At least one of its volumes is not down. */
     unsigned writable; /* The number of its volumes that accept objects. */
     bool critical;     /* The store would stop if this machine failed. */

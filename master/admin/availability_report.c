@@ -149,6 +149,10 @@ static void note_single(const struct availability *availability, struct buf *out
 static void note_machine(const struct machine_state *machine, struct buf *out)
 {
     const char *address = machine->entry->address;
+    if (!machine->has_volumes) {
+        note(out, "%s has no volumes any more, and is leaving the store.", address);
+        return;
+    }
     if (is_offline(machine)) {
         note(out, "%s is down. Start it, or see larder-disks(7), 'Replace a machine'.", address);
         return;
