@@ -57,7 +57,7 @@ class MachinesTest(CloneTest):
     def new_disk(self, _placeholder):
         image = self.home / ("disk%d" % len(list(self.home.glob("disk*"))))
         with open(image, "wb") as f:
-            f.truncate(64 << 20)
+            f.truncate(512 << 20)  # etcd reserves 128 MiB for its log.
         device = subprocess.check_output(["losetup", "--find", "--show", image], text=True).strip()
         self.addCleanup(subprocess.run, ["losetup", "--detach", device], check=True)
         return device
@@ -67,19 +67,20 @@ class MachinesTest(CloneTest):
         script = "".join("boot %d\n" % number for number in machines if 1 in steps)
         sections = re.split(r"^### Step \d+", pathlib.Path(ROOT, page).read_text(), flags=re.M)
         self.assertEqual(len(sections), 8)
-        for step in steps:
-            section = sections[step].partition("\n## ")[0]
-            for kind, block in re.findall(r"^```(\w+)\n(.*?)^```", section, re.M | re.S):
-                title = block.partition("\n")[0]
-                self.assertRegex(title, r"^# (On|/\S+ on) store\d")
-                for number in machines:
-                    host = "store%d" % number
-                    if host not in title:
-                        continue
-                    text = re.sub(r"DEVICE\d", self.new_disk, block.replace("HOST", host))
-                    if kind != "sh":
-                        text = "printf %%s %s >%s" % (shlex.quote(text), title.split()[1])
-                    script += on(host, text)
+        hosts = ["store%d" % number for number in machines] + ["lb"]
+        return script + "".join(self.blocks(sections[step].partition("\n## ")[0], hosts) for step in steps)
+
+    def blocks(self, section, hosts):
+        """Returns a script that runs each block of a section on those of `hosts` that it names."""
+        script = ""
+        for kind, block in re.findall(r"^```(\w+)\n(.*?)^```", section, re.M | re.S):
+            title = block.partition("\n")[0]
+            self.assertRegex(title, r"^# (On|/\S+ on) (store\d|lb)")
+            for host in [host for host in hosts if host in re.findall(r"\w+", title)]:
+                text = re.sub(r"DEVICE\d", self.new_disk, block.replace("HOST", host))
+                if kind != "sh":
+                    text = "printf %%s %s >%s" % (shlex.quote(text), title.split()[1])
+                script += on(host, text)
         return script
 
     def swap_machine(self, page, number, units):

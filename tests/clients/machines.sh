@@ -3,10 +3,10 @@
 # Every shell of the test reads this file through BASH_ENV. TOP is the test's directory.
 # shellcheck shell=bash
 
-# Starts the empty machine storeN, where N is the argument.
+# Starts the empty machine storeN, where N is the first argument. A second argument replaces that name.
 boot()
 {
-    local name=store$1 root pid
+    local name=${2:-store$1} root pid
     root=$(mktemp -d "$TOP/$name.XXXX")
     mkdir -p "$root"/{etc/{ssl,cron.d,pam.d},mnt,root,run,var/{lib,log,backups}}
     cp -a /etc/{alternatives,ld.so.cache,mke2fs.conf,login.defs} "$root/etc"
@@ -15,6 +15,7 @@ boot()
     printf '%s\n' root:x:0: nogroup:x:65534: >"$root/etc/group"
     printf '%s required pam_permit.so\n' auth account session >"$root/etc/pam.d/other"
     printf '192.0.2.%d store%d\n' 1 1 2 2 3 3 >"$root/etc/hosts"
+    echo 192.0.2.4 lb s3.example >>"$root/etc/hosts"
     unshare --net --mount --uts sleep infinity &
     pid=$!
     until [ "$(cat /proc/$pid/comm)" = sleep ]; do sleep 0.01; done
@@ -52,6 +53,10 @@ apt()
     *nginx*)
         mkdir -p /etc/nginx/conf.d /var/l{ib,og}/nginx
         echo 'pid /run/nginx.pid; events {} http { include conf.d/*.conf; }' >/etc/nginx/nginx.conf
+        ;;
+    *haproxy*)
+        mkdir /etc/haproxy
+        useradd --system haproxy
         ;;
     *prometheus*)
         mkdir /etc/prometheus
@@ -93,8 +98,10 @@ systemctl()
             kill "$(cat "/run/$unit.pid")"
             while [ -e "/proc/$(cat "/run/$unit.pid")/exe" ]; do sleep 0.05; done
             ;;
+        'restart larder-'*) systemctl stop "$unit" && start_unit "$unit" ;;
         'restart nginx') nginx ;;
-        'restart prometheus' | *' --now') ;;
+        'restart haproxy') haproxy -D -f /etc/haproxy/haproxy.cfg ;;
+        'restart prometheus' | 'mask etcd' | *' --now') ;;
         *) return 1 ;;
         esac
     done

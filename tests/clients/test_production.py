@@ -6,6 +6,26 @@ from harness import ROOT
 from machines import COMPARE_FILES, STORE_FILES, MachinesTest, access_runbooks, on, runbook
 
 PRODUCTION = "tools/manual/larder-production.7.md"
+# The access key is the one that Prometheus was given.
+READ_THROUGH_PROXY = ('curl -fsS --retry 30 --retry-delay 1 --retry-all-errors --cacert /etc/haproxy/ca.pem '
+                      '-u "prometheus:$(cat $TOP/password)" https://s3.example/photos/hello.txt | '
+                      "sed 's/$/ through the proxy/'")
+
+
+def await_status(host, phrase):
+    """Returns a script that prints the status once the store is ready, and the status has the phrase."""
+    return on(host, f"until said=$(larder status) && [[ $said == ready$'\\n'*'{phrase}'* ]]; "
+                    'do sleep 0.2; done; echo "$said"')
+
+
+def await_failover(host):
+    return await_status(host, "if any one machine fails")
+
+
+def restart_with(host, line):
+    """The store remembers the option, so it is removed from the file again."""
+    return on(host, f"echo {line} >>/etc/larder/server.conf; systemctl restart larder-server; "
+                    "sed -i '$d' /etc/larder/server.conf")
 
 
 class ProductionTest(MachinesTest):
@@ -17,32 +37,40 @@ class ProductionTest(MachinesTest):
         said = self.apart(
             "boot 1; boot 2; boot 3\n" + on("store1", "\n".join(first))
             + on("store2", "\n".join(others)) + on("store3", "\n".join(others))
-            # The master has just restarted, and `larder status` waits only briefly for its count.
-            + on("store3", "while [[ $(larder status) == *'being counted'* ]]; do sleep 0.1; done")
-            + on("store3", "stat -c '%U %a' /etc/larder/token; larder status; echo hello | larder put k"))
+            + on("store3", "stat -c '%U %a' /etc/larder/token")
+            + await_failover("store3") + on("store3", "echo hello | larder put k"))
         self.assertIn("root 600\nready\n", said)
         self.assertIn("\nsurvives: any two machines\n", said)
 
     def test_larder_server(self):
+        proxy = pathlib.Path(ROOT, PRODUCTION).read_text().partition("### A reverse proxy")[2]
         said = self.apart(
-            self.follow(PRODUCTION)
+            "boot 4 lb\n" + self.follow(PRODUCTION) + self.blocks(proxy, ["store1"])
+            + await_failover("store1")
             + on("store1", STORE_FILES)  # These are newer than the backup.
+            + on("store3", "cp /etc/prometheus/larder-password $TOP/password")
+            # A store with failover fetches a lost index from another machine instead.
+            + restart_with("store1", "no-failover") + await_status("store1", "Failover is turned off")
             + runbook("store1", "Restore the index from a backup") + on("store1", COMPARE_FILES)
+            + runbook("store1", "Rebuild the index from the objects")
+            + restart_with("store1", "failover") + await_failover("store1")
             + runbook("store2", "Replace a disk", MOUNT="/mnt/disk2", DEVICE=self.new_disk(None))
             + runbook("store1", "Replace a disk", MOUNT="/mnt/disk1", DEVICE=self.new_disk(None))
-            + runbook("store1", "Rebuild the index from the objects")
-            + self.swap_machine(PRODUCTION, 3, "larder-server")
+            + await_failover("store1") + self.swap_machine(PRODUCTION, 3, "larder-server")
             + runbook("store3", "Replace a machine", OTHER="store1")
-            + self.swap_machine(PRODUCTION, 1, "larder-server")
+            + await_failover("store3") + self.swap_machine(PRODUCTION, 1, "larder-server")
+            + on("lb", READ_THROUGH_PROXY)
             + on("store1", "echo 'listen = 0.0.0.0' >>/etc/larder/server.conf")
             + runbook("store1", "Replace a machine", OTHER="store3")
-            + runbook("store1", "Restore the access keys")
+            + await_failover("store1") + on("store1", "larder key list")
+            + access_runbooks("/mnt/disk1/larder/security")
             + runbook("store3", "Remove a machine", VOLUMES="192.0.2.3:3001 192.0.2.3:3002")
-            + on("store1", COMPARE_FILES) + access_runbooks("/mnt/disk1/larder/security"))
+            + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES))
         self.assertIn("hello\nhello\nready\n", said)
         self.assertCountEqual(re.findall(r"192\.0\.2\.(\d):300[12]\S* +there", said), "123")
         self.assertIn("SUCCESS", said)
         self.assertIn("\n403\n", said)
         self.assertRegex(said, r"\napp +read,write +/photos/\n")
         self.assertNotIn("192.0.2.3", said.rpartition("\nready\n")[2])
-        self.assertRegex(said, r"(?s)\n200\n.*hello\n.*403\n200\n$")
+        self.assertRegex(said, r"(?s)\n200\n.*hello\n.*403\n200\n")
+        self.assertIn("\nhello through the proxy\n", said)
