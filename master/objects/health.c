@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "common/access/credentials.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -723,6 +724,15 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
                     health);
 }
 
+static void check_accounts(const struct master *master, struct health *health)
+{
+    struct credentials *credentials = master->credentials;
+    const char *why = credentials ? credentials_why_incomplete(credentials) : NULL;
+    if (why)
+        health_add(health, credentials_are_empty(credentials) ? HEALTH_ALL : HEALTH_WARNING, NULL,
+                   "%s", why);
+}
+
 static void check_reloads(const struct master *master, struct health *health)
 {
     static const char advice[] = "Find the cause in the master's log, and correct the file";
@@ -784,6 +794,7 @@ void health_of_master(struct master *master, struct health *health)
     else
         check_trust(master, HEALTH_SOME_READS, health);
     check_standby(master->cluster, health);
+    check_accounts(master, health);
     check_reloads(master, health);
     check_clock(master, health);
 }
