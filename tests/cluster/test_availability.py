@@ -1,35 +1,15 @@
 """`larder status`, the console and the metrics say which machines serve, and which failure would stop
 the store."""
 import json
-import re
 
 from access import Secret
+from availability import await_status, failover_metrics
 from console import Console
 from harness import SLOW, fetch, poll
 from masters import MastersTest
 
 ADDRESSES = ["127.0.0.%d:3000" % number for number in (11, 12, 13)]
 IDS = [digit * 32 for digit in "123"]
-
-
-def failover_metrics(body):
-    """Returns whether failover is wanted, and whether it is ready."""
-    found = dict(re.findall(r"(?m)^larder_failover_(\w+) (\d)$", body.decode()))
-    return int(found["wanted"]), int(found["ready"])
-
-
-def await_status(status, *phrases):
-    """Waits until `status()` returns all the phrases, and returns that text."""
-    texts = []
-
-    def has_all():
-        texts.append(status())
-        return all(phrase in texts[-1] for phrase in phrases)
-    try:
-        poll(f"the status says {phrases}", 60 * SLOW, has_all, every=0.4)
-    except AssertionError as error:
-        raise AssertionError(f"{error}:\n{texts[-1]}") from None
-    return texts[-1]
 
 
 class OneMaster(MastersTest):
