@@ -207,7 +207,7 @@ void health_note_roster(void)
 /* The advice also reaches clients during a short outage, so it must not invite --sole-master. */
 #define NO_QUORUM_ADVICE                                                                           \
     "Bring a second machine with etcd back, or check the network. Only if two of the three are "   \
-    "lost for good, continue with 'larder server --sole-master'; see larder-recovery(7)"
+    "lost for good, continue with 'larder server --sole-master'; see larder-failover(7)"
 
 static void report_lost_etcd(enum health_effect effect, struct health *health)
 {
@@ -217,7 +217,7 @@ static void report_lost_etcd(enum health_effect effect, struct health *health)
         health_add(health, effect,
                    has_roster
                        ? "Restart 'larder server' on this machine. If no machine serves then, "
-                         "use 'larder server --sole-master'; see larder-recovery(7)"
+                         "use 'larder server --sole-master'; see larder-failover(7)"
                        : ETCD_EMPTIED_ADVICE,
                    ETCD_EMPTIED);
     else if (has_roster)

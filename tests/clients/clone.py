@@ -15,6 +15,8 @@ APART = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--kill-
 
 
 class CloneTest(unittest.TestCase):
+    SCRIPT_SECONDS = 180
+
     def setUp(self):
         # Not below TMPDIR, from which programs may not be allowed to run.
         self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
@@ -33,7 +35,7 @@ class CloneTest(unittest.TestCase):
         """What it prints; each of its commands must succeed."""
         done = subprocess.run([*before, "bash", "-exo", "pipefail", "-c", script], cwd=self.clone,
                               env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=180 * patience())
+                              timeout=self.SCRIPT_SECONDS * patience())
         logs = "".join(log.read_text()[-2000:] for log in self.clone.glob("*.log"))
         self.assertEqual(done.returncode, 0, logs + done.stdout[-2000:] + done.stderr[-3000:])
         return done.stdout

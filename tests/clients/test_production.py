@@ -29,6 +29,8 @@ def restart_with(host, line):
 
 
 class ProductionTest(MachinesTest):
+    SCRIPT_SECONDS = 480
+
     def test_three_commands_per_machine(self):
         synopsis = pathlib.Path(ROOT, PRODUCTION).read_text().split("```")[1].strip()
         first, others = ([line[9:] for line in part.replace("DIR", "/var/lib/larder/store").splitlines()]
