@@ -46,7 +46,8 @@ const struct http_head *http_request_head(const struct http_request *req);
 /* Returns a short ID that is unique in this process. It appears in the log and in the
  * Larder-Request-Id header of the response. */
 const char *http_request_id(const struct http_request *req);
-const char *http_request_peer(const struct http_request *req); /* "address:port" */
+/* Returns "address:port", or only the address that a trusted proxy has named (http_proxies.h). */
+const char *http_request_peer(const struct http_request *req);
 /* Returns whether the request came over TLS or from a loopback address, so that it cannot have been
  * read on the network. */
 bool http_request_is_private(const struct http_request *req);

@@ -91,7 +91,7 @@ class Machine:
     def defaults(self, part):
         """Writes the harness's default options to a file, and returns the option that names it."""
         path = self.root / f"{part}-defaults.conf"
-        options = from_release(os.path.dirname(self.program), [f"larder-{part}", *default_options("larder-" + part)])
+        options = from_release(os.path.dirname(self.program), ["larder-" + part])
         path.write_text("".join(option[2:] + "\n" for option in options[1:] + self.more[part]))
         return [f"--{part}-config", path]
 

@@ -39,9 +39,10 @@ class SoleMaster(FailoverTest):
         third.start("a")
         self.assertFalse(status(third)["ready"])
         self.expect(third.request("GET", "/later/0"), 200, 503)
-        for volume in ("10.9.0.1:3001", "10.9.0.2:3001"):
+        lost = ("10.9.0.1:3001", "10.9.0.2:3001")
+        third.larder("verify", "--repair", "--without", ",".join(lost), status=None)
+        for volume in lost:
             third.larder("remove-volume", "--lost", volume)
-        third.larder("verify", "--repair", status=None)
         self.await_sole(third)
         self.assert_serves(third)
 
@@ -67,6 +68,7 @@ class SoleMaster(FailoverTest):
         self.await_cluster(*machines)
         self.assert_serves(first)
 
+    @real_timeouts
     def test_all_addresses_change(self):
         first, second, third = machines = self.start_cluster()
         old_log = roster(first)["log"]

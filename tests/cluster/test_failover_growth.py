@@ -135,9 +135,10 @@ class WithoutEtcd(FailoverTest):
 
     @no_stalls
     def test_a_firewall_blocks_etcd(self):
-        """The first attempt is given up after a minute. The next one uses the machine that has joined since."""
+        """The first attempt is given up after a minute. The next uses a machine that has joined since."""
         first, second, third, fourth = self.new_hosts(4)
-        self.inside(third, "nft", "add table inet t; add chain inet t c { type filter hook input priority 0; };"
+        self.inside(third, "nft", "add table inet t;"
+                                  "add chain inet t c { type filter hook input priority 0; };"
                                   "add rule inet t c tcp dport 2998-2999 drop")
         self.found(first)
         self.stored = self.fill(first, objects(2))

@@ -10,7 +10,7 @@ from timing import real_timeouts
 class OneMachine(FailoverTest):
     @real_timeouts
     def test_the_first_machine_is_replaced(self):
-        """The replacement gets a token from before the cluster, which names only the lost machine's master."""
+        """The replacement gets a token from before the cluster, which names only the lost master."""
         first, second, third = machines = self.new_hosts(3)
         self.found(first)
         self.join(second, first)
@@ -35,6 +35,7 @@ class OneMachine(FailoverTest):
         second.stop(signal.SIGKILL)
         self.assert_serves(first)
 
+    @real_timeouts
     def test_lost_data_and_a_new_address(self):
         first, second, third = machines = self.start_cluster()
         first.stop()
@@ -55,7 +56,8 @@ class OneMachine(FailoverTest):
         third.stop()
         self.move(third, "10.9.0.13")
         third.launch("a")
-        third.until("the old member's data is gone", lambda: third.record()["seat"]["address"] != "10.9.0.3:3000")
+        third.until("the old member's data is gone",
+                    lambda: third.record()["seat"]["address"] != "10.9.0.3:3000")
         third.stop(signal.SIGKILL)
         third.start("a")
         self.await_cluster(*machines)

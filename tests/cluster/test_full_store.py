@@ -36,7 +36,8 @@ class LargeReserve(LockTest, LifecycleTest):
         offline.stop()
         self.make_full([full])
         for state in ('"full"', '"down"'):
-            poll("a volume is " + state, 20 * SLOW, lambda s=state: s in json.dumps(c.admin("/admin/volumes")))
+            poll("a volume is " + state, 20 * SLOW,
+                 lambda s=state: s in json.dumps(c.admin("/admin/volumes")))
         self.expect(self.s3.delete(self.k), 503)
         offline.start()
         self.patiently(lambda: self.s3.delete(self.k), 204)

@@ -47,6 +47,7 @@ struct registration {
     char *redirect;         /* the URL that the next request was redirected to, or NULL */
     unsigned wait_ms;       /* the delay after the next failure */
     uint64_t registered_ms; /* loop_now_ms() of the last 200 response */
+    uint64_t failing_ms;    /* loop_now_ms() of the first failure since then, or 0 */
     bool registered;        /* the last response was 200 */
     char why[512];          /* why the last attempt failed, or "" */
     unsigned redirects;     /* redirects followed in the current attempt */
@@ -156,6 +157,15 @@ static void explain(char *text, size_t size, struct http_call *call, enum status
     text[strcspn(text, "\r\n")] = 0;
 }
 
+/* The masters of a cluster are briefly unavailable whenever one of them restarts. */
+static bool may_be_election(const struct registration *reg, int status)
+{
+    enum { ELECTION_MS = 10000 };
+    size_t listed = reg->registrar->count - 1;
+    return listed > 1 && (status == 0 || status == 503) &&
+           loop_now_ms() - reg->failing_ms < ELECTION_MS;
+}
+
 static void registration_done(void *arg, struct http_call *call, enum status st)
 {
     struct registration *reg = arg;
@@ -179,10 +189,12 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
         log_event(LOG_INFO, "register", "master=%s base=%s result=registered", reg->master,
                   reg->registrar->base);
     char why[sizeof reg->why] = "";
-    if (!registered)
+    if (registered || !reg->failing_ms)
+        reg->failing_ms = registered ? 0 : loop_now_ms();
+    if (!registered && !may_be_election(reg, status))
         explain(why, sizeof why, call, st);
     /* Log a failure only if its reason has changed. */
-    if (!registered && strcmp(why, reg->why) != 0) {
+    if (*why && strcmp(why, reg->why) != 0) {
         log_event(LOG_WARN, "register",
                   "master=%s base=%s status=%d error=\"%s\" advice=\"trying again%s\"", reg->master,
                   reg->registrar->base, status, why,

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/access/secret.h"
@@ -86,6 +87,15 @@ void etcd_program_examine(struct machine *machine)
     }
 }
 
+/* etcd allocates 128 MiB at once, and would leave no space for the index. */
+bool etcd_program_lacks_space(const struct machine *machine)
+{
+    const struct disk *home = directories_home(machine);
+    struct statvfs info;
+    return !files_exist(home, ETCD_EVIDENCE) && !fstatvfs(home->fd, &info) &&
+           (uint64_t)info.f_bavail * info.f_frsize < (uint64_t)ETCD_SPACE_MIB << 20;
+}
+
 /* --- Certificates --- */
 
 /* Files that are still good are kept, so that a machine with a full disk can start. */
@@ -162,6 +172,9 @@ void etcd_program_command(const struct machine *machine, struct child *child)
               strcmp(machine->options->log_level, "debug") == 0 ? "info" : "error");
     /* With pre-vote, a member that returns after a network fault does not depose the leader. */
     child_add(child, "--pre-vote");
+    /* These two keep an idle etcd cheap. Its log is still synced before every response. */
+    child_add(child, "--heartbeat-interval=200");
+    child_add(child, "--backend-batch-interval=1s");
     child_add(child, "--snapshot-count=10000");
     child_add(child, "--quota-backend-bytes=%" PRIu64, (uint64_t)8 << 30);
     add_url(child, "listen-client-urls", listen, client_port);

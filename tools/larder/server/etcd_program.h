@@ -16,6 +16,9 @@
 void etcd_program_clear_environment(void);
 /* Updates `machine->etcd`. It runs `etcd --version` only if the program has changed. */
 void etcd_program_examine(struct machine *machine);
+/* Returns true if etcd has no data yet, and its disk has less than ETCD_SPACE_MIB free. */
+enum { ETCD_SPACE_MIB = 256 };
+bool etcd_program_lacks_space(const struct machine *machine) MUST_CHECK;
 /* Writes the certificates for etcd and its clients, once per run, and sets their paths. */
 bool etcd_program_certify(struct machine *machine) MUST_CHECK;
 /* Builds the command line for the seat in the record. */

@@ -6,6 +6,7 @@
 
 #include "common/base/version.h"
 #include "common/format/address.h"
+#include "tools/larder/server/etcd_program.h"
 
 /* Appends the names of this machine's volumes that are part of the store. */
 static void list_volumes(const struct membership *members, struct buf *names)
@@ -34,6 +35,8 @@ static void succeed(struct roster *next, struct roster_machine *predecessor, con
     for (size_t i = 0; i < ROSTER_SEATS; i++)
         if (strcmp(next->seats[i], predecessor->id) == 0)
             memcpy(next->seats[i], id, sizeof next->seats[i]);
+    if (strcmp(next->founder, predecessor->id) == 0)
+        memcpy(next->founder, id, sizeof next->founder);
     roster_remove(next, predecessor);
 }
 
@@ -71,6 +74,11 @@ bool registration_propose(const struct machine *machine, bool has_master, struct
     memcpy(self.no_master, machine->no_master, sizeof self.no_master);
     (void)snprintf(self.no_etcd, sizeof self.no_etcd, "%s",
                    machine->etcd.problem[0] ? machine->etcd.problem : machine->no_etcd);
+    if (!self.no_etcd[0] && self.etcd[0] && !machine->members->seat.address[0] &&
+        etcd_program_lacks_space(machine))
+        (void)snprintf(self.no_etcd, sizeof self.no_etcd,
+                       "etcd needs %d MiB on the machine's first disk; free some space",
+                       ETCD_SPACE_MIB);
     bool ok = buf_ok(&names);
     if (ok && names.len) {
         check_others(members, next, &self);

@@ -18,6 +18,8 @@
 
 enum {
     ETCD_BROKEN_DELAY_MS = 1600, /* The delay before a restart after five failures in a row. */
+    RESTART_TURN_MS = 2000,
+    RESTART_TURNS = 3,
     ETCD_REPLACE_EVERY_MS = 10 * 60 * 1000
 };
 
@@ -97,7 +99,8 @@ static bool discard_etcd(struct services *services)
 static bool renew_seat(struct services *services)
 {
     struct machine *machine = services->machine;
-    if (discard_etcd(services) && etcd_seat_acquire(machine) && directories_save(machine))
+    if (discard_etcd(services) && !etcd_program_lacks_space(machine) &&
+        etcd_seat_acquire(machine) && directories_save(machine))
         return true;
     machine->members->seat.address[0] = 0;
     return false;
@@ -151,6 +154,19 @@ static bool prepare_member(struct services *services)
     return etcd_program_certify(machine);
 }
 
+/* The masters of a cluster take turns to restart, so that a load balancer always has one. */
+static bool is_restart_due(struct services *services, uint64_t log)
+{
+    const struct membership *members = services->machine->members;
+    if (!log || log != services->master_log)
+        return true;
+    size_t position =
+        (size_t)(roster_find(members->roster, members->machine) - members->roster->machines);
+    if (!services->restart_ms)
+        services->restart_ms = loop_now_ms() + position % RESTART_TURNS * RESTART_TURN_MS;
+    return loop_now_ms() >= services->restart_ms;
+}
+
 static bool keep_master(struct services *services)
 {
     const struct machine *machine = services->machine;
@@ -165,6 +181,11 @@ static bool keep_master(struct services *services)
         return false;
     programs_master(machine, &part->child);
     bool has_changed = !buf_equal(&part->child.arguments, &services->master_options);
+    uint64_t log = is_sole ? 0 : roster->log;
+    if (has_changed && part->wanted && !is_restart_due(services, log))
+        return false;
+    services->master_log = log;
+    services->restart_ms = 0;
     buf_clear(&services->master_options);
     buf_add(&services->master_options, part->child.arguments.data, part->child.arguments.len);
     if (is_sole)

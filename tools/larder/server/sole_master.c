@@ -77,9 +77,10 @@ static void warn(enum index_kind kind)
 {
     say("This machine now runs the store's only master.\n");
     if (kind == INDEX_MARKED)
-        say("Its index may lack the latest writes, so the store is read-only until you have:\n"
-            "  1. removed each lost disk with 'larder remove-volume --lost VOLUME',\n"
-            "  2. reconciled the index with 'larder verify --repair'.\n"
+        say("Its index may lack the latest writes, so the store is read-only for now. Once it "
+            "runs:\n"
+            "  1. Reconcile the index: larder verify --repair --without LOST-VOLUME,...\n"
+            "  2. Give up each lost disk: larder remove-volume --lost VOLUME\n"
             "Writes that reached only the lost disks are gone.\n");
     say("Never start the other machines where they cannot reach this one. Two of them would\n"
         "serve their old state as a separate store.\n\n");

@@ -323,11 +323,6 @@ const char *local_config_s3(void)
     return text_or_null(&s3);
 }
 
-bool local_config_has_joined(void)
-{
-    return from_server && !accounts.len;
-}
-
 /* Only the first file is reported, because the others usually have the same cause. */
 void local_config_skip(const char *path)
 {

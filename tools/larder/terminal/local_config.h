@@ -30,8 +30,6 @@ const char *local_config_secret(void);
 const char *local_config_accounts(void);
 /* Returns the URL of the S3 endpoint, which only client.conf has. */
 const char *local_config_s3(void);
-/* Returns whether the settings are those of a `larder server` that has joined another machine. */
-bool local_config_has_joined(void) MUST_CHECK;
 
 /* Records that the command continues without the local file `path`, which it could not use. */
 void local_config_skip(const char *path);
