@@ -23,7 +23,6 @@ const char *const roster_option_names[ROSTER_OPTIONS] = {
     [SHARED_S3_DOMAIN] = "s3-domain",
     [SHARED_MIN_REPLICAS] = "min-replicas",
     [SHARED_MAX_VALUE] = "max-value",
-    [SHARED_FALLBACK] = "fallback",
     [SHARED_ABANDON_AFTER] = "abandon-after",
     [SHARED_LIFECYCLE_DAY] = "lifecycle-day",
     [SHARED_DOWN_AFTER] = "down-after",

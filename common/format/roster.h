@@ -39,7 +39,8 @@ enum roster_failover {
     FAILOVER_OFF
 };
 
-/* The options that are equal on all machines. All but the first are options of larder-master. */
+/* The options that are equal on all machines. All but the first are options of larder-master.
+ * --fallback is left out, because its URL may have a password, and anyone can read members.json. */
 enum roster_option {
     SHARED_NAME,
     SHARED_OVERWRITE,
@@ -51,7 +52,6 @@ enum roster_option {
     SHARED_S3_DOMAIN,
     SHARED_MIN_REPLICAS,
     SHARED_MAX_VALUE,
-    SHARED_FALLBACK,
     SHARED_ABANDON_AFTER,
     SHARED_LIFECYCLE_DAY,
     SHARED_DOWN_AFTER,

@@ -135,7 +135,7 @@ static void note_single(const struct availability *availability, struct buf *out
     }
     if (roster->failover == FAILOVER_UNSET)
         note(out, "To run a master on every machine, start 'larder server --failover' once on any "
-                  "of them; see larder-install(7), 'Upgrade'.");
+                  "of them; see larder-failover(7).");
     else if (roster->failure[0])
         note(out, "An attempt to form a cluster failed, and will be repeated: %s.",
              roster->failure);
@@ -189,9 +189,13 @@ static void note_cluster(const struct availability *availability, struct buf *ou
     for (size_t i = 0; i < availability->count; i++) {
         const struct machine_state *machine = &availability->machines[i];
         any_offline |= is_offline(machine);
-        if (availability->quorum || is_offline(machine))
+        if (availability->quorum)
             note_machine(machine, out);
+        else if (is_offline(machine))
+            note(out, "%s is down.", machine->entry->address);
     }
+    if (availability->quorum && any_offline && availability->roster->failover == FAILOVER_OFF)
+        note(out, "Failover will be turned off when all machines are up.");
     note_obstacles(availability, out);
     if (availability->quorum && !any_offline)
         note_replicas(availability, out);

@@ -11,8 +11,8 @@ import tempfile
 
 import http11
 from access import basic
-from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, default_options, fetch, file_path,
-                     free_port, from_release, patience, poll)
+from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, fetch, file_path, free_port,
+                     from_release, patience, poll)
 from s3 import S3
 
 LARDER = BIN + "/larder"

@@ -11,11 +11,13 @@ class SoleMaster(FailoverTest):
     def test_is_refused_while_the_store_works(self):
         first, second, third = self.start_cluster()
         third.stop()
-        self.assertIn("responds, and has an index", third.run("a", "--sole-master", status=1))
+        self.assertIn("responds, and has an index",
+                      third.run("a", "--sole-master", "--replicas", "1", status=1))
         (third / "server.conf").write_text("sole-master\n")
         self.assert_refused(third, ["a", "--config", "server.conf"], "on the command line, once", status=2)
         third.start("a")
         self.await_cluster(first, second, third)
+        self.assertEqual(status(third)["replicas"], 3)
 
     @real_timeouts
     def test_two_machines_are_lost(self):

@@ -3,6 +3,7 @@ import shutil
 import signal
 
 from failover import FailoverTest, roster, seats, status
+from namespaces import ip
 from supervised import wipe
 from timing import real_timeouts
 
@@ -22,6 +23,8 @@ class OneMachine(FailoverTest):
         account = first.account()
 
         first.stop(signal.SIGKILL)
+        zombie = self.host("store1")
+        shutil.copytree(first / "a", zombie / "a")
         wipe(first / "a")
         self.assert_serves(second)
         self.assert_serves(third)
@@ -32,8 +35,15 @@ class OneMachine(FailoverTest):
         self.assertEqual(first.account(), account)
         self.await_replicas(first, "a", self.stored)
 
+        # The old machine is repaired, and starts with another address.
+        successor = first.record()["machine"]
+        zombie.launch("a")
+        zombie.home = zombie / "a"
+        zombie.until("it knows of its successor", lambda: successor in roster(zombie)["seats"]
+                     and not (zombie / "a/etcd").exists())
         second.stop(signal.SIGKILL)
         self.assert_serves(first)
+        self.assertIn(successor, roster(first)["seats"])
 
     @real_timeouts
     def test_lost_data_and_a_new_address(self):
@@ -98,6 +108,17 @@ class PowerCycle(FailoverTest):
         self.assert_serves(second)
         for machine in machines:
             machine.stop(signal.SIGKILL)
+        # The network comes up late, and two machines then start with the wrong port.
+        ip(["addr flush dev eth0"], second.prefix)
+        self.assertIn("no route", second.run("a", status=1))
+        ip(["addr add 10.9.0.2/24 dev eth0"], second.prefix)
+        for machine in (first, second):
+            machine.launch("a", "--port", "4000", "--volume-port", "3001")
+        for machine in (first, second):
+            machine.until("the console runs", lambda machine=machine: "console" in machine.parts())
+        for machine in (first, second):
+            machine.stop()
+
         third.start("a")
         self.assertFalse(status(third)["ready"])
         self.expect(third.request("GET", "/photos/0"), 503)

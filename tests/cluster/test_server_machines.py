@@ -43,8 +43,7 @@ class MachinesTest(NetworkTest):
 
     def test_equal_host_names_and_lost_machines(self):
         first, second, third = self.host(), self.host(), self.host()
-        first.options.append("--no-failover")
-        first.run("a", "--listen", "0.0.0.0", "--setup-only")
+        first.run("a", "--listen", "0.0.0.0", "--setup-only", "--no-failover")
         first.home = first / "a"
         self.copy_token(first, second, third)
         for machine in (second, third):

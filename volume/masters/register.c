@@ -157,13 +157,17 @@ static void explain(char *text, size_t size, struct http_call *call, enum status
     text[strcspn(text, "\r\n")] = 0;
 }
 
-/* The masters of a cluster are briefly unavailable whenever one of them restarts. */
-static bool may_be_election(const struct registration *reg, int status)
+/* Returns true for a failure that is not worth a warning. One master of several is enough, and all
+ * of them are briefly unavailable during an election. */
+static bool is_harmless(const struct registration *reg, int status)
 {
     enum { ELECTION_MS = 10000 };
     size_t listed = reg->registrar->count - 1;
+    bool has_other = false;
+    for (size_t i = 0; i < listed; i++)
+        has_other |= &reg->registrar->list[i] != reg && reg->registrar->list[i].registered;
     return listed > 1 && (status == 0 || status == 503) &&
-           loop_now_ms() - reg->failing_ms < ELECTION_MS;
+           (has_other || loop_now_ms() - reg->failing_ms < ELECTION_MS);
 }
 
 static void registration_done(void *arg, struct http_call *call, enum status st)
@@ -191,7 +195,7 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
     char why[sizeof reg->why] = "";
     if (registered || !reg->failing_ms)
         reg->failing_ms = registered ? 0 : loop_now_ms();
-    if (!registered && !may_be_election(reg, status))
+    if (!registered && !is_harmless(reg, status))
         explain(why, sizeof why, call, st);
     /* Log a failure only if its reason has changed. */
     if (*why && strcmp(why, reg->why) != 0) {

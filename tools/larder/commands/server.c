@@ -79,6 +79,7 @@ static bool apply_settings(struct machine *machine)
         if (options->settings[setting] &&
             !parse_setting(setting, options->settings[setting], members->settings[setting]))
             return false;
+    shared_options_follow(machine);
     monitor_choose_replicas(machine);
     return true;
 }
@@ -199,7 +200,11 @@ static bool join_list(const struct option_program *program, const char *name,
     buf_free(&joined);
     if (!*text)
         output_error("out of memory");
-    return *text != NULL;
+    else if (strlen(*text) >= DISK_PATH_SIZE && strcmp(name, "name") == 0)
+        output_error("--name: the names may have at most %d characters in all", DISK_PATH_SIZE - 1);
+    else
+        return true;
+    return false;
 }
 
 static bool check_names(const struct option_list *names)
@@ -216,7 +221,8 @@ static bool check_names(const struct option_list *names)
     return true;
 }
 
-/* In a file, the option would apply at every start, and could split the store. */
+/* In a file, the option would apply at every start, and could split the store. No other
+ * option begins with "so", so that covers its abbreviations. */
 static bool check_sole_master(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++)

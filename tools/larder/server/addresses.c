@@ -100,25 +100,36 @@ static bool is_advertise_in_force(const struct machine *machine)
            (machine->is_exposed || machine->options->settings[SETTING_ADVERTISE]);
 }
 
-/* The previous address is kept while the machine has it, because tokens contain it. */
-static bool choose_host(const struct machine *machine, const char *master_host,
-                        char host[NETWORK_HOST_SIZE])
+/* Returns the address of a master on another machine, if there is one. */
+static const char *find_peer(const struct machine *machine)
 {
     const struct membership *members = machine->members;
+    for (size_t i = 0; members->roster && i < members->roster->count; i++)
+        if (role_other_master(members, i))
+            return role_other_master(members, i);
+    return machine->token.master;
+}
+
+/* The previous address is kept while the machine has it, because tokens contain it. If the network
+ * is not up yet, there is no route to the other masters, and the start fails. */
+static bool choose_host(const struct machine *machine, char host[NETWORK_HOST_SIZE])
+{
+    const struct membership *members = machine->members;
+    const char *peer = find_peer(machine);
+    char peer_host[NETWORK_HOST_SIZE];
+    (void)addresses_split(peer, peer_host);
     if (is_advertise_in_force(machine))
         set_host(host, members->settings[SETTING_ADVERTISE]);
     else if (!address_is_wildcard(machine->listen))
         set_host(host, machine->listen);
     else if (members->host[0] && !network_check_port(members->host, 0) && !was_on_loopback(members))
         set_host(host, members->host);
-    else if (members->joined && network_address_towards(master_host, host))
-        return true;
-    else if (role_of(members) != ROLE_VOLUMES || !members->joined || machine->options->sole_master)
+    else if (role_of(members) == ROLE_SOLE || machine->options->sole_master)
         network_own_address(strchr(machine->listen, ':') != NULL, host);
-    else {
+    else if (!network_address_towards(peer_host, host)) {
         output_error("cannot reach the master at %s: its name does not resolve, or there is no "
                      "route to it. Check the network",
-                     machine->token.master);
+                     peer);
         return false;
     }
     return true;
@@ -158,7 +169,7 @@ bool addresses_choose(struct machine *machine)
     char master_host[NETWORK_HOST_SIZE], host[NETWORK_HOST_SIZE];
     (void)addresses_split(machine->token.master, master_host);
     choose_listen(machine, master_host);
-    if (!choose_host(machine, master_host, host) ||
+    if (!choose_host(machine, host) ||
         (members->settings[SETTING_TLS_CERT][0] && !fit_certificate(machine, host)))
         return false;
     memcpy(members->host, host, strlen(host) + 1);

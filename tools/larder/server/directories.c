@@ -288,7 +288,7 @@ static bool create_record(struct machine *machine)
         return false;
     }
     members->replicas = 1;
-    members->failover = !options->token;
+    members->new_failover = options->token ? FAILOVER_UNSET : FAILOVER_ON;
     return new_id(members->store) && new_id(members->machine);
 }
 
@@ -300,8 +300,10 @@ bool directories_load(struct machine *machine)
     machine->is_new = !inspection->newest;
     machine->members = inspection->newest;
     inspection->newest = NULL;
-    if (machine->members)
+    if (machine->members) {
         membership_format(machine->members, "", &machine->saved);
+        machine->saved_log = role_cluster_log(machine->members);
+    }
     bool ok = (machine->members || create_record(machine)) &&
               match_all(&(struct matching){machine->options, machine->members, inspection, {false}},
                         machine->is_new);
@@ -400,13 +402,19 @@ bool directories_initialize(struct machine *machine)
     for (size_t i = 0; i < members->disk_count; i++)
         members->disks[i].initialized |= directories_uses(&members->disks[i]);
     (void)note_change(machine);
-    (void)write_records(members, true);
+    machine->unsaved_ms = write_records(members, true) ? 0 : loop_now_ms();
     return true;
 }
 
 bool directories_save(struct machine *machine)
 {
-    return !note_change(machine) || write_records(machine->members, true);
+    enum { RETRY_MS = 10000 };
+    uint64_t now_ms = loop_now_ms();
+    if (note_change(machine) || (machine->unsaved_ms && now_ms - machine->unsaved_ms >= RETRY_MS))
+        machine->unsaved_ms = write_records(machine->members, true) ? 0 : now_ms;
+    if (!machine->unsaved_ms)
+        machine->saved_log = role_cluster_log(machine->members);
+    return !machine->unsaved_ms;
 }
 
 void directories_keep_index_here(struct machine *machine)

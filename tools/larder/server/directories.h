@@ -21,7 +21,8 @@ bool directories_load(struct machine *machine) MUST_CHECK;
 /* Creates the directories that do not exist, and writes the record to all of them. */
 bool directories_initialize(struct machine *machine) MUST_CHECK;
 /* Writes the record if it has changed. A directory that cannot be written is reported and skipped,
- * because the newest record in any directory counts. Returns false if none could be written. */
+ * because the newest record in any directory counts. Returns false if none could be written, and
+ * tries again in a later call. */
 bool directories_save(struct machine *machine);
 /* Notes that the home directory has the index and etcd's data, so that it remains the home. */
 void directories_keep_index_here(struct machine *machine);

@@ -98,10 +98,12 @@ bool files_set_aside(const struct disk *disk, const char *name)
         return true;
     if (!files_remove_directory(disk, old))
         return false;
-    if (!renameat(disk->fd, name, disk->fd, old) && !fsync(disk->fd))
-        return true;
-    output_error("cannot rename %s/%s to %s: %s", disk->path, name, old, strerror(errno));
-    return false;
+    bool ok = !renameat(disk->fd, name, disk->fd, old) && !fsync(disk->fd);
+    if (ok)
+        say("%s/%s is out of date, and was renamed to %s.\n", disk->path, name, old);
+    else
+        output_error("cannot rename %s/%s to %s: %s", disk->path, name, old, strerror(errno));
+    return ok;
 }
 
 /* --- Paths --- */

@@ -81,11 +81,10 @@ static bool take_over(struct machine *machine, const char *host, unsigned port)
     machine->port = port;
     members->joined = false;
     members->needs_rebuild = members->takes_over = true;
-    if (!members->roster)
-        return true;
-    memcpy(roster_find(members->roster, members->roster->founder)->id, members->machine,
-           sizeof members->machine);
-    return roster_client_make_sole(machine, true);
+    struct roster *roster = members->roster;
+    members->roster = NULL;
+    roster_client_adopt(machine, roster); /* This puts the machine in the founder's place. */
+    return true;
 }
 
 /* A token that names another address for a sole master was written after that master had moved,

@@ -69,8 +69,10 @@ struct etcd_program {
 struct machine {
     const struct server_options *options;
     struct membership *members;
-    bool is_new;      /* None of the directories had a record. */
-    struct buf saved; /* The record as it was last loaded or saved, to detect changes. */
+    bool is_new;         /* None of the directories had a record. */
+    struct buf saved;    /* The record as it was last loaded or saved, to detect changes. */
+    uint64_t unsaved_ms; /* When saving it last failed, or 0 if the last attempt succeeded. */
+    uint64_t saved_log;  /* role_cluster_log() of the record that is on disk. */
     /* Until security_prepare(), this is the token that the operator gave or that an earlier run
      * stored, if there is one. Afterwards, it is the token of a store that has credentials. */
     struct token token;
@@ -85,13 +87,11 @@ struct machine {
     char no_master[ROSTER_REASON_SIZE], no_etcd[ROSTER_REASON_SIZE];
     struct etcd_program etcd;
 
-    /* The shared options that this start was given, or NULL (shared_options.h). The roster has yet
-     * to receive --name and --failover if `has_new_choices` is set, and the others if
-     * `has_new_options` is. */
+    /* The shared options that this start was given, or NULL (shared_options.h). */
     char *given[ROSTER_OPTIONS];
-    bool has_new_choices, has_new_options;
-    size_t asked;      /* How often another machine was asked for its roster. */
-    uint64_t asked_ms; /* When that last happened, from loop_now_ms(). */
+    bool has_new_options; /* The roster has yet to receive them. */
+    size_t asked;         /* How often another machine was asked for its roster. */
+    uint64_t asked_ms;    /* When that last happened, from loop_now_ms(). */
 
     struct security_paths paths;
     struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */

@@ -150,7 +150,9 @@ static bool read_disk(const struct json *json, struct disk *disk)
 static bool read_failover(const struct json *json, struct membership *m)
 {
     const struct json *roster = json_member(json, "roster"), *seat = json_member(json, "seat");
-    m->failover = read_flag(json, "failover");
+    if (json_member(json, "failover"))
+        m->new_failover = read_flag(json, "failover") ? FAILOVER_ON : FAILOVER_OFF;
+    m->has_new_name = json_member(json, "name") != NULL;
     m->roster = roster_read(roster);
     m->index_log = (uint64_t)json_int(json_member(json, "index_log"), 0);
     m->index_is_copy = read_flag(json, "index_is_copy");
@@ -158,6 +160,7 @@ static bool read_failover(const struct json *json, struct membership *m)
     m->seat.is_founding = read_flag(seat, "founding");
     m->seat.has_begun = read_flag(seat, "begun");
     return (m->roster || !roster) && m->index_log <= INT64_MAX && m->seat.log <= INT64_MAX &&
+           read_text(json, "name", m->new_name, sizeof m->new_name) &&
            read_text(seat, "address", m->seat.address, sizeof m->seat.address) &&
            read_text(seat, "peers", m->seat.peers, sizeof m->seat.peers);
 }
@@ -230,7 +233,10 @@ static int format_of(const struct membership *m)
 
 static void add_failover(const struct membership *m, struct buf *out)
 {
-    add_flag(out, "failover", m->failover);
+    if (m->new_failover != FAILOVER_UNSET)
+        json_put_bool(out, "failover", m->new_failover == FAILOVER_ON);
+    if (m->has_new_name)
+        json_put_text(out, "name", m->new_name);
     if (!m->roster)
         return;
     json_break(out);

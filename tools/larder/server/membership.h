@@ -97,7 +97,10 @@ struct membership {
     /* The first machine is being brought back from a token, and has not rebuilt its index yet. */
     bool takes_over;
 
-    bool failover;         /* The store was created with failover as its default. */
+    /* The choices of --failover and --name that the roster has yet to receive. */
+    enum roster_failover new_failover;
+    bool has_new_name;
+    char new_name[DISK_PATH_SIZE];
     struct roster *roster; /* The newest roster that the machine has seen, or NULL. */
     uint64_t index_log;    /* The roster's `log` to which this machine's index belongs, or 0. */
     bool index_is_copy;    /* The index comes from another master, so it must not begin a log. */

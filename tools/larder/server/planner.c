@@ -48,6 +48,15 @@ static enum presence presence_of(const struct membership *members,
     return presence;
 }
 
+static bool is_any(const struct membership *members, const struct roster *roster,
+                   enum presence presence)
+{
+    for (size_t i = 0; i < roster->count; i++)
+        if (presence_of(members, &roster->machines[i]) == presence)
+            return true;
+    return false;
+}
+
 static bool is_spare(const struct membership *members, const struct roster *roster,
                      const struct roster_machine *machine)
 {
@@ -235,14 +244,6 @@ bool planner_may_go_alone(const struct machine *machine, const struct json *stat
 
 /* --- Machines that have left --- */
 
-static bool is_any_gone(const struct membership *members, const struct roster *roster)
-{
-    for (size_t i = 0; i < roster->count; i++)
-        if (presence_of(members, &roster->machines[i]) == GONE)
-            return true;
-    return false;
-}
-
 /* A machine stays for as long as the store depends on its master or its seat. */
 static void remove_gone(const struct membership *members, struct roster *next)
 {
@@ -263,14 +264,15 @@ void planner_decide(struct planner *planner, struct machine *machine, const stru
         *planner = (struct planner){.retry_ms = planner->retry_ms};
         return;
     }
-    bool has_left = has_lasted(&planner->machine_gone_ms, is_any_gone(members, next), GONE_MS);
+    bool has_left = has_lasted(&planner->machine_gone_ms, is_any(members, next, GONE), GONE_MS);
     if (next->mode != ROSTER_FORMING)
         planner->forming_ms = 0;
     if (next->mode == ROSTER_SINGLE)
         begin_forming(planner, members, status, next);
     else if (next->mode == ROSTER_FORMING)
         continue_forming(planner, machine, next);
-    else if (next->mode == ROSTER_CLUSTER &&
+    /* Every machine must confirm a dissolution, so the cluster stays while one is down. */
+    else if (next->mode == ROSTER_CLUSTER && !is_any(members, next, DOWN) &&
              (next->failover == FAILOVER_OFF ||
               (has_left && count_candidates(members, next) < ROSTER_SEATS)))
         begin_dissolving(members, status, next);

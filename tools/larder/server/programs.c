@@ -137,14 +137,14 @@ static uint64_t size_in_mib(const struct machine *machine, const struct disk *di
     return size >> dropped << dropped;
 }
 
-/* A machine that joins a cluster will soon run a master itself. */
+/* A machine without a master may get one at any time. If its volume servers had to restart for
+ * that, most replicas would be offline at once when a cluster forms. */
 void programs_list_volume_masters(const struct machine *machine, struct buf *out)
 {
     const struct membership *members = machine->members;
-    if (role_of(members) == ROLE_VOLUMES && members->roster &&
-        members->roster->mode == ROSTER_CLUSTER && !machine->no_master[0])
-        buf_addf(out, "%s,", machine->own);
     role_list_masters(machine, "", out);
+    if (role_of(members) == ROLE_VOLUMES && !machine->no_master[0])
+        buf_addf(out, ",%s", machine->own);
 }
 
 void programs_volume(const struct machine *machine, const struct disk *disk, struct child *child)

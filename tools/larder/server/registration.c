@@ -6,16 +6,21 @@
 
 #include "common/base/version.h"
 #include "common/format/address.h"
+#include "tools/larder/server/addresses.h"
 #include "tools/larder/server/etcd_program.h"
 
-/* Appends the names of this machine's volumes that are part of the store. */
-static void list_volumes(const struct membership *members, struct buf *names)
+/* Appends the names of this machine's volumes that are part of the store. A machine that was
+ * replaced has none, because the store expects them at its successor's address. */
+static void list_volumes(const struct machine *machine, struct buf *names)
 {
+    const struct membership *members = machine->members;
     for (size_t i = 0; i < members->disk_count; i++) {
         const char *name = members->disks[i].name;
         const struct member_volume *volume =
             *name ? member_volumes_find(&members->volumes, name) : NULL;
-        if (volume && !volume->removed)
+        char address[VOLUME_NAME_MAX + 1];
+        addresses_of_disk(machine, &members->disks[i], address);
+        if (volume && !volume->removed && address_same(volume->address, address))
             buf_addf(names, "%s%s", names->len ? "," : "", name);
     }
 }
@@ -62,7 +67,7 @@ bool registration_propose(const struct machine *machine, bool has_master, struct
 {
     const struct membership *members = machine->members;
     struct buf names = BUF_INIT;
-    list_volumes(members, &names);
+    list_volumes(machine, &names);
     struct roster_machine self = {.s3_port = machine->options->s3_port,
                                   .console_port = machine->options->console_port,
                                   .release = LARDER_VERSION,

@@ -15,9 +15,12 @@ enum role role_of(const struct membership *members)
     return roster_is_clustered(roster) ? ROLE_MEMBER : ROLE_SOLE;
 }
 
-/* Returns the address of the master of the roster's `i`th machine, or NULL if that is this machine
- * or runs none. */
-static const char *other_master(const struct membership *members, size_t i)
+uint64_t role_cluster_log(const struct membership *members)
+{
+    return role_of(members) == ROLE_MEMBER ? members->roster->log : 0;
+}
+
+const char *role_other_master(const struct membership *members, size_t i)
 {
     const struct roster_machine *other = &members->roster->machines[i];
     return strcmp(other->id, members->machine) != 0 && roster_runs_master(members->roster, other)
@@ -45,7 +48,7 @@ void role_choose_master(struct machine *machine, bool has_failed)
     while (at < count && strcmp(members->roster->machines[at].address, machine->master) != 0)
         at++;
     for (size_t i = 0; i < count && !chosen; i++)
-        chosen = other_master(members, (at + has_failed + i) % count);
+        chosen = role_other_master(members, (at + has_failed + i) % count);
     (void)snprintf(machine->master, sizeof machine->master, "%s",
                    chosen ? chosen : machine->token.master);
 }
@@ -57,6 +60,7 @@ void role_list_masters(const struct machine *machine, const char *scheme, struct
     if (!members->roster || role_of(members) != ROLE_VOLUMES)
         buf_addf(out, "%s%s", scheme, machine->master);
     for (size_t i = 0; members->roster && i < members->roster->count; i++)
-        if (other_master(members, i))
-            buf_addf(out, "%s%s%s", out->len > start ? "," : "", scheme, other_master(members, i));
+        if (role_other_master(members, i))
+            buf_addf(out, "%s%s%s", out->len > start ? "," : "", scheme,
+                     role_other_master(members, i));
 }

@@ -18,7 +18,12 @@ enum role {
 };
 
 enum role role_of(const struct membership *members) MUST_CHECK;
+/* Returns the roster's `log` if this machine runs a master of a cluster, and otherwise 0. */
+uint64_t role_cluster_log(const struct membership *members) MUST_CHECK;
 
+/* Returns the address of the master of the roster's `i`th machine, or NULL if that is this machine
+ * or runs none. */
+const char *role_other_master(const struct membership *members, size_t i);
 /* Returns the address of the founder's master or, if the founder has left, of another one. */
 const char *role_founder(const struct machine *machine);
 /* Sets `machine->master` to this machine's own master, if it runs one. Otherwise it keeps the

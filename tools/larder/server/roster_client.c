@@ -18,6 +18,23 @@ enum { ASK_TIMEOUT_MS = 1000, ASK_EVERY_MS = 10000, ASK_IN_TROUBLE_MS = 2000, NO
 
 /* --- Reading --- */
 
+/* A takeover is right only if the sole master that it replaces had this machine's address, and no
+ * cluster has formed. Otherwise the machine joins like any other. */
+static void reconsider_takeover(struct membership *members)
+{
+    struct roster *roster = members->roster;
+    struct roster_machine *founder = roster_find(roster, roster->founder);
+    char host[NETWORK_HOST_SIZE];
+    if (roster_is_clustered(roster) ||
+        network_check_port(host, addresses_split(founder->address, host)) != 0) {
+        members->takes_over = false;
+        members->joined = true;
+        return;
+    }
+    memcpy(founder->id, members->machine, sizeof founder->id);
+    memcpy(roster->founder, members->machine, sizeof roster->founder);
+}
+
 /* The index of a sole master stays valid when that machine forms a cluster. In every other case, a
  * new log means that the index must be fetched again (services.c). */
 void roster_client_adopt(struct machine *machine, struct roster *roster)
@@ -34,6 +51,8 @@ void roster_client_adopt(struct machine *machine, struct roster *roster)
     }
     roster_free(members->roster);
     members->roster = roster;
+    if (members->takes_over)
+        reconsider_takeover(members);
     if (role_of(members) != ROLE_SOLE)
         members->needs_rebuild = false;
     shared_options_follow(machine);
@@ -58,8 +77,8 @@ static bool ask(struct machine *machine, const char *address)
     return found;
 }
 
-/* Appends the addresses to ask, each followed by a NUL. A token of an older release has no roster,
- * but its volumes show where masters could be running by now. */
+/* Appends the addresses to ask, each followed by a NUL. An old token may have no roster, but its
+ * volumes show where masters could be running by now. */
 static void list_addresses(const struct machine *machine, struct buf *list)
 {
     const struct membership *members = machine->members;
@@ -71,7 +90,7 @@ static void list_addresses(const struct machine *machine, struct buf *list)
             buf_add(list, other->address, strlen(other->address) + 1);
     }
     unsigned port = addresses_split(machine->token.master, host);
-    for (size_t i = 0; !members->roster && machine->is_new && i < volumes->count; i++) {
+    for (size_t i = 0; (machine->is_new || members->takes_over) && i < volumes->count; i++) {
         (void)addresses_split(volumes->items[i].address, host);
         (void)address_format(address, sizeof address, host, port);
         if (!memmem(buf_text(list), list->len, address, strlen(address) + 1))
@@ -172,13 +191,14 @@ static struct roster *create(const struct membership *members)
     if (!roster)
         return NULL;
     memcpy(roster->store, members->store, sizeof roster->store);
-    roster->failover = members->failover ? FAILOVER_ON : FAILOVER_UNSET;
+    roster->failover = members->new_failover;
     roster->replicas = members->replicas;
     roster->fixed_replicas = members->fixed_replicas;
     return roster;
 }
 
-/* The machines raise `log` by one at a time, so they never catch up with the clock. */
+/* The operator's `log` is the time in seconds. The machines raise `log` by one at a time, so they
+ * never catch up with it. */
 bool roster_client_make_sole(struct machine *machine, bool by_operator)
 {
     struct membership *members = machine->members;

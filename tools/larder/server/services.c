@@ -96,9 +96,16 @@ static bool discard_etcd(struct services *services)
     return files_remove_directory(directories_home(machine), ETCD_DIRECTORY);
 }
 
+/* The data of a member may be needed for a quorum, as when two machines start with wrong addresses.
+ * It is therefore kept until the other two are known to manage without it. */
 static bool renew_seat(struct services *services)
 {
     struct machine *machine = services->machine;
+    const struct membership *members = machine->members;
+    if (members->seat.log == members->roster->log &&
+        files_exist(directories_home(machine), ETCD_EVIDENCE) &&
+        !etcd_seat_can_be_replaced(machine))
+        return false;
     if (discard_etcd(services) && !etcd_program_lacks_space(machine) &&
         etcd_seat_acquire(machine) && directories_save(machine))
         return true;
@@ -181,8 +188,11 @@ static bool keep_master(struct services *services)
         return false;
     programs_master(machine, &part->child);
     bool has_changed = !buf_equal(&part->child.arguments, &services->master_options);
-    uint64_t log = is_sole ? 0 : roster->log;
-    if (has_changed && part->wanted && !is_restart_due(services, log))
+    uint64_t log = role_cluster_log(machine->members);
+    /* An index must never be opened in a role that the next start would not know about. */
+    directories_save(services->machine);
+    if (log != machine->saved_log ||
+        (has_changed && part->wanted && !is_restart_due(services, log)))
         return false;
     services->master_log = log;
     services->restart_ms = 0;

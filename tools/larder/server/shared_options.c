@@ -2,6 +2,7 @@
 #include "tools/larder/server/shared_options.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -26,7 +27,6 @@ static enum option_kind kind_of(enum roster_option option)
     case SHARED_PROTECT:
     case SHARED_MD5SUM:
         return OPTION_SWITCH;
-    case SHARED_NAME:
     case SHARED_CORS:
     case SHARED_TRUSTED_PROXY:
         return OPTION_LIST;
@@ -80,6 +80,7 @@ static bool read_config(struct machine *machine, const struct buf *text, enum ro
 bool shared_options_read(struct machine *machine)
 {
     const struct server_options *options = machine->options;
+    struct membership *members = machine->members;
     const char *path = options->master_config;
     struct buf text = BUF_INIT;
     struct stat info;
@@ -90,9 +91,14 @@ bool shared_options_read(struct machine *machine)
     buf_free(&text);
     if (!ok)
         return false;
-    machine->has_new_choices = machine->has_new_options = true;
-    if (take(machine, SHARED_NAME, &(struct typed){.text = options->name}) &&
-        take(machine, SHARED_OVERWRITE, &(struct typed){.flag = options->overwrite}) &&
+    machine->has_new_options = true;
+    if (options->failover != OPTION_UNSET)
+        members->new_failover = options->failover == OPTION_ON ? FAILOVER_ON : FAILOVER_OFF;
+    if (options->name) {
+        members->has_new_name = true;
+        (void)snprintf(members->new_name, sizeof members->new_name, "%s", options->name);
+    }
+    if (take(machine, SHARED_OVERWRITE, &(struct typed){.flag = options->overwrite}) &&
         take(machine, SHARED_RELAY, &(struct typed){.flag = options->relay}) &&
         take(machine, SHARED_TRUSTED_PROXY, &(struct typed){.text = options->trusted_proxies}))
         return true;
@@ -115,7 +121,7 @@ const char *shared_options_value(const struct machine *machine, enum roster_opti
     const struct roster *roster = members->roster;
     const char *given = machine->given[option];
     if (option == SHARED_NAME)
-        return given && machine->has_new_choices ? given : roster ? roster->options[option] : NULL;
+        return members->has_new_name ? members->new_name : roster ? roster->options[option] : NULL;
     if (!roster || (role_of(members) == ROLE_SOLE && !roster->remembers_options))
         return given;
     return given && machine->has_new_options ? given : roster->options[option];
@@ -130,10 +136,9 @@ static bool decides_replicas(const struct machine *machine)
 
 bool shared_options_propose(const struct machine *machine, bool is_accepted, struct roster *next)
 {
-    enum option_switch failover = machine->options->failover;
     bool ok = true;
-    if (machine->has_new_choices && failover != OPTION_UNSET)
-        next->failover = failover == OPTION_ON ? FAILOVER_ON : FAILOVER_OFF;
+    if (machine->members->new_failover != FAILOVER_UNSET)
+        next->failover = machine->members->new_failover;
     for (enum roster_option i = 0; i < ROSTER_OPTIONS && ok; i++)
         if (is_accepted || i == SHARED_NAME)
             ok = roster_set_option(next, i, shared_options_value(machine, i));
@@ -146,7 +151,8 @@ bool shared_options_propose(const struct machine *machine, bool is_accepted, str
 
 void shared_options_note_published(struct machine *machine, bool is_accepted)
 {
-    machine->has_new_choices = false;
+    machine->members->new_failover = FAILOVER_UNSET;
+    machine->members->has_new_name = false;
     machine->has_new_options = machine->has_new_options && !is_accepted;
 }
 

@@ -5,11 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/json.h"
 #include "common/format/index_keys.h"
 #include "common/format/ldb.h"
 #include "tools/larder/server/client_conf.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/master_client.h"
 #include "tools/larder/server/role.h"
 #include "tools/larder/server/roster_client.h"
 #include "tools/larder/server/security.h"
@@ -48,10 +50,19 @@ static enum status mark_restored(struct ldb *db, char **error)
     return st;
 }
 
+static enum index_kind classify(const struct membership *members, struct ldb *db)
+{
+    bool is_of_this_log = members->roster && members->index_log == members->roster->log;
+    if (!has_entry(db, INDEX_VOLUME))
+        return INDEX_UNUSABLE;
+    if (has_entry(db, INDEX_CLUSTER))
+        return is_of_this_log ? INDEX_MARKED : INDEX_UNUSABLE;
+    return is_of_this_log || has_entry(db, INDEX_RESTORED) ? INDEX_PREPARED : INDEX_UNUSABLE;
+}
+
 /* This machine may have been cut off, so its index may lack writes that were acknowledged. */
 static enum index_kind prepare_index(const struct machine *machine)
 {
-    const struct membership *members = machine->members;
     const struct disk *home = directories_home(machine);
     char path[FILE_PATH_SIZE], *error = NULL;
     struct ldb *db;
@@ -59,10 +70,7 @@ static enum index_kind prepare_index(const struct machine *machine)
         return INDEX_UNUSABLE;
     (void)snprintf(path, sizeof path, "%s/index", home->path);
     enum status st = ldb_open(&db, path, &(struct ldb_options){0}, &error);
-    bool is_of_this_log = members->roster && members->index_log == members->roster->log;
-    enum index_kind kind = st || !is_of_this_log || !has_entry(db, INDEX_VOLUME) ? INDEX_UNUSABLE
-                           : has_entry(db, INDEX_CLUSTER)                        ? INDEX_MARKED
-                                                                                 : INDEX_PREPARED;
+    enum index_kind kind = st ? INDEX_FAILED : classify(machine->members, db);
     if (kind == INDEX_MARKED)
         st = mark_restored(db, &error);
     ldb_close(db);
@@ -86,10 +94,21 @@ static void warn(enum index_kind kind)
         "serve their old state as a separate store.\n\n");
 }
 
+/* The master of an older release has no roster. Leaves the address in `machine->master`. */
+static bool finds_other_master(struct machine *machine)
+{
+    if (machine->members->roster || !machine->members->joined)
+        return roster_client_ask_all(machine);
+    struct json *response = master_client_get(machine, "/admin/volumes");
+    bool has_index = json_count(json_member(response, "volumes")) > 0;
+    json_free(response);
+    return has_index;
+}
+
 bool sole_master_begin(struct machine *machine)
 {
     struct membership *members = machine->members;
-    if (roster_client_ask_all(machine)) {
+    if (finds_other_master(machine)) {
         output_error("--sole-master: the master at %s responds, and has an index. Leave the option "
                      "out, or stop 'larder server' there first",
                      machine->master);

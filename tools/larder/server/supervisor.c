@@ -102,6 +102,7 @@ static bool start_volumes(struct supervisor *supervisor)
 static bool rebuild_index(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
+    struct membership *members = machine->members;
     struct child *job = &part_at(supervisor, PART_JOB)->child;
     output_note("Rebuilding the index from the objects on the remaining disks.");
     programs_rebuild(machine, job);
@@ -117,10 +118,15 @@ static bool rebuild_index(struct supervisor *supervisor)
                      "another machine, add '--forget HOST:PORT'");
         return false;
     }
-    machine->members->needs_rebuild = machine->members->takes_over = false;
+    /* A master that was restarting when it was first asked may have a cluster by now. */
+    if (members->takes_over)
+        (void)roster_client_ask_all(machine);
+    if (members->takes_over && members->roster && !roster_client_make_sole(machine, true))
+        return false;
+    members->needs_rebuild = members->takes_over = false;
     /* The new index has all volumes of the record, so the lost ones must be removed again. */
-    for (size_t i = 0; i < machine->members->volumes.count; i++)
-        machine->members->volumes.items[i].removed = false;
+    for (size_t i = 0; i < members->volumes.count; i++)
+        members->volumes.items[i].removed = false;
     directories_save(machine);
     return true;
 }
@@ -138,7 +144,7 @@ static bool start_servers(struct supervisor *supervisor)
     struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
     unsigned console_port = machine->options->console_port;
-    if (!machine->is_new)
+    if (!machine->is_new || members->takes_over)
         (void)roster_client_ask_all(machine);
     role_choose_master(machine, false);
     if (roster_has_seat(members->roster, members->machine))
