@@ -20,6 +20,8 @@ def ip(commands, prefix=()):
 
 
 class NetworkTest(ServerTest):
+    NAMESPACES = ["--net", "--uts", "--mount"]
+
     def setUp(self):
         original = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
         self.addCleanup(os.close, original)
@@ -33,11 +35,11 @@ class NetworkTest(ServerTest):
     def host(self, name="store", ipv6=False):
         """Returns a new machine. The first has the address 10.9.0.1, or fd00::1, and so on."""
         self.hosts += 1
-        holder = subprocess.Popen(["unshare", "--net", "--uts", "--mount", "cat"], stdin=subprocess.PIPE)
+        holder = subprocess.Popen(["unshare", *self.NAMESPACES, "cat"], stdin=subprocess.PIPE)
         self.addCleanup(holder.communicate)
         program = pathlib.Path(f"/proc/{holder.pid}/comm")
         poll("the namespaces exist", 10, lambda: program.read_text() == "cat\n")
-        machine = self.machine(prefix=["nsenter", "--target", str(holder.pid), "--net", "--uts", "--mount"])
+        machine = self.machine(prefix=["nsenter", "--target", str(holder.pid), *self.NAMESPACES])
         machine.link, machine.mounts = f"port{self.hosts}", f"/proc/{holder.pid}/root"
         machine.host = f"fd00::{self.hosts}" if ipv6 else f"10.9.0.{self.hosts}"
         ip([f"link add {machine.link} type veth peer name eth0 netns {holder.pid}",

@@ -15,11 +15,11 @@ FORMATS = {"ext4": ("64M", ["mkfs.ext4", "-q", "-F", "-E", "lazy_itable_init=1"]
 class Disk:
     """One file system at `path`."""
 
-    def __init__(self, folder, name, kind):
+    def __init__(self, folder, name, kind, size=None):
         self.kind, self.path = kind, os.path.join(folder, name)
         self.image = self.path + ".image"
-        size, make = FORMATS[kind]
-        run("truncate", "-s", size, self.image)
+        usual_size, make = FORMATS[kind]
+        run("truncate", "-s", size or usual_size, self.image)
         run(*make, self.image)
         os.makedirs(self.path)
         self.undo = means.undo_later(self.unmount)
@@ -87,9 +87,9 @@ class Disks:
         self.undo = means.undo_later(run, "umount", "--lazy", folder)
         run("mount", "--make-shared", folder)
 
-    def place(self, name):
+    def place(self, name, size=None):
         if name not in self.disks:
-            self.disks[name] = Disk(self.folder, name, self.kind)
+            self.disks[name] = Disk(self.folder, name, self.kind, size)
         return self.disks[name].path + "/data"
 
     def power_off(self, servers, rng, names=None):

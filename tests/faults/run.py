@@ -1,7 +1,7 @@
 """Runs the fault suite: each file of tests in a process of its own, and counts: "faults: N passed, N
 failed". The table of what was tried is written to build/faults.md and printed. FAULTS_JOBS files run at
 a time (default: four a processor, since they wait for timers, disks and each other most of the time).
-test_speed runs only with --speed-limits, or if it is named.
+test_speed and test_machine_speed run only with --speed-limits, or if they are named.
 
 Without HOURS this is the short form, with a fixed seed. With HOURS=2 (or 0.5) every test does its full
 number of rounds, at least once, and all is repeated with new seeds until the time is over.
@@ -26,10 +26,10 @@ import selection  # noqa: E402
 import table  # noqa: E402
 
 ALONE = {"test_frozen"}  # Its readers give up on a request after a second.
-BENCH_ONLY = {"test_speed"}
+BENCH_ONLY = {"test_speed", "test_machine_speed"}
 # Those that take longest begin first, so that none of them goes on when all the others are over.
-LONG = ("test_masters", "test_planted", "test_shards", "test_masters_disks", "test_versions", "test_bad_days",
-        "test_kill", "test_space")
+LONG = ("test_machines", "test_masters", "test_planted", "test_shards", "test_masters_disks", "test_versions",
+        "test_bad_days", "test_kill", "test_space")
 FIXED_SEED = bool(os.environ.get("FAULTS_SEED"))
 SHORT_LIMIT, FULL_LIMIT = 1800, 3 * 3600  # seconds for one file: a longer one hangs
 

@@ -13,12 +13,13 @@ from network import NET
 ON = os.environ.get("FAULTS_SECURE", "") not in ("", "0")
 MASTER, VOLUME = [], []  # their options
 ADMIN = ("admin", os.urandom(16).hex()) if ON else None  # This account may change bucket settings.
+CLIENT = ("client", os.urandom(16).hex()) if ON else None
 
 if ON:
-    _ca, _secret, _password = Authority(), access.Secret(), os.urandom(16).hex()
+    _ca, _secret = Authority(), access.Secret()
     _names = ",".join(["IP:127.0.0.1"] + ["IP:%s%d" % (NET, n) for n in range(2, 32)])
     VOLUME = _ca.options(names=_names, days=30) + _secret.options
-    _accounts = "client %s read,write\n%s %s admin\n" % (_password, *ADMIN)
+    _accounts = "%s %s read,write\n%s %s admin\n" % (*CLIENT, *ADMIN)
     MASTER = VOLUME + ["--credentials", access.file_with(_accounts)]
     os.environ.update(LARDER_TLS_CA=_ca.cert, LARDER_SECRET_FILE=_secret.path)
 
@@ -37,4 +38,4 @@ def connection(host, timeout):
 
 def headers(path):
     """Of a client's request."""
-    return access.basic("client:" + _password) if ON and "larder-ticket=" not in path else {}
+    return access.basic(":".join(CLIENT)) if ON and "larder-ticket=" not in path else {}

@@ -51,13 +51,17 @@ class Versioned:
     has_one_master = False
 
     def begin(self):
-        """Starts the store. Every second key gets a null version before versioning is enabled."""
-        self.ledger, self.nulls = [], {key: NullVersion(key) for key in NULL_KEYS}
+        """Starts the store."""
         for master in self.masters:
             master.argv += ["--s3", str(free_port())]
         start_together(self.volumes)
         self.start_master()
         self.settle()
+        self.create_buckets()
+
+    def create_buckets(self):
+        """Every second key gets a null version before versioning is enabled."""
+        self.ledger, self.nulls = [], {key: NullVersion(key) for key in NULL_KEYS}
         self.ask("PUT", BUCKET)
         self.ask("PUT", SUSPENDING)
         for key in KEYS[::2]:

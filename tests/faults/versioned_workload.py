@@ -29,8 +29,8 @@ DATE = "%d-01-01T00:00:00Z"
 
 def s3_request(master, method, path, body=None, fields=None, **query):
     """Returns a complete response, or raises OSError."""
-    s3 = door_of(master, account=secure.ADMIN)
-    with Raw(s3.port, 10, tls=secure.ON) as connection:
+    s3 = getattr(master, "endpoint", None) or door_of(master, account=secure.ADMIN)
+    with Raw(s3.port, 10, s3.host.rpartition(":")[0], tls=secure.ON) as connection:
         connection.send(s3.request_head(method, path, body, fields, **query) + (body or b""))
         answer = connection.answer(method)
     if answer is None or (method != "HEAD"
