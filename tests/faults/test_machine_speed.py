@@ -104,6 +104,7 @@ class MachineSpeed(MachinesTest):
             self.await_recovery()
         with self.subTest(what):
             clients.check(what)
+            speed_limit(what + ": seconds of the longest write", clients.longest("writes"), LIMITS["PUT"])
         for api, method in dict.fromkeys((probe.api, probe.method) for probe in probes):
             with self.subTest(f"{what}: {api} {method}"):
                 speed_limit(f"{what}: seconds until {api} {method}s resume", max(
