@@ -37,8 +37,8 @@ struct fanout {
     bool fetches;     /* The requests make volumes fetch a replica, which may take long. */
     void (*done)(void *arg, const struct fanout_response *responses, size_t count);
     void *arg;
-    /* Watches the volumes during fetches, and finishes a fanout in which no request was
-     * started. */
+    /* Watches the volumes during fetches and deletes, and finishes a fanout in which no request
+     * was started. */
     struct loop_timer *timer;
     struct fanout_response *responses;
     size_t count;
@@ -100,7 +100,7 @@ static void call_done(void *arg, struct http_call *call, enum status st)
         finish(fanout);
 }
 
-/* Cancels the fetches on volumes that have stopped responding to health checks, and finishes the
+/* Cancels the requests to volumes that have stopped responding to health checks, and finishes the
  * fanout if no request is left. */
 static void on_timer(void *arg)
 {
@@ -113,8 +113,9 @@ static void on_timer(void *arg)
         slot->call = NULL;
         fanout->responses[i].st = ST_UNAVAILABLE;
         fanout->left--;
-        log_event(LOG_WARN, "copy", "request=%s place=%s error=\"the volume went down\"",
-                  fanout->request, slot->place);
+        log_event(LOG_WARN, fanout->fetches ? "copy" : "ask",
+                  "request=%s place=%s error=\"the volume went down\"", fanout->request,
+                  slot->place);
     }
     if (fanout->left)
         loop_timer_set(fanout->timer, WATCH_MS);
@@ -185,7 +186,7 @@ fanout_start(struct worker *worker, const char *request, const char *method, con
         fanout->responses[i].st = launch(slot, method, key, &items[i], timeout_ms);
         fanout->left -= fanout->responses[i].st != ST_OK;
     }
-    if (fanout->left == 0 || fanout->fetches)
+    if (fanout->left == 0 || fanout->fetches || strcmp(method, "DELETE") == 0)
         loop_timer_set(fanout->timer, fanout->left ? WATCH_MS : 0);
     return ST_OK;
 }

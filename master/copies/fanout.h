@@ -41,6 +41,7 @@ struct fanout_response {
  * A request that exceeds `timeout_ms` ends with ST_PEER_TIMEOUT, and its volume is marked as down.
  * A PUT does not mark the volume, because the delay may be the source's fault. If this master is no
  * longer the leader, every request except HEAD ends with ST_NOT_LEADER without being sent.
+ * A PUT or DELETE ends early, with ST_UNAVAILABLE, if its volume stops responding to health checks.
  *
  * Returns ST_NO_MEMORY if nothing was started; `done` is then not called.
  */

@@ -85,6 +85,20 @@ START_TEST(silence_is_an_answer)
 }
 END_TEST
 
+START_TEST(a_delete_does_not_wait_for_an_unresponsive_volume)
+{
+    ask(3);
+    call_ends(call_to("v1:1"), ST_OK, 204);
+    fake_volumes[1].lost = true;
+    time_passes(250);
+    ck_assert_uint_eq(ends, 0);
+    call_ends(call_to("v3:1"), ST_OK, 204);
+    ck_assert_uint_eq(ends, 1);
+    ck_assert_int_eq(got[1].st, ST_UNAVAILABLE);
+    ck_assert_int_eq(got[2].http, 204);
+}
+END_TEST
+
 START_TEST(nobody_is_asked)
 {
     ask(0);
@@ -137,8 +151,12 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {all_are_asked_at_once, 1},   {silence_is_an_answer, 1},        {nobody_is_asked, 1},
-        {calls_cannot_be_started, 1}, {memory_may_run_out_anywhere, 1}, {NULL, 0}};
+    const struct played tests[] = {{all_are_asked_at_once, 1},
+                                   {silence_is_an_answer, 1},
+                                   {nobody_is_asked, 1},
+                                   {calls_cannot_be_started, 1},
+                                   {memory_may_run_out_anywhere, 1},
+                                   {a_delete_does_not_wait_for_an_unresponsive_volume, 1},
+                                   {NULL, 0}};
     return play_all("master_fanout", tests, setup, teardown);
 }
