@@ -4,6 +4,7 @@
  */
 #include "master/api/account.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/access/secret.h"
@@ -16,6 +17,7 @@
 #include "common/http/http_text.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/objects/accounts.h"
 
 /* Appends the members that say what the account may do with all keys that start with `prefix`. */
 static void add_permissions(struct buf *out, const struct account *account, const char *prefix)
@@ -76,8 +78,16 @@ static void describe(const struct master *master, struct http_request *req,
     buf_free(&out);
 }
 
-void account_start(struct worker *worker, struct http_request *req)
+struct inquiry {
+    struct worker *worker;
+    struct http_request *req;
+};
+
+/* Takes over `inquiry`. `retry` is for accounts_catch_up(), and may be NULL. */
+static void respond(struct inquiry *inquiry, void (*retry)(void *inquiry))
 {
+    struct worker *worker = inquiry->worker;
+    struct http_request *req = inquiry->req;
     const struct http_head *head = http_request_head(req);
     const struct signature_context context = {.now_ms = loop_wall_ms(),
                                               .basic = http_request_is_private(req)};
@@ -87,6 +97,9 @@ void account_start(struct worker *worker, struct http_request *req)
     enum status st = secret_has_signed(head)
                          ? ST_OK
                          : signature_check(worker->master->credentials, head, &context, &signer);
+    if (retry && accounts_catch_up(worker, st, retry, inquiry))
+        return;
+    free(inquiry);
     if (st)
         http_reply_status(req, st, NULL);
     else if (len < -1)
@@ -94,4 +107,20 @@ void account_start(struct worker *worker, struct http_request *req)
     else
         describe(worker->master, req, signer.account, len > 0 ? prefix : "/");
     account_release(signer.account);
+}
+
+static void respond_finally(void *inquiry)
+{
+    respond(inquiry, NULL);
+}
+
+void account_start(struct worker *worker, struct http_request *req)
+{
+    struct inquiry *inquiry = malloc(sizeof *inquiry);
+    if (!inquiry) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *inquiry = (struct inquiry){worker, req};
+    respond(inquiry, respond_finally);
 }

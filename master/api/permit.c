@@ -41,6 +41,7 @@ struct permit {
     struct permit_next next;
     struct account *account;
     bool at_source; /* The source of a copy is being checked. Its destination is allowed. */
+    bool may_wait;  /* An unknown access key may wait for the index to catch up. */
     bool explained; /* The bucket's settings explain the refusal. */
     size_t len;
     char path[KEY_CAPACITY]; /* The decoded key, or the prefix of a listing. */
@@ -209,7 +210,29 @@ static void authorize_key(const struct permit *start)
 
 /* --- Authenticating --- */
 
-/* Sets the account and the path. Returns false if it has refused the request. */
+static void check_account(struct permit *permit);
+
+static void check_again(void *permit)
+{
+    check_account(permit);
+    free(permit);
+}
+
+/* Returns true if a copy of `start` will be checked once the index has caught up. */
+static bool check_later(const struct permit *start, enum status st)
+{
+    struct permit *permit = st && start->may_wait ? malloc(sizeof *permit) : NULL;
+    if (!permit)
+        return false;
+    *permit = *start;
+    permit->may_wait = false;
+    if (accounts_catch_up(start->worker, st, check_again, permit))
+        return true;
+    free(permit);
+    return false;
+}
+
+/* Sets the account and the path. Returns false if it has refused or postponed the request. */
 static bool authenticate(struct permit *permit)
 {
     const struct http_head *head = http_request_head(permit->req);
@@ -220,6 +243,8 @@ static bool authenticate(struct permit *permit)
     struct signer signer;
     explanation[0] = 0;
     enum status st = signature_check(permit->worker->master->credentials, head, &context, &signer);
+    if (st != ST_UNSIGNED && check_later(permit, st))
+        return false;
     long len = key_decode(permit->path, sizeof permit->path, head->path, head->path_len);
     permit->account = st == ST_UNSIGNED ? account_nobody() : signer.account;
     permit->len = len < 0 ? 0 : (size_t)len;
@@ -330,7 +355,10 @@ void permit_start_eager(struct worker *worker, struct http_request *req, enum pe
                           "a web page of another origin may not use this password; if the page is "
                           "yours, name its origin in --cors");
     } else {
-        check_account(&(struct permit){
-            .worker = worker, .req = req, .permission = permission, .next = *next});
+        check_account(&(struct permit){.worker = worker,
+                                       .req = req,
+                                       .permission = permission,
+                                       .next = *next,
+                                       .may_wait = true});
     }
 }

@@ -222,3 +222,36 @@ bool accounts_confirm(struct master *master, const struct account *account)
     accounts_refresh(master);
     return credentials_still_have(master->credentials, account);
 }
+
+/* --- Accounts that are newer than the index --- */
+
+struct catch_up {
+    struct read_index_wait wait;
+    struct master *master;
+    void (*retry)(void *arg);
+    void *arg;
+};
+
+/* If the index cannot catch up, the accounts that it has decide. */
+static void caught_up(void *arg, enum status st UNUSED)
+{
+    struct catch_up *catch_up = arg;
+    accounts_refresh(catch_up->master);
+    catch_up->retry(catch_up->arg);
+    free(catch_up);
+}
+
+bool accounts_catch_up(struct worker *worker, enum status st, void (*retry)(void *arg), void *arg)
+{
+    struct cluster *cluster = worker->master->cluster;
+    if ((st != ST_NO_ACCOUNT && st != ST_SIGNATURE) || !cluster || !secret_is_set() ||
+        cluster_why_no_index(cluster) || cluster_is_attaching(cluster))
+        return false;
+    struct catch_up *catch_up = malloc(sizeof *catch_up);
+    if (!catch_up)
+        return false;
+    *catch_up = (struct catch_up){
+        {.loop = worker->loop, .done = caught_up, .arg = catch_up}, worker->master, retry, arg};
+    read_index_pass(cluster, &catch_up->wait, 0);
+    return true;
+}

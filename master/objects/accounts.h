@@ -13,6 +13,7 @@
 
 struct account;
 struct master;
+struct worker;
 
 #define ACCOUNT_CHANGED "the access key has just been changed or removed; try again"
 
@@ -30,6 +31,12 @@ void accounts_refresh(struct master *master);
 /* A member of a cluster authenticates a request before its index has caught up. Afterwards, this
  * returns whether the account is still the same. `account` may be NULL. */
 bool accounts_confirm(struct master *master, const struct account *account) MUST_CHECK;
+
+/* Call this if signature_check() has returned `st`. If an account that this master's index lacks so
+ * far may explain that, it returns true, and later calls `retry`, which must check the request once
+ * more. */
+bool accounts_catch_up(struct worker *worker, enum status st, void (*retry)(void *arg),
+                       void *arg) MUST_CHECK;
 
 /* The stored accounts, as this master's index has them. */
 struct stored_accounts {

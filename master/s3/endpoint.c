@@ -26,6 +26,7 @@
 #include "common/http/http_latency.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/objects/accounts.h"
 #include "master/s3/acls.h"
 #include "master/s3/allows.h"
 #include "master/s3/bucket_cors.h"
@@ -154,8 +155,9 @@ static void serve_or_forward(struct s3 *s3)
     handover_await(cluster, &s3->wait);
 }
 
-/* Checks the signature and sets s3->signer. Returns false if the request was refused. */
-static bool authenticate(struct s3 *s3)
+/* Checks the signature and sets s3->signer. Returns false if the request was refused, or if
+ * `retry` will continue it (accounts_catch_up()). `retry` may be NULL. */
+static bool authenticate(struct s3 *s3, void (*retry)(void *s3))
 {
     char why[SIGNATURE_WHY] = "";
     const struct signature_context context = {.now_ms = loop_wall_ms(),
@@ -165,6 +167,8 @@ static bool authenticate(struct s3 *s3)
                                               .why = why};
     enum status st =
         signature_check(s3->worker->master->credentials, s3->head, &context, &s3->signer);
+    if (retry && accounts_catch_up(s3->worker, st, retry, s3))
+        return false;
     if (st == ST_UNSIGNED) /* A bucket's policy or an ACL may still allow the request. */
         s3->signer.account = account_nobody();
     if (st == ST_AUTHORIZATION && s3_has_parameter(s3, "X-Amz-Credential")) {
@@ -230,7 +234,13 @@ static void form_read(void *arg)
 {
     struct s3 *s3 = arg;
     read_target(s3);
-    if (s3->signer.account || authenticate(s3))
+    if (s3->signer.account || authenticate(s3, NULL))
+        route(s3);
+}
+
+static void open_again(void *s3)
+{
+    if (authenticate(s3, NULL) && merge_query_headers(s3))
         route(s3);
 }
 
@@ -243,7 +253,7 @@ static void endpoint_open(struct s3 *s3)
     }
     if (s3_may_be_form(s3) && !s3->target_error && s3->bucket_len && s3->key.len == s3->bucket_len)
         s3_read_form(s3, form_read);
-    else if (authenticate(s3) && merge_query_headers(s3))
+    else if (authenticate(s3, open_again) && merge_query_headers(s3))
         route(s3);
 }
 
@@ -310,10 +320,9 @@ static bool remove_buckets_prefix(struct s3 *s3)
     return true;
 }
 
-void s3_handle_buckets(struct worker *worker, struct http_request *req)
+static void route_buckets(struct s3 *s3)
 {
-    struct s3 *s3 = s3_new(worker, req);
-    if (!s3 || (!secret_has_signed(s3->sent) && !authenticate(s3)) || !remove_buckets_prefix(s3))
+    if (!remove_buckets_prefix(s3))
         return;
     read_target(s3);
     if (!choose_operation(s3))
@@ -329,4 +338,17 @@ void s3_handle_buckets(struct worker *worker, struct http_request *req)
         s3_fail(s3, ST_DENIED, NULL);
     else if (s3_check_version(s3))
         serve_or_forward(s3);
+}
+
+static void open_buckets_again(void *s3)
+{
+    if (authenticate(s3, NULL))
+        route_buckets(s3);
+}
+
+void s3_handle_buckets(struct worker *worker, struct http_request *req)
+{
+    struct s3 *s3 = s3_new(worker, req);
+    if (s3 && (secret_has_signed(s3->sent) || authenticate(s3, open_buckets_again)))
+        route_buckets(s3);
 }

@@ -1,11 +1,13 @@
 """Access keys that separately started masters store, through /admin/accounts and `larder key --master`."""
 import base64
+import http.client
 import json
 import os
 import pathlib
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import urlsplit
 
 from access import Secret, basic, file_with
 from harness import BIN, SLOW, curl, fetch, free_port, poll
@@ -182,9 +184,7 @@ class SeveralMasters(KeysTest, MastersTest):
     cluster_class = S3Masters
 
     def test_every_master_has_the_keys(self):
-        c = self.new_masters(masters=2, etcds=1, **self.options())
-        leader, follower = sorted(
-            c.masters, key=lambda master: curl("-u", OWNER, "-X", "DELETE", master.url + "/k").status == 307)
+        c, leader, follower = self.two_masters()
         app = self.add(follower, "app")
         self.await_status(follower, app, 200)
         s3 = door_of(follower, account=tuple(app.split(":")))
@@ -203,6 +203,33 @@ class SeveralMasters(KeysTest, MastersTest):
         leader.stop()
         self.await_status(follower, kept, 200)
         self.assert_hidden(c, app, kept)
+
+    def two_masters(self):
+        c = self.new_masters(masters=2, etcds=1, **self.options())
+        return c, *sorted(
+            c.masters, key=lambda master: curl("-u", OWNER, "-X", "DELETE", master.url + "/k").status == 307)
+
+    def while_lagging(self, follower, change, requests):
+        """Returns the statuses of (method, URL) requests that reach the follower before the change does.
+        `change` returns the account that signs them."""
+        follower.pause()
+        user = change()
+        connections = [http.client.HTTPConnection(urlsplit(url).netloc, timeout=60 * SLOW) for _, url in requests]
+        for connection, (method, url) in zip(connections, requests):
+            self.addCleanup(connection.close)
+            connection.request(method, urlsplit(url).path, headers=basic(user))
+        follower.resume()
+        return [connection.getresponse().status for connection in connections]
+
+    def test_a_follower_accepts_a_new_key_at_once(self):
+        _, leader, follower = self.two_masters()
+        s3_url = "http://127.0.0.1:" + follower.argv[follower.argv.index("--s3") + 1]
+        urls = [follower.url + "/admin/account", follower.url + "/admin/buckets/", follower.url + "/missing", s3_url + "/"]
+        for options in ((), ("--rotate",)):
+            statuses = self.while_lagging(follower, lambda options=options: self.add(leader, "app", *options),
+                                          [("GET", url) for url in urls])
+            self.assertEqual(statuses, [200, 200, 404, 200])
+        self.assertEqual(self.status(follower, "app:wrong"), 403)
 
 
 class SeveralShards(KeysTest, ShardsTest):
