@@ -23,6 +23,7 @@
 #include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
 #include "master/buckets/sealed_accounts.h"
+#include "master/cluster/cluster.h"
 #include "master/context.h"
 #include "master/http/authorize.h"
 #include "master/http/client_address.h"
@@ -172,15 +173,22 @@ static void decided(void *arg, enum status st, const char *why)
     permit_free(permit);
 }
 
+/* Concludes gate_await_eager(). Returns false, and frees the permit, if the request is refused. */
+static bool confirm(struct permit *permit, bool passed)
+{
+    if (passed && accounts_confirm(permit->worker->master, permit->account))
+        return true;
+    if (passed)
+        refuse(permit, ST_LAGGING, ACCOUNT_CHANGED);
+    permit_free(permit);
+    return false;
+}
+
 static void index_current(void *arg, bool passed)
 {
     struct permit *permit = arg;
-    if (!passed || !accounts_confirm(permit->worker->master, permit->account)) {
-        if (passed)
-            refuse(permit, ST_LAGGING, ACCOUNT_CHANGED);
-        permit_free(permit);
+    if (!confirm(permit, passed))
         return;
-    }
     const struct access access = describe(permit, permit->path, permit->len);
     authorize_eager(permit->worker, &access, named_version(permit->req), decided, permit);
 }
@@ -316,6 +324,42 @@ static bool needs_keys_permission(const struct permit *permit)
             method != HTTP_HEAD);
 }
 
+/* Returns whether the request would be redirected with a ticket, which the leader does not
+ * question, although this master may not know yet that the account has been removed. */
+static bool needs_confirmation(const struct permit *permit)
+{
+    const struct master *master = permit->worker->master;
+    enum http_method method = http_request_method(permit->req);
+    char leader[CLUSTER_ADDRESS_MAX];
+    return master->cluster && method != HTTP_GET && method != HTTP_HEAD &&
+           accounts_are_stored(master) && !has_path(permit, "/admin/confirm-clock") &&
+           !cluster_may_write(master->cluster) && cluster_leader(master->cluster, leader);
+}
+
+static void admin_current(void *arg, bool passed)
+{
+    struct permit *permit = arg;
+    if (!confirm(permit, passed))
+        return;
+    permit->next.to_gate(permit->worker, permit->req, permit->next.route);
+    permit_free(permit);
+}
+
+/* It may take over the account, and then sets it to NULL. */
+static void pass_admin(struct permit *start)
+{
+    struct permit *permit;
+    if (!needs_confirmation(start)) {
+        start->next.to_gate(start->worker, start->req, start->next.route);
+    } else if ((permit = malloc(sizeof *permit))) {
+        *permit = *start;
+        start->account = NULL;
+        gate_await_eager(permit->worker, permit->req, admin_current, permit);
+    } else {
+        http_reply_status(start->req, ST_NO_MEMORY, NULL);
+    }
+}
+
 static void check_account(struct permit *permit)
 {
     if (!authenticate(permit))
@@ -330,7 +374,7 @@ static void check_account(struct permit *permit)
                "this request needs an access key with the keys permission and no prefix "
                "restriction; see larder-key(1)");
     else if (account_may(permit->account, RIGHT_ADMIN, "/", 1))
-        permit->next.to_gate(permit->worker, permit->req, permit->next.route);
+        pass_admin(permit);
     else
         refuse(permit, ST_DENIED,
                "this request needs an access key with the admin permission and no prefix "

@@ -129,6 +129,11 @@ static bool is_awaited(const struct master *master)
            (master->cluster && cluster_why_no_index(master->cluster));
 }
 
+bool accounts_are_stored(const struct master *master)
+{
+    return master->config->credentials_role != SOURCE_SEPARATE || find_settings(master);
+}
+
 bool accounts_seal(struct buf *out, uint64_t base, const struct buf *text)
 {
     buf_addf(out, "%" PRIu64 " ", base);

@@ -32,6 +32,9 @@ void accounts_refresh(struct master *master);
  * returns whether the account is still the same. `account` may be NULL. */
 bool accounts_confirm(struct master *master, const struct account *account) MUST_CHECK;
 
+/* Returns whether some of the accounts in force come from the store, or mirror its accounts. */
+bool accounts_are_stored(const struct master *master) MUST_CHECK;
+
 /* Call this if signature_check() has returned `st`. If an account that this master's index lacks so
  * far may explain that, it returns true, and later calls `retry`, which must check the request once
  * more. */

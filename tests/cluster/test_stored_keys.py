@@ -231,6 +231,18 @@ class SeveralMasters(KeysTest, MastersTest):
             self.assertEqual(statuses, [200, 200, 404, 200])
         self.assertEqual(self.status(follower, "app:wrong"), 403)
 
+    def test_a_follower_gives_no_ticket_to_a_removed_key(self):
+        _, leader, follower = self.two_masters()
+        former = self.add(leader, "former", "--permissions", "keys")
+        self.assertEqual(self.status(follower, former), 200)
+
+        def remove():
+            self.keys(leader, "remove", "former")
+            return former
+
+        requests = [("POST", follower.url + path) for path in ("/admin/accounts", "/admin/repair")]
+        self.assertLessEqual(set(self.while_lagging(follower, remove, requests)), {403, 503})
+
 
 class SeveralShards(KeysTest, ShardsTest):
     def test_every_shard_has_the_keys(self):
