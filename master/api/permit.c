@@ -319,6 +319,7 @@ static bool needs_keys_permission(const struct permit *permit)
 {
     enum http_method method = http_request_method(permit->req);
     return has_path(permit, ACCOUNTS_PATH) || has_path(permit, SETTINGS_COPIES_PATH) ||
+           has_path(permit, "/admin/take") ||
            has_path(permit, SETTINGS_CHANGE_PATH ACCOUNTS_BUCKET) ||
            (has_path(permit, SHARD_RPC_PATH KEY_SETTINGS ACCOUNTS_BUCKET) && method != HTTP_GET &&
             method != HTTP_HEAD);

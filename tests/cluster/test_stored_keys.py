@@ -107,7 +107,7 @@ class OneMaster(KeysTest, BackupTest):
         self.assertIn("keys permission", self.keys(m, "list", user=MONITOR, status=1))
         for method, path in (("POST", "/admin/accounts?discard"), ("PUT", "/%61dmin/accounts"),
                              ("PUT", "/admin/settings/admin?clear"), ("PUT", "/admin/settings-copies"),
-                             ("DELETE", "/admin/stored/admin/s3/c/admin")):
+                             ("PUT", "/admin/take"), ("DELETE", "/admin/stored/admin/s3/c/admin")):
             self.expect(fetch(method, m.url + path, b"{}", basic(MONITOR)), 403)
         self.expect(fetch("POST", m.url + "/admin/accounts?merge=mirror", b"#", basic(OWNER)), 400)
         self.assertIn("are readable", self.keys(m, "discard", "--force", status=1))
