@@ -13,6 +13,7 @@
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/format/index_keys.h"
+#include "master/buckets/sealed_accounts.h"
 #include "master/context.h"
 #include "master/index/clock.h"
 #include "master/index/index.h"
@@ -56,14 +57,22 @@ enum status clock_save(struct master *master, bool sync)
     return index_save_local(master->index, INDEX_CLOCK, "", text, sync);
 }
 
-/* The index of a follower or of a shard may be empty although the store is not. */
+static bool is_accounts(const struct index_cursor *cursor)
+{
+    static const char key[] = KEY_SETTINGS ACCOUNTS_BUCKET;
+    return cursor->key_len == strlen(key) && memcmp(cursor->key, key, cursor->key_len) == 0;
+}
+
+/* The index of a follower or of a shard may be empty although the store is not. The stored accounts
+ * do not count, because `larder server` writes them at its first start. */
 static bool is_empty(const struct master *master)
 {
     struct index_cursor cursor;
     if (master->cluster || shards_active(master->shards))
         return false;
     index_cursor_begin(&cursor, master->index, "/", 1, NULL);
-    bool has_key = index_cursor_next(&cursor);
+    bool has_key =
+        index_cursor_next(&cursor) && (!is_accounts(&cursor) || index_cursor_next(&cursor));
     return !index_cursor_end(&cursor) && !has_key;
 }
 

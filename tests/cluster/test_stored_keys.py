@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
 from access import Secret, basic, file_with
+from clocks import YEAR, Clock
 from harness import BIN, SLOW, curl, fetch, free_port, poll
 from masters import MastersTest
 from s3 import door_of, with_door
@@ -146,6 +147,17 @@ class OneMaster(KeysTest, BackupTest):
             for account in (None, ROOT):
                 self.expect(door_of(c.master, account=account).get("/bucket"), 503)
             self.assertIn(b"not received", self.expect(curl(c.url + "/key"), 503).body)
+
+    def test_a_store_with_only_keys_follows_its_clock(self):
+        c = self.secured()
+        app = self.add(c.master, "app")
+        c.master.stop()
+        clock = Clock(c.path("clock"))
+        clock.govern(c.master)
+        clock.shift(-YEAR)
+        c.start_master(ready=False)
+        poll("the master accepts its clock", 30 * SLOW, lambda: "event=clock-trusted" in c.master.log_text())
+        self.assertEqual(self.status(c.master, app), 200)
 
     def test_missing_and_changed_secrets(self):
         c = self.secured()
