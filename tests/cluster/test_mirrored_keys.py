@@ -1,6 +1,7 @@
 """`larder server` stores the access keys, and keeps each machine's credentials file as their mirror."""
 import json
 import os
+import re
 import shutil
 import subprocess
 from unittest.mock import patch
@@ -117,6 +118,19 @@ class OneMachine(MirrorTest):
         store.larder("verify", "--repair")
         store.until("the stored keys apply", lambda: self.status(store, gone) == 403)
         self.assertEqual([self.status(store, user) for user in (newer, offline)], [403, 200])
+
+    def test_larder_master_names_one_of_several_masters(self):
+        store = self.secured("a")
+        self.await_stored(store)
+        store.stop()
+        conf = store / "a/client.conf"
+        other = self.local_machine().host + ":3000"
+        [local] = re.findall("^master = (.*)", conf.read_text(), re.MULTILINE)
+        conf.write_text(conf.read_text().replace(local, f"{local},{other}"))
+        for masters, status in ((local, 0), (f"{other},{local}", 0), (local[:-1], 2), (f"{local},{other}1", 2)):
+            done = subprocess.run([BIN + "/larder", "key", "list"], capture_output=True, timeout=120,
+                                  env={**os.environ, "LARDER_STORE": store / "a", "LARDER_MASTER": masters})
+            self.assertEqual(done.returncode, status, done)
 
     def test_an_own_file_and_a_new_secret(self):
         store = self.local_machine()

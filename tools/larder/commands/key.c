@@ -583,6 +583,22 @@ static int try_local_store(struct key_command *key)
     return EXIT_OK;
 }
 
+/* Returns whether the local store lists each of these masters. */
+static bool are_local(const char *masters)
+{
+    const char *local = local_config_master();
+    while (local && *masters) {
+        size_t len = strcspn(masters, ",");
+        const char *at = local;
+        while (at && (strcspn(at, ",") != len || memcmp(at, masters, len) != 0))
+            at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL;
+        if (!at)
+            return false;
+        masters += len + (masters[len] == ',');
+    }
+    return local != NULL;
+}
+
 static int choose_place(struct key_command *key, bool needs_store)
 {
     key->path = key->file ? key->file : default_file;
@@ -601,7 +617,7 @@ static int choose_place(struct key_command *key, bool needs_store)
     else if (!local_config_load_store(store))
         return EXIT_TROUBLE;
     const char *local = local_config_master();
-    if (master && *master && (!local || strcmp(master, local) != 0))
+    if (master && *master && !are_local(master))
         return connect_to(key, master);
     if (local && (needs_store || !local_config_accounts()))
         return connect_to(key, local);
