@@ -132,15 +132,17 @@ static enum status merge_file(void *arg, struct account_table *table, struct buf
     return account_table_merge(table, &editing->body, (enum account_source)editing->source, why);
 }
 
-/* The request sees the accounts that are in force, so it first stores the edits of a mirrored or
- * imported file that are still waiting. */
+/* The request first stores the edits of a mirror that are still waiting. An imported file has no
+ * stamp, so this master's copy of it could undo a newer import. */
 static enum status apply_request(void *arg, struct account_table *table, struct buf *why)
 {
     const struct editing *editing = arg;
     const struct master *master = editing->change.worker->master;
     struct account_table others = {0};
-    bool is_separate = master->config->credentials_role == SOURCE_SEPARATE;
-    enum status st = accounts_merge_file(master, is_separate ? &others : table);
+    unsigned role = master->config->credentials_role;
+    enum status st = role == SOURCE_IMPORT
+                         ? ST_OK
+                         : accounts_merge_file(master, role == SOURCE_SEPARATE ? &others : table);
     if (!st)
         st = account_request_apply(&editing->request, table, &others, why);
     account_table_free(&others);

@@ -124,6 +124,15 @@ static bool is_quiet(struct access_keys *keys, const struct buf *content)
     return quiet;
 }
 
+/* An unchanged imported file is sent again only if the store has lost changes. Otherwise, two
+ * machines whose files differ would keep undoing each other's imports. */
+static bool is_due(const struct access_keys *keys, const struct mirror *mirror, uint64_t revision)
+{
+    return !keys->has_synced || !buf_equal(&mirror->content, &keys->synced) ||
+           revision < keys->revision ||
+           (revision > keys->revision && mirror->source == SOURCE_MIRROR);
+}
+
 void access_keys_sync(struct machine *machine)
 {
     struct access_keys *keys = &machine->access_keys;
@@ -138,8 +147,7 @@ void access_keys_sync(struct machine *machine)
     if (revision && !json_bool(json_member(state, "needs_previous_secret"), true))
         forget_secret(machine);
     if (mirror_read(&mirror) && is_quiet(keys, &mirror.content) && state &&
-        (!keys->has_synced || revision != keys->revision ||
-         !buf_equal(&mirror.content, &keys->synced)))
+        is_due(keys, &mirror, revision))
         exchange(machine, &mirror);
     mirror_free(&mirror);
     json_free(state);

@@ -1,0 +1,27 @@
+"""Several machines of one store each import a credentials file of the operator's own."""
+import time
+
+from failover import FailoverTest
+
+OWNER = "owner owner-secret admin\n"
+
+
+class DifferentFiles(FailoverTest):
+    def test_an_unchanged_file_does_not_undo_a_later_import(self):
+        first, second, third = machines = self.new_hosts(3)
+        (first / "accounts").write_text(OWNER + "gone gone-secret read\n")
+        self.found(first, "--credentials", "accounts")
+        for machine in (second, third):
+            self.join(machine, first)
+        mirror = third.seen(third.home / "security/credentials")
+        third.until("the first file is imported", lambda: "gone " in mirror.read_text())
+        second.until("the second machine has a mirror", second.account)
+        self.await_cluster(*machines)
+
+        (second / "accounts").write_text(OWNER)
+        second.stop()
+        second.start("a", "--credentials", "accounts")
+        third.until("the second file is imported", lambda: "gone " not in mirror.read_text())
+        imported = mirror.read_text()
+        time.sleep(4)  # Each machine compares its file with the store about once a second.
+        self.assertEqual(mirror.read_text(), imported)
