@@ -122,7 +122,7 @@ static bool count(struct census *census, const struct account_table *table, stru
     return ok;
 }
 
-/* Adding the same account again succeeds, so that a client can repeat its request. */
+/* With `force`, adding the same account again succeeds, so that a client can repeat its request. */
 static enum status edit(const struct account_request *request, struct account_table *table,
                         struct buf *why)
 {
@@ -133,7 +133,8 @@ static enum status edit(const struct account_request *request, struct account_ta
     if (request->action != ACCOUNT_UPDATE || account_request_read_line(&old, present, why))
         account_text_compose(&line, name, &request->wanted, &old);
     if (line.len && buf_ok(&line))
-        st = request->action == ACCOUNT_ADD && present && strcmp(present, line.data) != 0
+        st = request->action == ACCOUNT_ADD && present &&
+                     !(request->force && strcmp(present, line.data) == 0)
                  ? ST_CONDITION
                  : ST_OK;
     if (st == ST_CONDITION)

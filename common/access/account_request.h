@@ -12,7 +12,7 @@ struct account_request {
     enum account_action action;
     struct buf name;
     struct account_text wanted;
-    bool force;     /* The last admin account may be removed or restricted. */
+    bool force;     /* The last admin may be removed or restricted, or an account added again. */
     bool generated; /* The secret key in `wanted` was generated while parsing. */
 };
 

@@ -84,6 +84,12 @@ class OneMaster(KeysTest, BackupTest):
         response = self.expect(curl("-u", OWNER, m.url + "/admin/accounts"), 200)
         self.assertNotIn(shop.split(":")[1].encode(), response.body)
         self.assertIn("already has the account", self.keys(m, "add", "shop", status=1))
+        for status in (0, 1):
+            self.keys(m, "add", "anonymous", "--bucket", "public", status=status)
+        self.keys(m, "remove", "anonymous")
+        repeated = {"action": "add", "access_key": "twice", "secret_key": "the-same"}
+        self.assertEqual([self.post(m, **repeated, force=force).status for force in (True, True, False)],
+                         [200, 200, 412])
         self.assertIn("credentials file defines", self.keys(m, "remove", "monitor", status=1))
         self.assertIn("in the past", self.keys(m, "add", "late", "--expires", "2001-01-01", status=2))
 

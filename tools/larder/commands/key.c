@@ -228,12 +228,17 @@ static void warn_of_own_line(const struct key_command *key)
 
 static bool change_store(struct key_command *key, enum account_action action)
 {
-    struct account_request request = {.action = action, .wanted = key->wanted, .force = key->force};
+    /* Only a generated secret key shows that an identical account stems from this command. */
+    bool is_unique = action == ACCOUNT_ADD && key->wanted.secret.len && !key->import_secret;
+    struct account_request request = {.action = action,
+                                      .wanted = key->wanted,
+                                      .force = action == ACCOUNT_ADD ? is_unique : key->force};
     struct buf body = BUF_INIT;
     buf_adds(&request.name, key->name);
     account_request_format(&request, &body);
-    struct json *json = call_store(
-        key, (struct accounts_call){.body = &body, .is_repeatable = action != ACCOUNT_REMOVE});
+    struct json *json =
+        call_store(key, (struct accounts_call){
+                            .body = &body, .is_repeatable = action == ACCOUNT_UPDATE || is_unique});
     const char *why = account_text_parse_json(&key->after.account, json);
     bool ok = json && !why;
     if (why)
