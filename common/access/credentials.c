@@ -508,11 +508,10 @@ static bool is_same(const struct account *a, const struct account *b)
 
 bool credentials_still_have(struct credentials *c, const struct account *a)
 {
-    if (a == &nobody)
-        return true;
     pthread_mutex_lock(&c->lock);
     struct account **node = tfind(a, &c->accounts, by_name);
-    bool has = node && is_same(*node, a) && is_same((*node)->public, a->public);
+    bool has =
+        a == &nobody ? !node : node && is_same(*node, a) && is_same((*node)->public, a->public);
     pthread_mutex_unlock(&c->lock);
     return has;
 }

@@ -173,14 +173,19 @@ static void decided(void *arg, enum status st, const char *why)
     permit_free(permit);
 }
 
-/* Concludes gate_await_eager(). Returns false, and frees the permit, if the request is refused. */
+static void check_account(struct permit *permit);
+
+/* Concludes gate_await_eager(). Returns false, and frees the permit, if the request was refused or
+ * has started over because its account has changed. */
 static bool confirm(struct permit *permit, bool passed)
 {
     if (passed && accounts_confirm(permit->worker->master, permit->account))
         return true;
+    account_release(permit->account);
+    permit->account = NULL;
     if (passed)
-        refuse(permit, ST_LAGGING, ACCOUNT_CHANGED);
-    permit_free(permit);
+        check_account(permit);
+    free(permit);
     return false;
 }
 
@@ -217,8 +222,6 @@ static void authorize_key(const struct permit *start)
 }
 
 /* --- Authenticating --- */
-
-static void check_account(struct permit *permit);
 
 static void check_again(void *permit)
 {

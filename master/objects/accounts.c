@@ -250,7 +250,7 @@ bool accounts_catch_up(struct worker *worker, enum status st, void (*retry)(void
 {
     struct cluster *cluster = worker->master->cluster;
     if ((st != ST_NO_ACCOUNT && st != ST_SIGNATURE) || !cluster || !secret_is_set() ||
-        cluster_why_no_index(cluster) || cluster_is_attaching(cluster))
+        cluster_why_no_index(cluster))
         return false;
     struct catch_up *catch_up = malloc(sizeof *catch_up);
     if (!catch_up)

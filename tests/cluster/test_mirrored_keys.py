@@ -127,7 +127,8 @@ class OneMachine(MirrorTest):
         other = self.local_machine().host + ":3000"
         [local] = re.findall("^master = (.*)", conf.read_text(), re.MULTILINE)
         conf.write_text(conf.read_text().replace(local, f"{local},{other}"))
-        for masters, status in ((local, 0), (f"{other},{local}", 0), (local[:-1], 2), (f"{local},{other}1", 2)):
+        for masters, status in ((local, 0), (f"{other},{local}", 0), (local[:-1], 2),
+                                (f"{local},{other}1", 2)):
             done = subprocess.run([BIN + "/larder", "key", "list"], capture_output=True, timeout=120,
                                   env={**os.environ, "LARDER_STORE": store / "a", "LARDER_MASTER": masters})
             self.assertEqual(done.returncode, status, done)

@@ -229,25 +229,32 @@ class SeveralMasters(KeysTest, MastersTest):
 
     def while_lagging(self, follower, change, requests):
         """Returns the statuses of (method, URL) requests that reach the follower before the change does.
-        `change` returns the account that signs them."""
+        `change` returns the account that signs them, if any."""
         follower.pause()
         user = change()
-        connections = [http.client.HTTPConnection(urlsplit(url).netloc, timeout=60 * SLOW) for _, url in requests]
+        connections = [http.client.HTTPConnection(urlsplit(url).netloc, timeout=60 * SLOW)
+                       for _, url in requests]
         for connection, (method, url) in zip(connections, requests):
             self.addCleanup(connection.close)
-            connection.request(method, urlsplit(url).path, headers=basic(user))
+            connection.request(method, urlsplit(url).path, headers=basic(user) if user else {})
         follower.resume()
         return [connection.getresponse().status for connection in connections]
 
     def test_a_follower_accepts_a_new_key_at_once(self):
         _, leader, follower = self.two_masters()
         s3_url = "http://127.0.0.1:" + follower.argv[follower.argv.index("--s3") + 1]
-        urls = [follower.url + "/admin/account", follower.url + "/admin/buckets/", follower.url + "/missing", s3_url + "/"]
+        urls = [follower.url + path for path in ("/admin/account", "/admin/buckets/", "/missing")]
+        urls.append(s3_url + "/")
         for options in ((), ("--rotate",)):
             statuses = self.while_lagging(follower, lambda options=options: self.add(leader, "app", *options),
                                           [("GET", url) for url in urls])
             self.assertEqual(statuses, [200, 200, 404, 200])
         self.assertEqual(self.status(follower, "app:wrong"), 403)
+
+        def publish():
+            self.keys(leader, "add", "anonymous", "--prefix", "/", "--permissions", "read")
+
+        self.assertEqual(self.while_lagging(follower, publish, [("GET", follower.url + "/missing")]), [404])
 
     def test_a_follower_gives_no_ticket_to_a_removed_key(self):
         _, leader, follower = self.two_masters()
