@@ -37,6 +37,9 @@ def is_redundant(machine, masters):
 
 
 class FailoverTest(NetworkTest):
+    # A mount namespace would keep the file systems of other tests alive after they have unmounted them.
+    NAMESPACES = ["--net", "--uts"]
+
     def setUp(self):
         if not ETCD:
             self.skipTest("etcd is not installed")

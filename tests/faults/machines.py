@@ -30,8 +30,6 @@ def signal_all(pids, number):
 class MachinesTest(FailoverTest):
     """Each fault is a context manager, which starts the machine again at its end."""
 
-    # A mount namespace would keep the file systems of all tests alive through their power losses.
-    NAMESPACES = ["--net", "--uts"]
     FAULTS = ("without_power", "frozen", "cut_off", "killed")
 
     def setUp(self):
