@@ -102,7 +102,7 @@ bool account_request_read_line(struct account_text *account, const char *line, s
 }
 
 struct census {
-    size_t accounts, admins;
+    size_t accounts, admins, key_managers;
 };
 
 static void count_account(void *arg, const struct account_line *line)
@@ -110,6 +110,7 @@ static void count_account(void *arg, const struct account_line *line)
     struct census *census = arg;
     census->accounts++;
     census->admins += account_may(line->account, RIGHT_ADMIN, "/", 1);
+    census->key_managers += account_may(line->account, RIGHT_KEYS, "/", 1);
 }
 
 static bool count(struct census *census, const struct account_table *table, struct buf *why)
@@ -182,6 +183,11 @@ enum status account_request_apply(const struct account_request *request,
         buf_addf(why,
                  "'%s' is the last account that can administer the store. Add another one first "
                  "with 'larder key add NAME --permissions admin', or use --force",
+                 name);
+    else if (before.key_managers && !after.key_managers && !request->force)
+        buf_addf(why,
+                 "'%s' is the last account that can manage access keys. Add another one first "
+                 "with 'larder key add NAME --permissions keys', or use --force",
                  name);
     else
         return ST_OK;

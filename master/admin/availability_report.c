@@ -44,7 +44,8 @@ static bool is_single(const struct machine_state *machine)
 
 static bool is_offline(const struct machine_state *machine)
 {
-    return !machine->responds && machine->master <= MASTER_DOWN && machine->seat != SEAT_UP;
+    return machine->has_volumes && !machine->responds && machine->master <= MASTER_DOWN &&
+           machine->seat != SEAT_UP;
 }
 
 static bool has_not_stopped(const struct machine_state *machine)
@@ -140,7 +141,10 @@ static void note_single(const struct availability *availability, struct buf *out
         note(out, "An attempt to form a cluster failed, and will be repeated: %s.",
              roster->failure);
     else if (list_machines(availability, is_offline, " and ", names))
-        note(out, "A cluster forms when three machines with etcd are up. Start %s.", names);
+        note(out,
+             "A cluster forms when three machines with etcd are up. Start %s, or give up their "
+             "volumes if they are lost.",
+             names);
     else
         note(out, "A cluster forms when three machines with etcd are up.");
     note_obstacles(availability, out);

@@ -242,10 +242,11 @@ static void check_standby(struct cluster *cluster, struct health *health)
                    "the masters' options differ: %s", difference);
     for (size_t i = 0; has_roster && cluster_etcd_member(cluster, i, &member); i++)
         if (!member.healthy)
-            health_add(health, HEALTH_WARNING,
-                       "Start that machine, or see the log of 'larder server' there",
-                       "etcd at %s is down, so the failure of another machine could stop the store",
-                       options_redact(member.url));
+            health_add(
+                health, HEALTH_WARNING,
+                "Start that machine if it is down, or else see the log of 'larder server' there",
+                "etcd at %s is down, so the failure of another machine could stop the store",
+                options_redact(member.url));
 }
 
 /* Reports problems with etcd or the leader. Being a follower is not a problem, because changes are

@@ -12,7 +12,7 @@ import procedures
 from clone import CloneTest
 from harness import ROOT
 
-PAGES = ["tools/manual/larder-%s.7.md" % name for name in ("disks", "recovery", "services")]
+PAGES = ["tools/manual/larder-%s.7.md" % name for name in ("disks", "failover", "recovery", "services")]
 SECURITY = "tools/manual/larder-security.7.md"
 SERVER = {"SERVICE": "larder-server", "INDEX": "/mnt/disk1/larder/index"}
 STORE_FILES = "larder put -r $TOP/clone/tools/package files/"

@@ -22,10 +22,8 @@ def await_failover(host):
     return await_status(host, "if any one machine fails")
 
 
-def restart_with(host, line):
-    """The store remembers the option, so it is removed from the file again."""
-    return on(host, f"echo {line} >>/etc/larder/server.conf; systemctl restart larder-server; "
-                    "sed -i '$d' /etc/larder/server.conf")
+def switch_failover(host, option):
+    return runbook(host, "Turn failover on or off", **{"--failover": option, "larder status": "true"})
 
 
 class ProductionTest(MachinesTest):
@@ -52,10 +50,11 @@ class ProductionTest(MachinesTest):
             + on("store1", STORE_FILES)  # These are newer than the backup.
             + on("store3", "cp /etc/prometheus/larder-password $TOP/password")
             # A store with failover fetches a lost index from another machine instead.
-            + restart_with("store1", "no-failover") + await_status("store1", "Failover is turned off")
+            + switch_failover("store1", "--no-failover")
+            + await_status("store1", "Failover is turned off")
             + runbook("store1", "Restore the index from a backup") + on("store1", COMPARE_FILES)
             + runbook("store1", "Rebuild the index from the objects")
-            + restart_with("store1", "failover") + await_failover("store1")
+            + switch_failover("store1", "--failover") + await_failover("store1")
             + runbook("store2", "Replace a disk", MOUNT="/mnt/disk2", DEVICE=self.new_disk(None))
             + runbook("store1", "Replace a disk", MOUNT="/mnt/disk1", DEVICE=self.new_disk(None))
             + await_failover("store1") + self.swap_machine(PRODUCTION, 3, "larder-server")

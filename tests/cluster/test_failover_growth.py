@@ -23,8 +23,10 @@ class Growth(FailoverTest):
 
         self.join(third, first)
         self.await_cluster(first, second, third)
-        self.assertIn("Failover is on", self.join(fourth, second))
+        self.join(fourth, second)
         self.await_cluster(*machines)
+        fourth.larder("key", "add", "monitor", "--permissions", "admin")
+        self.assertIn("last account that can manage", fourth.larder("key", "remove", "admin", status=1))
         self.assertEqual(["etcd" in machine.parts() for machine in machines], [True, True, True, False])
         for machine in machines:
             self.assert_serves(machine)
@@ -112,7 +114,10 @@ class Shrinking(FailoverTest):
         third.restart("a")
         self.assertEqual((roster(third)["failover"], roster(third)["mode"]), (False, "single"))
 
-        second.restart("a", "--failover")
+        second.stop()
+        self.assert_refused(second, ["--failover", "off", "a"], "takes no value", status=2)
+        second.run("a", "--failover", "--setup-only")
+        second.start("a")
         self.await_cluster(*machines)
         self.assert_serves(third)
         self.assertTrue((third / "a/index.old").exists())

@@ -60,6 +60,24 @@ class Upgrades(FailoverTest):
                     lambda: not all(member["healthy"] for member in status(first)["cluster"]["etcd"]))
         self.assertNotIn("any one machine", first.larder("status", status=None).replace("survives", ""))
 
+    def test_the_cluster_secret_changes(self):
+        first, second, third = machines = self.start_cluster()
+        for machine in machines:
+            (machine / "secret").write_text("a completely different cluster secret")
+            (machine / "secret").chmod(0o600)
+            machine.stop()
+            (machine.home / "security/credentials").unlink()
+        old_token = (first.home / "security/token").read_bytes()
+        first.launch("a", "--secret", "secret")
+        first.until("the token is new", lambda: (first.home / "security/token").read_bytes() != old_token)
+        self.copy_token(first, second)
+        second.launch("a", "--token", "token")
+        third.launch("a", "--secret", "secret")
+        for machine in machines:
+            machine.await_banner()
+        self.await_cluster(*machines)
+        self.assert_serves(third)
+
     def test_etcd_reaches_its_quota(self):
         machines = self.new_hosts(3)
         for machine in machines:

@@ -686,7 +686,7 @@ int key_run(int argc, char **argv)
         {"rotate", 0, OPTION_FLAG, &key.rotate, 0, 0, NULL, NULL,
          "give an existing account a new secret key"},
         {"force", 0, OPTION_FLAG, &key.force, 0, 0, NULL, NULL,
-         "allow removing or restricting the last admin account"},
+         "allow removing or restricting the last admin or keys account"},
         {"json", 0, OPTION_FLAG, &key.json, 0, 0, NULL, NULL, "print JSON (add and list)"},
     };
     const struct option_program program = {

@@ -233,6 +233,20 @@ static bool check_sole_master(int argc, char **argv)
     return false;
 }
 
+/* The word in "--failover off" would become a new disk. */
+static bool check_failover(int argc, char **argv)
+{
+    for (int i = 2; i < argc; i++)
+        if (strcmp(argv[i - 1], "--failover") == 0 &&
+            text_choice("on|off|yes|no|true|false", argv[i], strlen(argv[i])) >= 0) {
+            output_error("--failover takes no value; use --failover or --no-failover. For a "
+                         "directory of that name, write ./%s",
+                         argv[i]);
+            return false;
+        }
+    return true;
+}
+
 static const char summary[] =
     "Runs a whole store on this machine: the master, one volume server for each DIR, the S3\n"
     "endpoint and the console. Put each DIR on a disk of its own. The store keeps one replica\n"
@@ -317,7 +331,8 @@ int server_run(int argc, char **argv)
     const struct option_program program = {"larder server", "[OPTION]... DIR...", summary, options,
                                            sizeof options / sizeof options[0]};
     int rest = argc;
-    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    enum options_result parsed =
+        check_failover(argc, argv) ? options_parse(&program, argc, argv, &rest) : OPTIONS_BAD;
     bool ok = parsed == OPTIONS_OK &&
               add_directories(&o.dirs, argv + rest, (size_t)(argc - rest)) &&
               parse_number("s3", s3, "off", PORT_MAX, &o.s3_port) &&

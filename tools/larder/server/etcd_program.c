@@ -15,6 +15,7 @@
 #include "tools/larder/server/certificates.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/inspection.h"
 #include "tools/larder/terminal/output.h"
 
 #define CERT_FILE "security/etcd.pem"
@@ -122,6 +123,8 @@ bool etcd_program_certify(struct machine *machine)
     struct buf ca = BUF_INIT, own = BUF_INIT;
     if (paths->etcd_cert[0] && files_exist(home, CERT_FILE) && files_exist(home, CA_FILE))
         return true;
+    if (!files_exist(home, RECORD_FILE)) /* The disk is gone, which is reported elsewhere. */
+        return false;
     (void)snprintf(hosts, sizeof hosts, "%s,127.0.0.1,::1", machine->members->host);
     bool ok = secret_derive("etcd CA", seed) && certificates_for_etcd(seed, hosts, &ca, &own);
     if (!ok)

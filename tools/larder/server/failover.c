@@ -31,8 +31,11 @@ static bool change_roster(struct failover *failover, bool is_accepted)
         planner_decide(&failover->planner, machine, status, next);
     else
         roster_free(next);
+    bool turns_off = ok && next->failover == FAILOVER_OFF && roster->failover != FAILOVER_OFF;
     if (ok && (ok = roster_client_change(machine, next)))
         shared_options_note_published(machine, is_accepted);
+    if (ok && turns_off)
+        output_error("failover is turned off, because this machine was given --no-failover");
     if (ok && planner_may_go_alone(machine, status))
         services_go_alone(failover->services);
     json_free(status);

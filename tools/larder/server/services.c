@@ -121,7 +121,11 @@ static void keep_etcd(struct services *services)
     bool has_seat = roster_has_seat(members->roster, members->machine);
     if (!has_seat && members->seat.log && discard_etcd(services))
         members->seat = (struct seat){0};
-    if (!has_seat || machine->etcd.problem[0])
+    bool lacks_etcd = has_seat && machine->etcd.problem[0];
+    if (lacks_etcd && !services->lacks_etcd)
+        output_error("this machine has a seat in the cluster, but %s", machine->etcd.problem);
+    services->lacks_etcd = lacks_etcd;
+    if (!has_seat || lacks_etcd)
         return;
     directories_keep_index_here(machine);
     if (!etcd_program_certify(machine) ||

@@ -21,6 +21,7 @@ struct services {
     struct buf volume_masters; /* The masters that the running volume servers know. */
     uint64_t master_log;       /* The roster's `log` if the running master uses etcd, or 0. */
     uint64_t restart_ms;       /* When the master restarts with new options, or 0. */
+    bool lacks_etcd;           /* The machine has a seat but no etcd, which has been reported. */
     uint64_t etcd_replaced_ms; /* When a member that kept failing was last replaced, or 0. */
 };
 
