@@ -247,7 +247,7 @@ static void hold_write(const struct gate *write)
 {
     struct cluster *cluster = write->worker->master->cluster;
     struct gate *gate;
-    if (cluster_has_epoch(cluster))
+    if (handover_may_skip(cluster))
         pass_write(write);
     else if ((gate = new_waiting(write, write_released)))
         handover_await(cluster, &gate->wait);

@@ -108,8 +108,9 @@ struct read_index_wait {
     void *arg;
     /* Private to read_index.c and handover.c: */
     uint64_t sequence, until_ms;
-    uint64_t requested; /* the sequence number that the caller asked for */
-    bool leased;        /* `sequence` is the end of an append that may still fail */
+    uint64_t arrived_ms; /* when a write arrived, by election_clock_ms() */
+    uint64_t requested;  /* the sequence number that the caller asked for */
+    bool leased;         /* `sequence` is the end of an append that may still fail */
     enum status st;
     struct loop_message message;
     struct read_index_wait *next;
@@ -129,8 +130,11 @@ void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uin
 enum { HEAD_TEXT = 48 };
 const char *read_index_describe(struct cluster *cluster, char text[HEAD_TEXT]);
 
+/* Returns true if this master has its epoch, and has a read lease to show that it is still the
+ * leader. A write needs both, because its response may depend on the index alone, like a 404. */
+bool handover_may_skip(struct cluster *cluster);
 /* Holds a write until a leader can take it, or for about CLUSTER_HOLD_MS. `done` always gets ST_OK,
- * and must check who the leader is. Call this unless cluster_has_epoch() is true. */
+ * and must check who the leader is. Call this unless handover_may_skip() is true. */
 enum { CLUSTER_HOLD_MS = 10000 };
 void handover_await(struct cluster *cluster, struct read_index_wait *wait);
 /* Returns the status for a write that can be neither handled nor passed on: ST_NO_SPACE if only

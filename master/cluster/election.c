@@ -73,23 +73,26 @@ bool election_is_parked(struct cluster *cluster)
     return cluster->parked && election_lease(cluster);
 }
 
-/* Unlike loop_now_ms(), this clock includes the time during which the machine was suspended. */
-static uint64_t boot_ms(void)
+uint64_t election_clock_ms(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_BOOTTIME, &now);
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* Reads renew the lease before it ends, so an idle leader polls no more often than a follower. */
+/* Requests renew the lease, so an idle leader polls no more often than a follower. */
+bool election_leads_at(struct cluster *cluster, uint64_t ms)
+{
+    uint64_t until_ms = cluster->read_lease_until_ms;
+    if (ms + READ_LEASE_MS / 2 >= until_ms && !atomic_exchange(&cluster->read_lease_wanted, true))
+        thread_wake(&cluster->threads[ELECTION]);
+    return ms < until_ms;
+}
+
 bool election_has_read_lease(struct cluster *cluster)
 {
-    if (!cluster->all_honor_read_leases || !cluster_may_write(cluster))
-        return false;
-    uint64_t until_ms = cluster->read_lease_until_ms, now = boot_ms();
-    if (now + READ_LEASE_MS / 2 >= until_ms && !atomic_exchange(&cluster->read_lease_wanted, true))
-        thread_wake(&cluster->threads[ELECTION]);
-    return now < until_ms;
+    return cluster->all_honor_read_leases && cluster_may_write(cluster) &&
+           election_leads_at(cluster, election_clock_ms());
 }
 
 /* --- the lease --- */
@@ -236,7 +239,7 @@ static void poll_leader(struct election *election)
      * applied, so a head below `applied` can only mean that etcd was rolled back. */
     uint64_t applied = index_sequence(index);
     bool following = cluster->state == FOLLOWER_ACTIVE;
-    uint64_t sent_ms = boot_ms();
+    uint64_t sent_ms = election_clock_ms();
     enum status st =
         oplog_update_view(&cluster->keys, election->etcd, election->ttl_ms / 2, &election->view);
     cluster->revision = view->revision;
@@ -265,7 +268,8 @@ static void poll_leader(struct election *election)
     election->term = term;
     if (term)
         cluster->read_lease_until_ms = sent_ms + READ_LEASE_MS;
-    cluster->read_lease_wanted = false;
+    if (atomic_exchange(&cluster->read_lease_wanted, false) && term)
+        thread_wake(&cluster->threads[HANDOVER]);
     bool may_begin = term && loop_now_ms() - election->won_ms >= SUCCESSION_MS;
     /* A master that lacks entries does not campaign. If it won, all writes would wait until it had
      * caught up, whereas a master with the complete log can start at once. */

@@ -4,6 +4,10 @@
  * arrived. The leader key alone would not do: it outlives a dead or frozen leader by --session-ttl,
  * and a leader that is stopping keeps it until its last request has ended.
  *
+ * The leader holds a write too, until its read lease (election.c) covers the time at which the
+ * write arrived. etcd would reject a former leader's append, but a write that changes nothing, such
+ * as a DELETE of a key that this index lacks, has no append.
+ *
  * One thread makes one such request for all the writes that are waiting. The list stays short,
  * because each request adds at most one write, and the number of connections is limited.
  */
@@ -20,8 +24,19 @@ struct handover {
     uint64_t silent_ms;   /* when it stopped */
 };
 
+static bool takes_write(struct cluster *cluster, uint64_t arrived_ms)
+{
+    return cluster_has_epoch(cluster) && election_leads_at(cluster, arrived_ms);
+}
+
+bool handover_may_skip(struct cluster *cluster)
+{
+    return takes_write(cluster, election_clock_ms());
+}
+
 void handover_await(struct cluster *cluster, struct read_index_wait *wait)
 {
+    wait->arrived_ms = election_clock_ms();
     wait->until_ms = loop_now_ms() + CLUSTER_HOLD_MS;
     (void)pthread_mutex_lock(&cluster->lock);
     bool first = !cluster->awaiting_leader;
@@ -58,8 +73,10 @@ static bool may_continue(struct handover *handover)
 {
     struct cluster *cluster = handover->cluster;
     char leader[CLUSTER_ADDRESS_MAX];
-    if (cluster_has_epoch(cluster) || election_is_parked(cluster))
+    if (election_is_parked(cluster))
         return true;
+    if (cluster_has_epoch(cluster))
+        return false;                               /* release() decides for each write */
     http_fetcher_resume(cluster->handover_fetcher); /* a change of leader interrupts it */
     int64_t lease = cluster->leader_lease;
     uint64_t led_ms = cluster->led_ms, now = loop_now_ms();
@@ -76,22 +93,24 @@ static bool may_continue(struct handover *handover)
     return loop_now_ms() - handover->silent_ms >= CLUSTER_HOLD_MS;
 }
 
-/* Releases the writes in `list` if `all` is set or their time is up, and puts the others back.
- * Returns true if any write is waiting. */
+/* Releases the writes in `list` if `all` is set, this master takes them, or their time is up. Puts
+ * the others back, and returns true if any write is waiting. */
 static bool release(struct cluster *cluster, struct read_index_wait *list, bool all)
 {
     uint64_t now = loop_now_ms();
-    (void)pthread_mutex_lock(&cluster->lock);
     while (list) {
         struct read_index_wait *wait = list;
         list = wait->next;
-        if (all || now >= wait->until_ms) {
+        if (all || now >= wait->until_ms || takes_write(cluster, wait->arrived_ms)) {
             read_index_finish(wait, ST_OK);
-        } else {
-            wait->next = cluster->awaiting_leader;
-            cluster->awaiting_leader = wait;
+            continue;
         }
+        (void)pthread_mutex_lock(&cluster->lock);
+        wait->next = cluster->awaiting_leader;
+        cluster->awaiting_leader = wait;
+        (void)pthread_mutex_unlock(&cluster->lock);
     }
+    (void)pthread_mutex_lock(&cluster->lock);
     bool waiting = cluster->awaiting_leader != NULL;
     (void)pthread_mutex_unlock(&cluster->lock);
     return waiting;
@@ -115,7 +134,7 @@ void *handover_run(void *arg)
         struct read_index_wait *list = take_all(cluster);
         bool passed = !list || may_continue(&handover);
         waiting = release(cluster, list, passed);
-        if (!passed)
+        if (!passed && waiting && !cluster_has_epoch(cluster))
             thread_wake(&cluster->threads[ELECTION]); /* to notice the next leader sooner */
     }
     (void)release(cluster, take_all(cluster), true);

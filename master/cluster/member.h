@@ -72,7 +72,7 @@ struct cluster {
     _Atomic bool parked;          /* see election_is_parked() */
     _Atomic uint64_t proposed;    /* the end of the last entry that this leader may have appended */
     _Atomic uint64_t read_lease_until_ms; /* see election_has_read_lease() */
-    _Atomic bool read_lease_wanted;       /* true once a read has asked for the next poll */
+    _Atomic bool read_lease_wanted;       /* true once a request has asked for the next poll */
     _Atomic bool all_honor_read_leases;   /* false if a master may run an older release */
     _Atomic size_t rank;    /* the number of masters whose position keys come before this one's */
     _Atomic bool must_trim; /* true while etcd is too full to keep entries for other masters */
@@ -120,6 +120,12 @@ int handover_ask(struct http_fetcher *fetcher, const char *address, const char *
 
 /* Returns this master's lease, or 0 if there is none or it may have expired. */
 int64_t election_lease(struct cluster *cluster);
+/* Returns the clock of read leases. Unlike loop_now_ms(), it includes the time during which the
+ * machine was suspended. */
+uint64_t election_clock_ms(void);
+/* Returns true if this master's read lease lasts beyond the time `ms`. If it ends soon after that
+ * time, or has ended, asks for a poll, after which the HANDOVER thread is woken. */
+bool election_leads_at(struct cluster *cluster, uint64_t ms);
 /* Returns true if no other master can have appended to the log since this one became the leader. */
 bool election_has_read_lease(struct cluster *cluster);
 /* Returns true if this master's term has ended while etcd is at its quota. It then keeps the leader

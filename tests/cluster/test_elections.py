@@ -49,16 +49,19 @@ class ElectionTest(MastersTest):
         leader, (other,) = c.writer(), c.followers()
         c.put_soon(leader, "/before", "value")
         lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
-        with Raw(leader.port) as connection:
-            connection.send(b"HEAD /admin/health HTTP/1.1\r\nHost: a\r\n\r\n")
-            self.assertEqual(connection.answer("HEAD").status, 200)
+        with Raw(leader.port) as reader, Raw(leader.port) as deleter:
+            for connection in (reader, deleter):
+                connection.send(b"HEAD /admin/health HTTP/1.1\r\nHost: a\r\n\r\n")
+                self.assertEqual(connection.answer("HEAD").status, 200)
             self.expect(c.get_at(leader, "/new"), 404)
             leader.pause()
             self.assertEqual(c.etcd("lease/revoke", ID=lease)[0], 200)
             c.put_soon(other, "/new", "value", seconds=60, timeout=15)
-            connection.send(b"GET /new HTTP/1.1\r\nHost: a\r\n\r\n")
+            reader.send(b"GET /new HTTP/1.1\r\nHost: a\r\n\r\n")
+            deleter.send(b"DELETE /new HTTP/1.1\r\nHost: a\r\n\r\n")  # A 404 would need no append.
             leader.resume()
-            self.assertIn(connection.answer().status, (302, 503))
+            self.assertIn(reader.answer().status, (302, 503))
+            self.assertIn(deleter.answer().status, (307, 503))
 
     def test_an_idle_cluster_writes_nothing_to_etcd(self):
         c = self.new_masters(masters=2)
