@@ -147,6 +147,7 @@ static void survey_cluster(struct availability *availability, struct cluster *cl
 {
     struct cluster_master master;
     struct cluster_etcd member;
+    availability->starting = cluster_is_starting(cluster);
     availability->quorum = cluster_reaches_etcd(cluster);
     for (size_t i = 0; cluster_running_master(cluster, i, &master); i++)
         availability->masters += master.has_index;

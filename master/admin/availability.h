@@ -66,6 +66,7 @@ struct availability {
     unsigned masters;        /* The running masters that have the index. */
     unsigned seats, healthy; /* The members of etcd, and those that are healthy. */
     bool quorum;             /* This master reaches a majority of etcd's members. */
+    bool starting;           /* It does not know that yet. */
     enum replica_state replicas;
     bool rotating, sharded;
     bool shown;  /* The store has several machines or masters, so there is something to report. */

@@ -88,7 +88,8 @@ static void add_statement(const struct availability *availability, struct buf *o
     struct buf text = BUF_INIT;
     char names[NOTE_SIZE];
     if (availability->mode == ROSTER_CLUSTER && !availability->quorum)
-        buf_adds(&text, "this master serves no clients, because it reaches no quorum of etcd");
+        buf_addf(&text, "this master serves no clients, because it %s",
+                 availability->starting ? "is starting" : "reaches no quorum of etcd");
     else if (!availability->roster)
         state_manual(availability, &text);
     else if (availability->ready)

@@ -264,6 +264,12 @@ bool cluster_reaches_etcd(struct cluster *cluster)
     return polled_ms && loop_now_ms() - polled_ms < POLL_STALE_MS;
 }
 
+bool cluster_is_starting(struct cluster *cluster)
+{
+    char problem[ETCD_PROBLEM_MAX];
+    return !cluster->polled_ms && !etcd_problem(problem);
+}
+
 /*
  * Never returns this master's own address. The caller has found that this master is not the leader,
  * so that address would cause a redirect loop. The leader key can have this master's address in

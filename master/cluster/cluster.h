@@ -67,6 +67,9 @@ enum status cluster_ready(struct cluster *cluster) MUST_CHECK;
 /* Returns true if this master has read the leader key and the head of the log from etcd in the last
  * few seconds. While those reads fail, the master can serve only stale reads. */
 bool cluster_reaches_etcd(struct cluster *cluster);
+/* Returns true from the start until this master has first read the leader key, unless a request to
+ * etcd has failed. */
+bool cluster_is_starting(struct cluster *cluster);
 /* Returns true if another master of the cluster is known to be running. Accepts NULL. */
 bool cluster_has_other_masters(struct cluster *cluster);
 /* Copies the address of a master, running or not, whose last release was too old for object

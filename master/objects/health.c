@@ -261,6 +261,9 @@ static void check_cluster(struct master *master, struct health *health)
     enum health_effect unusable = master->config->stale_reads ? HEALTH_WRITES : HEALTH_ALL;
     if (why_void)
         health_add(health, HEALTH_ALL, "Use another master", "%s", why_void);
+    else if (no_etcd && cluster_is_starting(cluster))
+        health_add(health, unusable, "Wait, or use another master",
+                   "this master is starting, and has not read the log in etcd yet");
     else if (etcd_is_emptied() || no_etcd)
         report_lost_etcd(unusable, health);
     else if (st == ST_LAGGING)

@@ -44,9 +44,16 @@ uint64_t index_corrupt_count(struct index *index UNUSED)
     return 0;
 }
 
+static bool is_starting;
+
+bool cluster_is_starting(struct cluster *cluster UNUSED)
+{
+    return is_starting;
+}
+
 enum status cluster_ready(struct cluster *cluster UNUSED)
 {
-    return ST_OK;
+    return is_starting ? ST_LAGGING : ST_OK;
 }
 
 const char *cluster_why_no_index(struct cluster *cluster UNUSED)
@@ -56,7 +63,7 @@ const char *cluster_why_no_index(struct cluster *cluster UNUSED)
 
 bool cluster_reaches_etcd(struct cluster *cluster UNUSED)
 {
-    return true;
+    return !is_starting;
 }
 
 bool cluster_options_differ(struct cluster *cluster UNUSED, char text[CLUSTER_DIFFERENCE_MAX])
@@ -106,6 +113,7 @@ static const char *look(void)
 
 static void setup(void)
 {
+    is_starting = false;
     master_is_new();
     three_volumes();
 }
@@ -125,6 +133,15 @@ START_TEST(not_asked_yet)
     all_are_up();
     ck_sentence("ready");
     ck_assert(health_is_ready(&verdict));
+}
+END_TEST
+
+START_TEST(etcd_not_polled_yet)
+{
+    all_are_up();
+    is_starting = true;
+    ck_sentence("writes and reads are refused: this master is starting, and has not read the log "
+                "in etcd yet");
 }
 END_TEST
 
@@ -248,6 +265,7 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {{not_asked_yet, 1},
+                                   {etcd_not_polled_yet, 1},
                                    {down, 1},
                                    {full_disks, 1},
                                    {full_volumes, 1},
