@@ -37,6 +37,7 @@ struct follower {
     struct etcd *etcd;
     uint64_t began_ms;   /* when the current piece of work began */
     uint64_t fetched_ms; /* when the last entry arrived */
+    bool awaits_source;  /* true if the last search found no master that has a checkpoint */
 };
 
 static bool is_ending(const struct follower *follower)
@@ -287,7 +288,18 @@ static enum status find_sources(struct sources *sources, const struct follower *
         return st;
     add_sources(sources, cluster, etcd_last(follower->etcd), "follower");
     add_sources(sources, cluster, etcd_last(follower->etcd), "writer");
-    return sources->count ? ST_OK : ST_UNAVAILABLE;
+    return ST_OK;
+}
+
+/* Masters that start together may not have published themselves yet, so this is not an error. */
+static void await_source(struct follower *follower)
+{
+    if (!follower->awaits_source)
+        log_event(LOG_INFO, "catchup",
+                  "event=waiting-for-checkpoint reason=\"no other master with the index is "
+                  "running yet\"");
+    follower->awaits_source = true;
+    back_off(follower);
 }
 
 static enum status swap(void *arg, const char *path)
@@ -313,8 +325,15 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
     struct checkpoint_header head;
     struct buf why = BUF_INIT;
     enum status st = find_sources(&sources, follower);
+    if (!st && !sources.count) {
+        await_source(follower);
+        return;
+    }
+    follower->awaits_source = false;
     follower->began_ms = loop_now_ms();
-    if (!st)
+    if (st)
+        buf_adds(&why, etcd_last(follower->etcd)->message);
+    else
         st =
             checkpoint_load_fetch(sources.urls, index_path(index), throttle, follower, &head, &why);
     /* Reject a checkpoint that is older than this index. The master that sent it is still catching
@@ -336,9 +355,9 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
         (void)change_state(cluster, state, FOLLOWER_ACTIVE);
     } else if (!is_ending(follower)) {
         log_event(LOG_ERROR, "catchup",
-                  "event=no-checkpoint status=\"%s\" error=\"%s\" advice=\"retrying; make sure "
+                  "event=no-checkpoint error=\"%s\" advice=\"retrying; make sure "
                   "that another master is running\"",
-                  status_text(st), buf_text(&why));
+                  why.len ? buf_text(&why) : status_text(st));
         back_off(follower);
     }
     buf_free(&why);

@@ -5,7 +5,7 @@ import unittest
 
 from certificates import Authority
 from harness import SLOW, fetch, poll, start_together
-from masters import Masters, MastersTest
+from masters import Masters, MastersTest, base64_of
 
 
 class WithCertificates(Masters):
@@ -70,6 +70,19 @@ class ClusterOptionsTest(MastersTest):
         self.assertNotIn("--replicas", said)
         joiner.stop()
         poll("it is over", 30 * SLOW, lambda: "options_differ" not in c.state(founder))
+
+    def test_waiting_for_a_master_with_the_index_is_not_an_error(self):
+        c = self.new_masters(masters=1)
+        c.put_soon(c.master, "/key", "value", seconds=60)
+        c.master.stop()
+        for name in (b"/larder/log", b"/larder/members"):
+            c.etcd("kv/deleterange", key=base64_of(name + b"/"), range_end=base64_of(name + b"0"))
+        joiner = c.add_master()
+        joiner.start()
+        poll("it waits", 30 * SLOW, lambda: "waiting-for-checkpoint" in joiner.log_text())
+        self.assertNotIn("not enough volumes", joiner.log_text())
+        c.master.start()
+        poll("it has joined", 60 * SLOW, lambda: c.get_at(joiner, "/key").body == b"value")
 
     def test_health_of_each_member(self):
         c = self.new_masters(masters=1, etcds=3)
