@@ -102,6 +102,8 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     (void)pthread_mutex_init(&cluster->lock, NULL);
     cluster->config = config;
     cluster->master = master;
+    if (config->cluster_maintain)
+        etcd_note_managed();
     cluster->log = (struct index_log){append, read_index_applied, apply_volume, cluster};
     cluster->unanswered_ms = calloc(config->cluster.count, sizeof *cluster->unanswered_ms);
     cluster->etcd = cluster->unanswered_ms ? new_client(cluster) : NULL;

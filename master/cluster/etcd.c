@@ -91,13 +91,20 @@ static pthread_mutex_t trouble_lock = PTHREAD_MUTEX_INITIALIZER;
 static char outage[ETCD_PROBLEM_MAX]; /* set if etcd gives no valid response */
 static char full[ETCD_PROBLEM_MAX];   /* set if etcd rejects writes for lack of space */
 static bool emptied;                  /* true if etcd responds but has lost the log */
+static bool managed;
+
+void etcd_note_managed(void)
+{
+    managed = true;
+}
 
 void etcd_note_emptied(bool is_emptied)
 {
     (void)pthread_mutex_lock(&trouble_lock);
     if (is_emptied && !emptied)
         log_event(LOG_ERROR, "etcd", "event=log-gone error=\"" ETCD_EMPTIED "\" advice=\"%s\"",
-                  ETCD_EMPTIED_ADVICE);
+                  managed ? "Restart this master. If none serves then, " ETCD_MANAGED_ADVICE
+                          : ETCD_EMPTIED_ADVICE);
     emptied = is_emptied;
     (void)pthread_mutex_unlock(&trouble_lock);
 }
@@ -171,9 +178,9 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
     logged = trouble && trouble < logged ? logged : trouble;
     if (*full && !was_full)
         log_event(LOG_WARN, "etcd",
-                  "event=refused-by-etcd error=\"%s\" doing=\"reads only\" advice=\"without "
-                  "--cluster-maintain, free space with etcdctl compact, defrag and alarm disarm\"",
-                  full);
+                  "event=refused-by-etcd error=\"%s\" doing=\"reads only\" advice=\"%s\"", full,
+                  managed ? "wait while the masters free up space"
+                          : "free space with etcdctl compact, defrag and alarm disarm");
     (void)pthread_mutex_unlock(&trouble_lock);
 }
 

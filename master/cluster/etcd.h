@@ -39,12 +39,17 @@ void etcd_resume(struct etcd *etcd);
 enum { ETCD_PROBLEM_MAX = 480 };
 bool etcd_problem(char text[ETCD_PROBLEM_MAX]);
 
+/* Records that `larder server` probably runs etcd (--cluster-maintain), which changes the advice in
+ * the log. Call it before any request. */
+void etcd_note_managed(void);
+
 /* Records whether etcd has lost the log that this master was following. While it has,
  * etcd_problem() returns ETCD_EMPTIED. */
 #define ETCD_EMPTIED "etcd no longer has the log of this store, so it was emptied or replaced"
 #define ETCD_EMPTIED_ADVICE                                                                        \
     "Start a new log from the most recent index; "                                                 \
     "see larder-recovery(7), 'etcd was lost or rolled back'"
+#define ETCD_MANAGED_ADVICE "see larder-failover(7), or larder-recovery(7) if you run etcd yourself"
 void etcd_note_emptied(bool emptied);
 /* Returns true if etcd responds but has lost that log. */
 bool etcd_is_emptied(void);

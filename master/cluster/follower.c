@@ -97,26 +97,30 @@ const char *follower_role(struct cluster *cluster)
     return cluster_may_write(cluster) || election_is_parked(cluster) ? "writer" : roles[state];
 }
 
-static void log_rollback(struct index *index, uint64_t head)
+static void log_rollback(const struct cluster *cluster, uint64_t head)
 {
+    struct index *index = cluster->master->index;
     uint64_t ours = index_sequence(index);
     if (ours < index_recorded(index))
         ours = index_recorded(index);
-    log_event(
-        LOG_ERROR, "cluster",
-        "event=index-refused error=\"the index is ahead of the log in etcd\" index=%" PRIu64
-        " log=%" PRIu64
-        " advice=\"was etcd restored from an old backup? Keep this directory: it has changes that "
-        "etcd lacks. Stop all masters. Start the one with the highest index= value with a new "
-        "--cluster-prefix, which starts a new log. Then start the others with empty directories\"",
-        ours, head);
+    const char *remedy =
+        cluster->config->cluster_maintain
+            ? "Continue from the master with the highest index= value; " ETCD_MANAGED_ADVICE
+            : "Stop all masters. Start the one with the highest index= value with a new "
+              "--cluster-prefix, which starts a new log. Then start the others with empty "
+              "directories";
+    log_event(LOG_ERROR, "cluster",
+              "event=index-refused error=\"the index is ahead of the log in etcd\" index=%" PRIu64
+              " log=%" PRIu64 " advice=\"was etcd restored from an old backup? Keep this "
+              "directory: it has changes that etcd lacks. %s\"",
+              ours, head, remedy);
 }
 
 /* Every poll detects the rollback again, but it is logged only once. */
 void follower_note_rollback(struct cluster *cluster, uint64_t head)
 {
     if (change_state(cluster, FOLLOWER_ACTIVE, FOLLOWER_REFUSED))
-        log_rollback(cluster->master->index, head);
+        log_rollback(cluster, head);
 }
 
 /* --- attaching --- */
@@ -171,8 +175,12 @@ static enum follower_state refuse(const char *why, const char *advice)
 
 /* Compares the index with the log, and returns the follower's new state. The index must belong to
  * this store, must have followed the log without interruption, and must not be ahead of the log. */
-static enum follower_state check_index(struct index *index, const struct json *store, uint64_t head)
+static enum follower_state check_index(const struct cluster *cluster, const struct json *store,
+                                       uint64_t head)
 {
+    static const char move_away[] =
+        "move the directory away; an empty one will be filled from another master";
+    struct index *index = cluster->master->index;
     const char *id = json_text(json_member(store, "id"));
     char ours[IDENTITY_SIZE + 1];
     index_id(index, ours);
@@ -187,15 +195,18 @@ static enum follower_state check_index(struct index *index, const struct json *s
         return adopted ? FOLLOWER_ACTIVE : FOLLOWER_EMPTY;
     }
     if (!same)
-        return refuse("the index belongs to another store, not the one in etcd",
-                      "correct --db or --cluster-prefix, or use an empty directory, which will be "
-                      "filled from another master");
+        return refuse(
+            "the index belongs to another store, not the one in etcd",
+            cluster->config->cluster_maintain
+                ? move_away
+                : "correct --db or --cluster-prefix, or use an empty directory, which will be "
+                  "filled from another master");
     if (!index_follows_log(index))
         return refuse("the index was used without --cluster after it last followed the log",
-                      "move the directory away; an empty one will be filled from another master");
+                      move_away);
     if (index_recorded(index) <= head)
         return FOLLOWER_ACTIVE;
-    log_rollback(index, head);
+    log_rollback(cluster, head);
     return FOLLOWER_REFUSED;
 }
 
@@ -214,8 +225,8 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
         if (!st && !kv && cluster->config->cluster_join) {
             if (!atomic_exchange(&cluster->awaits_log, true))
                 log_event(LOG_INFO, "cluster",
-                          "event=waiting-for-log advice=\"start the master that has the index, "
-                          "without --cluster-join\"");
+                          "event=waiting-for-log advice=\"start the master that has the index%s\"",
+                          cluster->config->cluster_maintain ? "" : ", without --cluster-join");
             st = ST_UNAVAILABLE;
         } else if (!st && !kv) {
             *state = FOLLOWER_ACTIVE;
@@ -224,7 +235,7 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
             struct json *store = json_parse(kv->value, kv->value_len, NULL);
             st = oplog_head(keys, etcd, 0, REQUEST_MS, &head);
             if (!st)
-                *state = check_index(index, store, head);
+                *state = check_index(cluster, store, head);
             json_free(store);
         }
         cluster->head = head;

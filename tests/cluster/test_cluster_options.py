@@ -84,6 +84,25 @@ class ClusterOptionsTest(MastersTest):
         c.master.start()
         poll("it has joined", 60 * SLOW, lambda: c.get_at(joiner, "/key").body == b"value")
 
+    def test_advice_with_a_managed_etcd(self):
+        c = self.new_masters(masters=1, master_options=["--cluster-maintain"])
+        c.put_soon(c.master, "/key", "value", seconds=60)
+        head = base64_of(b"/larder/head")
+
+        def advice(event):
+            lines = poll(event, 30 * SLOW,
+                         lambda: [line for line in c.master.log_text().splitlines() if event in line])
+            self.assertNotIn("--cluster-prefix", lines[0])
+            return lines[0]
+        c.etcd("kv/deleterange", key=head)
+        self.assertIn("larder-failover(7)", advice("event=log-gone"))
+        c.etcd("kv/put", key=head, value=base64_of(b"0"))
+        self.assertIn("larder-failover(7)", advice("ahead of the log"))
+        c.master.stop()
+        c.etcd("kv/put", key=base64_of(b"/larder/store"), value=base64_of(b'{"id":"other"}'))
+        self.refuse(c.master, "another store")
+        self.assertIn("move the directory away", advice("another store"))
+
     def test_health_of_each_member(self):
         c = self.new_masters(masters=1, etcds=3)
 
