@@ -17,8 +17,8 @@ class QuotaCases:
         """Other data in etcd, up to its quota."""
         block = base64_of(os.urandom(1 << 20))
         for i in range(40):
-            status, _ = c.etcd("kv/put", key=base64_of(b"/filler/%d" % i), value=block)
-            if status != 200:
+            _, response = c.etcd("kv/put", key=base64_of(b"/filler/%d" % i), value=block)
+            if "space exceeded" in str(response):  # A slow etcd may also time out.
                 return
         self.fail("etcd has no quota")
 

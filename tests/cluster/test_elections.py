@@ -6,12 +6,11 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import SLOW, Raw, fetch, free_port, poll, start_together
 from masters import MastersTest, base64_of
 from s3 import door_of
-from timing import has_speed_limit, real_timeouts, speed_limit
+from timing import has_speed_limit, no_stalls, speed_limit
 
 
-def timed(request):
-    """Returns the status, or 0 for a failed connection, and the seconds that the request took."""
-    began = time.monotonic()
+def timed(began, request):
+    """Returns the status, or 0 for a failed connection, and the seconds from `began` to the response."""
     try:
         status = request().status
     except OSError:
@@ -20,22 +19,24 @@ def timed(request):
 
 
 class ElectionTest(MastersTest):
-    @real_timeouts
+    @no_stalls
     @has_speed_limit
     def test_writes_wait_for_the_next_leader(self):
-        c = self.new_masters(start=False)
+        c = self.new_masters(start=False, master_options=["--overwrite", "--session-ttl", "3s"])
         for master in c.masters:
             master.argv += ["--s3", str(free_port())]
         start_together(c.volumes)
         c.start_master()
         poll("there is a bucket", 30 * SLOW, lambda: door_of(c.master).put("/bucket").status in (200, 409))
         for fault in ("kill", "pause"):
-            leader, others = c.writer(), c.followers()
+            leader = c.writer()
+            others = [m for m in c.masters if m is not leader]
+            began = time.monotonic()
             getattr(leader, fault)()
             requests = [lambda m=m, f=fault: c.put_at(m, "/%s/%s" % (f, m.name), "value") for m in others]
             requests += [lambda m=m: door_of(m).put("/bucket/" + m.name, b"value") for m in others]
             with ThreadPoolExecutor(len(requests)) as pool:
-                results = list(pool.map(timed, requests))
+                results = list(pool.map(timed, [began] * len(requests), requests))
             for status, seconds in results:
                 # A slow machine may exceed the limit of the wait, but nothing may fail at once.
                 self.assertTrue(status in (200, 201) or seconds > 1.5, (fault, results))
