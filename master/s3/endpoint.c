@@ -146,7 +146,7 @@ static void serve_or_forward_now(void *arg, enum status st UNUSED)
 static void serve_or_forward(struct s3 *s3)
 {
     struct cluster *cluster = s3->worker->master->cluster;
-    if (!cluster || s3_reads(s3) || cluster_has_epoch(cluster) || other_shard(s3)) {
+    if (!cluster || s3_reads(s3) || other_shard(s3) || handover_may_skip(cluster)) {
         serve_or_forward_now(s3, ST_OK);
         return;
     }

@@ -64,6 +64,29 @@ class ElectionTest(MastersTest):
             self.assertIn(reader.answer().status, (302, 503))
             self.assertIn(deleter.answer().status, (307, 503))
 
+    def test_a_leader_whose_lease_is_revoked_early_loses_no_s3_delete(self):
+        c = self.new_masters(masters=2, start=False, master_options=["--session-ttl", "10m"])
+        for master in c.masters:
+            master.argv += ["--s3", str(free_port())]
+        start_together(c.volumes)
+        c.start_master()
+        leader, (other,) = c.writer(), c.followers()
+        door = door_of(leader)
+        poll("there is a bucket", 30 * SLOW, lambda: door.put("/bucket").status in (200, 409))
+        lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
+        with Raw(door.port) as connection:
+            connection.send(door.request_head("HEAD", "/bucket"))
+            self.assertEqual(connection.answer("HEAD").status, 200)
+            leader.pause()
+            self.assertEqual(c.etcd("lease/revoke", ID=lease)[0], 200)
+            poll("there is a new leader", 60 * SLOW, lambda: c.state(other)["role"] == "writer")
+            poll("it has stored an object", 60 * SLOW,
+                 lambda: door_of(other).put("/bucket/new", b"value").status == 200)
+            connection.send(door.request_head("DELETE", "/bucket/new"))
+            leader.resume()
+            if self.expect(connection.answer(), 204, 503).status == 204:
+                self.expect(door_of(other).get("/bucket/new"), 404)
+
     def test_an_idle_cluster_writes_nothing_to_etcd(self):
         c = self.new_masters(masters=2)
         c.put_soon(c.master, "/key", "value")
