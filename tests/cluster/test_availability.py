@@ -74,7 +74,7 @@ class OneMaster(MastersTest):
         self.says(f"dissolving, and waits for the master on {third} to stop")
         self.store_roster({}, {}, {}, failover=True)
         self.c.volumes[2].kill()
-        self.says(f"the store stops if {first} or {second} fails", f"Start {third}.")
+        self.says(f"the store stops if {first} or {second} fails", f"Start {third}, or give up")
 
 
 class HandMadeCluster(MastersTest):

@@ -7,7 +7,7 @@ import subprocess
 from unittest.mock import patch
 
 from access import basic
-from harness import BIN, build_release, default_options, fetch
+from harness import BIN, build_release, fetch
 from supervised import ServerTest, wipe
 
 SECRET = "a cluster secret that is long enough\n"
@@ -160,9 +160,7 @@ class OneMachine(MirrorTest):
 
     def test_an_upgrade_and_the_way_back(self):
         def start_earlier(*args):
-            with (patch("supervised.LARDER", build_release("d51e1cb") + "/larder"),
-                  patch("supervised.default_options", lambda program: [
-                      option for option in default_options(program) if "audit" not in option])):
+            with patch.object(store, "program", build_release("d51e1cb") + "/larder"):
                 store.start("a", *args)
 
         store = self.local_machine()
