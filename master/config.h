@@ -43,13 +43,13 @@ struct config {
     struct option_list cluster; /* The URLs of etcd. The list is empty for a single master. */
     char *cluster_prefix;
     struct http_tls_files cluster_tls; /* The client certificate for etcd, and etcd's CA. */
-    bool cluster_join;                 /* This master never creates the log. */
-    bool cluster_maintain;             /* etcd belongs to this store, which may defragment it. */
     char *advertise; /* The HOST:PORT at which clients and other masters reach this one, or NULL. */
-    unsigned session_ttl_ms;
     unsigned long long log_retain_bytes;
+    unsigned session_ttl_ms;
     bool stale_reads;
-    char *join; /* The URL in --join, or NULL. `join_address` is its HOST:PORT. */
+    bool cluster_join;     /* This master never creates the log. */
+    bool cluster_maintain; /* etcd belongs to this store, which may defragment it. */
+    char *join;            /* The URL in --join, or NULL. `join_address` is its HOST:PORT. */
     char join_address[256];
     char *s3; /* The [ADDRESS:]PORT in --s3, or NULL. It is split into `s3_listen` and `s3_port`. */
     char s3_listen[256];
@@ -61,9 +61,9 @@ struct config {
     struct option_list cors;
     struct option_list trusted_proxies;
     char *credentials;         /* The path of the credentials file, or NULL. */
-    unsigned credentials_role; /* An enum account_source. */
     char *previous_secret;     /* The path of the former cluster secret, or NULL. */
     char *secret;              /* The path of the cluster secret, or NULL. */
+    unsigned credentials_role; /* An enum account_source. */
     unsigned log_level;        /* An enum log_level. */
 };
 

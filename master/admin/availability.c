@@ -242,8 +242,9 @@ static bool adopt_roster(struct availability *availability, const struct master 
     availability->machines = calloc(roster->count + 1, sizeof *availability->machines);
     if (!availability->machines)
         return false;
-    for (; availability->count < roster->count; availability->count++)
-        availability->machines[availability->count].entry = &roster->machines[availability->count];
+    availability->count = roster->count;
+    for (size_t i = 0; i < roster->count; i++)
+        availability->machines[i].entry = &roster->machines[i];
     return true;
 }
 

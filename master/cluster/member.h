@@ -65,21 +65,21 @@ struct cluster {
     _Atomic uint64_t polled_ms;      /* when the leader key was last read; 0 if never */
     _Atomic uint64_t head;           /* the highest sequence number known to be in the log */
     _Atomic uint64_t *unanswered_ms; /* see etcd_new() */
-    _Atomic bool space_alarm;     /* true if the last healthy member of etcd reported its quota */
-    _Atomic int64_t leader_lease; /* the lease of the leader key, or 0 */
-    _Atomic int64_t revision;     /* etcd's revision at the last poll; 0 if that failed */
-    _Atomic uint64_t led_ms;      /* when there last was a leader, or when this master started */
-    _Atomic bool parked;          /* see election_is_parked() */
-    _Atomic uint64_t proposed;    /* the end of the last entry that this leader may have appended */
+    _Atomic int64_t leader_lease;    /* the lease of the leader key, or 0 */
+    _Atomic int64_t revision;        /* etcd's revision at the last poll; 0 if that failed */
+    _Atomic uint64_t led_ms;         /* when there last was a leader, or when this master started */
+    _Atomic uint64_t proposed; /* the end of the last entry that this leader may have appended */
     _Atomic uint64_t read_lease_until_ms; /* see election_has_read_lease() */
-    _Atomic bool read_lease_wanted;       /* true once a request has asked for the next poll */
-    _Atomic bool all_honor_read_leases;   /* false if a master may run an older release */
-    _Atomic size_t rank;    /* the number of masters whose position keys come before this one's */
-    _Atomic bool must_trim; /* true while etcd is too full to keep entries for other masters */
+    _Atomic size_t rank; /* the number of masters whose position keys come before this one's */
     _Atomic size_t member_count; /* the number of masters in `members` */
     _Atomic enum follower_state state;
-    _Atomic bool
-        awaits_log; /* true while etcd has no log, and --cluster-join forbids creating it */
+    _Atomic bool space_alarm;       /* true if the last healthy member of etcd reported its quota */
+    _Atomic bool parked;            /* see election_is_parked() */
+    _Atomic bool read_lease_wanted; /* true once a request has asked for the next poll */
+    _Atomic bool all_honor_read_leases; /* false if a master may run an older release */
+    _Atomic bool must_trim; /* true while etcd is too full to keep entries for other masters */
+    /* true while etcd has no log, and --cluster-join forbids creating it */
+    _Atomic bool awaits_log;
     /* true if the index has reached the head since the last change of state */
     _Atomic bool caught_up;
     _Atomic uint64_t synced; /* the sequence number up to which the index is on disk */

@@ -349,10 +349,11 @@ int server_run(int argc, char **argv)
     o.automatic_replicas = replicas && !o.replicas;
     o.volume_port = o.volume_port ? o.volume_port : o.port + 1;
     o.log_level = levels[level];
-    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): options_free() frees the directories. */
+    /* NOLINTBEGIN(clang-analyzer-unix.Malloc): options_free() frees the directories. */
     int result = ok ? run(&o) : parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     options_free(&program);
     free(o.name);
     free(o.trusted_proxies);
     return result;
+    /* NOLINTEND(clang-analyzer-unix.Malloc) */
 }

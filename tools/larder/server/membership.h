@@ -94,17 +94,18 @@ struct membership {
     struct disk disks[DISKS_MAX];
     size_t disk_count;
     struct member_volumes volumes;
+
+    struct roster *roster; /* The newest roster that the machine has seen, or NULL. */
+    struct seat seat;
+    uint64_t index_log; /* The roster's `log` to which this machine's index belongs, or 0. */
+    bool index_is_copy; /* The index comes from another master, so it must not begin a log. */
     /* The first machine is being brought back from a token, and has not rebuilt its index yet. */
     bool takes_over;
 
-    /* The choices of --failover and --name that the roster has yet to receive. */
-    enum roster_failover new_failover;
+    /* The choices of --name and --failover that the roster has yet to receive. */
     bool has_new_name;
     char new_name[DISK_PATH_SIZE];
-    struct roster *roster; /* The newest roster that the machine has seen, or NULL. */
-    uint64_t index_log;    /* The roster's `log` to which this machine's index belongs, or 0. */
-    bool index_is_copy;    /* The index comes from another master, so it must not begin a log. */
-    struct seat seat;
+    enum roster_failover new_failover;
 };
 
 /* Parses a record, and copies the ID of the directory that holds it to `self`. Returns NULL, and

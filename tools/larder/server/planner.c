@@ -1,6 +1,7 @@
 /* The rules by which the roster's mode and seats change. */
 #include "tools/larder/server/planner.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -136,10 +137,12 @@ static void begin_forming(const struct planner *planner, const struct membership
     next->mode = ROSTER_FORMING;
     next->log++;
     const struct roster_machine *founder = roster_find(next, next->founder);
-    for (size_t i = 0; i < ROSTER_SEATS; i++)
-        memcpy(next->seats[i],
-               (is_spare(members, next, founder) ? founder : find_spare(members, next))->id,
-               sizeof next->seats[i]);
+    for (size_t i = 0; i < ROSTER_SEATS; i++) {
+        const struct roster_machine *chosen =
+            is_spare(members, next, founder) ? founder : find_spare(members, next);
+        assert(chosen);
+        memcpy(next->seats[i], chosen->id, sizeof next->seats[i]);
+    }
 }
 
 static void stop_forming(struct roster *next)

@@ -40,7 +40,8 @@ static void reconsider_takeover(struct membership *members)
 void roster_client_adopt(struct machine *machine, struct roster *roster)
 {
     struct membership *members = machine->members;
-    if (!roster_is_newer(roster, members->roster) || strcmp(roster->store, members->store) != 0) {
+    if (!roster || !roster_is_newer(roster, members->roster) ||
+        strcmp(roster->store, members->store) != 0) {
         roster_free(roster);
         return;
     }
