@@ -56,7 +56,8 @@ class Growth(FailoverTest):
         third.more["master"] = ["--cors=not an origin"]
         self.assertIn("--cors", third.run("a", status=2))
         third.more["master"] = ["--cors="]
-        third.start("a", "--replicas", "2", "--name", "store.example")
+        third.run("a", "--setup-only", "--replicas", "2")
+        third.start("a", "--name", "store.example")
         for machine in (first, second, third):
             machine.until("the master has the new options", lambda m=machine: status(m).get("replicas") == 2)
         self.await_cluster(first, second, third)
@@ -66,6 +67,10 @@ class Growth(FailoverTest):
         for machine in (first, second, third):
             machine.until("the certificate has the name", lambda host=machine.host: "yes" in self.inside(
                 first, "sh", "-c", f"{curl} --resolve store.example:3000:{host} && echo yes; true"))
+
+        second.restart("a", "--replicas", "3")
+        for machine in (first, second, third):
+            machine.until("the later choice wins", lambda m=machine: status(m).get("replicas") == 3)
 
     def test_a_crash_at_any_step_of_forming(self):
         first, second, third = machines = self.new_hosts(3)

@@ -114,6 +114,9 @@ static int run_machine(struct machine *machine)
         return EXIT_FAILED;
     state_file_create(machine);
     if (machine->options->setup_only) {
+        shared_options_postpone(machine);
+        if (!directories_save(machine))
+            return EXIT_FAILED;
         banner_print_setup(machine);
         return output_flush() ? EXIT_OK : EXIT_FAILED;
     }

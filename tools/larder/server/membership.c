@@ -152,6 +152,7 @@ static bool read_failover(const struct json *json, struct membership *m)
     const struct json *roster = json_member(json, "roster"), *seat = json_member(json, "seat");
     if (json_member(json, "failover"))
         m->new_failover = read_flag(json, "failover") ? FAILOVER_ON : FAILOVER_OFF;
+    m->has_new_replicas = read_flag(json, "new_replicas");
     m->has_new_name = json_member(json, "name") != NULL;
     m->roster = roster_read(roster);
     m->index_log = (uint64_t)json_int(json_member(json, "index_log"), 0);
@@ -239,6 +240,7 @@ static void add_failover(const struct membership *m, struct buf *out)
         json_put_text(out, "name", m->new_name);
     if (!m->roster)
         return;
+    add_flag(out, "new_replicas", m->has_new_replicas);
     json_break(out);
     roster_format(m->roster, "roster", out);
     json_break(out);

@@ -102,7 +102,8 @@ struct membership {
     /* The first machine is being brought back from a token, and has not rebuilt its index yet. */
     bool takes_over;
 
-    /* The choices of --name and --failover that the roster has yet to receive. */
+    /* The choices of --replicas, --name and --failover that the roster has yet to receive. */
+    bool has_new_replicas;
     bool has_new_name;
     char new_name[DISK_PATH_SIZE];
     enum roster_failover new_failover;

@@ -74,6 +74,11 @@ static bool read_config(struct machine *machine, const struct buf *text, enum ro
     return ok;
 }
 
+static bool has_replicas(const struct server_options *options)
+{
+    return options->replicas || options->automatic_replicas;
+}
+
 /* The master reports a file that cannot be read. A pipe is left to the master too, because it can
  * be read only once. `overwrite` in the file has no effect, because `larder server` always sets
  * it. */
@@ -92,6 +97,7 @@ bool shared_options_read(struct machine *machine)
     if (!ok)
         return false;
     machine->has_new_options = true;
+    members->has_new_replicas &= !has_replicas(options);
     if (options->failover != OPTION_UNSET)
         members->new_failover = options->failover == OPTION_ON ? FAILOVER_ON : FAILOVER_OFF;
     if (options->name) {
@@ -104,6 +110,11 @@ bool shared_options_read(struct machine *machine)
         return true;
     output_error("out of memory");
     return false;
+}
+
+void shared_options_postpone(struct machine *machine)
+{
+    machine->members->has_new_replicas |= has_replicas(machine->options);
 }
 
 void shared_options_free(struct machine *machine)
@@ -129,9 +140,8 @@ const char *shared_options_value(const struct machine *machine, enum roster_opti
 
 static bool decides_replicas(const struct machine *machine)
 {
-    const struct server_options *options = machine->options;
-    return role_of(machine->members) == ROLE_SOLE ||
-           (machine->has_new_options && (options->replicas || options->automatic_replicas));
+    return role_of(machine->members) == ROLE_SOLE || machine->members->has_new_replicas ||
+           (machine->has_new_options && has_replicas(machine->options));
 }
 
 bool shared_options_propose(const struct machine *machine, bool is_accepted, struct roster *next)
@@ -153,7 +163,8 @@ void shared_options_note_published(struct machine *machine, bool is_accepted)
 {
     machine->members->new_failover = FAILOVER_UNSET;
     machine->members->has_new_name = false;
-    machine->has_new_options = machine->has_new_options && !is_accepted;
+    machine->members->has_new_replicas &= !is_accepted;
+    machine->has_new_options &= !is_accepted;
 }
 
 void shared_options_follow(struct machine *machine)

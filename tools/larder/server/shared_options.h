@@ -16,6 +16,9 @@
 
 /* Collects the options that this start was given. */
 bool shared_options_read(struct machine *machine) MUST_CHECK;
+/* Leaves --replicas in the record for the next start to publish. Call it only after the last check,
+ * so that a start that was refused changes nothing. */
+void shared_options_postpone(struct machine *machine);
 /* Returns the value that applies on this machine now, or NULL for the default. */
 const char *shared_options_value(const struct machine *machine, enum roster_option option);
 /* Puts the choices that the roster has yet to receive into `next`. `is_accepted` says that this
