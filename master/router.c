@@ -283,12 +283,22 @@ static bool is_local(const struct http_request *req, const struct route *route)
            (!route->reads_index || polls) && !http_request_has(req, "rows");
 }
 
+static bool stays_here(const struct http_request *req, const struct route *route)
+{
+    return route->start == admin_confirm_clock ||
+           (has_method(http_request_head(req), GET) && is_local(req, route));
+}
+
+/* A leader holds another shard's write like a client's, until it is sure that it still leads. */
 static void pass_gate(struct worker *worker, struct http_request *req, const struct route *route)
 {
-    if (worker->master->cluster && route->start != admin_confirm_clock)
-        gate_start_eager(worker, req, is_local(req, route), dispatch, route);
-    else
+    if (!worker->master->cluster || route->start == admin_confirm_clock) {
         dispatch(worker, req, route);
+        return;
+    }
+    bool for_client = route->start == shard_rpc_handle &&
+                      !has_method(http_request_head(req), GET) && master_may_write(worker->master);
+    gate_start_eager(worker, req, is_local(req, route) && !for_client, dispatch, route);
 }
 
 void router_handle(struct http_request *req, void *arg)
@@ -299,8 +309,9 @@ void router_handle(struct http_request *req, void *arg)
     const struct route *route =
         is_admin(req) ? find_admin_route(http_request_head(req)) : find_key_route(req);
     if (worker->master->credentials)
-        permit_start_eager(worker, req, route->permission,
-                           &(struct permit_next){pass_gate, dispatch, route});
+        permit_start_eager(
+            worker, req, route->permission,
+            &(struct permit_next){pass_gate, dispatch, route, stays_here(req, route)});
     else
         pass_gate(worker, req, route);
 }

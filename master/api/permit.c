@@ -23,7 +23,6 @@
 #include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
 #include "master/buckets/sealed_accounts.h"
-#include "master/cluster/cluster.h"
 #include "master/context.h"
 #include "master/http/authorize.h"
 #include "master/http/client_address.h"
@@ -328,16 +327,12 @@ static bool needs_keys_permission(const struct permit *permit)
             method != HTTP_HEAD);
 }
 
-/* Returns whether the request would be redirected with a ticket, which the leader does not
- * question, although this master may not know yet that the account has been removed. */
+/* This master may not know yet that the account has been removed. It must find out before it shows
+ * current data, or redirects the request with a ticket, which the leader does not question. */
 static bool needs_confirmation(const struct permit *permit)
 {
     const struct master *master = permit->worker->master;
-    enum http_method method = http_request_method(permit->req);
-    char leader[CLUSTER_ADDRESS_MAX];
-    return master->cluster && method != HTTP_GET && method != HTTP_HEAD &&
-           accounts_are_stored(master) && !has_path(permit, "/admin/confirm-clock") &&
-           !cluster_may_write(master->cluster) && cluster_leader(master->cluster, leader);
+    return master->cluster && !permit->next.stays_here && accounts_are_stored(master);
 }
 
 static void admin_current(void *arg, bool passed)
@@ -345,7 +340,7 @@ static void admin_current(void *arg, bool passed)
     struct permit *permit = arg;
     if (!confirm(permit, passed))
         return;
-    permit->next.to_gate(permit->worker, permit->req, permit->next.route);
+    gate_resume_eager(permit->worker, permit->req, permit->next.serve, permit->next.route);
     permit_free(permit);
 }
 

@@ -11,6 +11,7 @@ struct permit_next {
     gate_route *to_gate; /* It has not been through the gate (gate_start_eager()) yet. */
     gate_route *serve;   /* It has. */
     const struct route *route;
+    bool stays_here; /* This master handles it at once, however old its index is. */
 };
 
 /* Calls one of the functions in `next`, which is copied, or refuses the request. */

@@ -265,7 +265,9 @@ class SeveralMasters(KeysTest, MastersTest):
             self.keys(leader, "remove", "former")
             return former
 
-        requests = [("POST", follower.url + path) for path in ("/admin/accounts", "/admin/repair")]
+        requests = [("POST", follower.url + path) for path in (
+            "/admin/accounts", "/admin/repair", "/%61dmin/accounts", "/admin/confirm-cloc%6b")]
+        requests += [("GET", follower.url + path) for path in ("/admin/accounts", "/admin/keys")]
         self.assertLessEqual(set(self.while_lagging(follower, remove, requests)), {403, 503})
 
 
