@@ -3,10 +3,10 @@
  * larder-api(7)).
  *
  * A write is handled only by the leader, and a follower redirects it there. During an election, it
- * first waits for the result, unless it is for an /admin/ route. A read can be handled
- * by any member, but first waits for the read index: the position in the cluster's log that the
- * local index must reach in order to include every acknowledged write. A stale read skips that
- * wait.
+ * first waits for the result, unless it is for an /admin/ route and has no account to confirm. A
+ * read can be handled by any member, but first waits for the read index: the position in the
+ * cluster's log that the local index must reach in order to include every acknowledged write. A
+ * stale read skips that wait.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -237,9 +237,12 @@ static void pass_write(const struct gate *gate)
     }
 }
 
-static void write_released(void *arg, enum status st UNUSED)
+static void write_released(void *arg, enum status st)
 {
-    pass_write(arg);
+    if (st)
+        refuse_lagging(arg, st, NULL);
+    else
+        pass_write(arg);
     free(arg);
 }
 

@@ -136,8 +136,9 @@ const char *read_index_describe(struct cluster *cluster, char text[HEAD_TEXT]);
 /* Returns true if this master has its epoch, and has a read lease to show that it is still the
  * leader. A write needs both, because its response may depend on the index alone, like a 404. */
 bool handover_may_skip(struct cluster *cluster);
-/* Holds a write until a leader can take it, or for about CLUSTER_HOLD_MS. `done` always gets ST_OK,
- * and must check who the leader is. Call this unless handover_may_skip() is true. */
+/* Holds a write until a leader can take it, or for about CLUSTER_HOLD_MS. `done` gets an error if
+ * this master could not confirm that it still leads, and must otherwise check who the leader is.
+ * Call this unless handover_may_skip() is true. */
 enum { CLUSTER_HOLD_MS = 10000 };
 void handover_await(struct cluster *cluster, struct read_index_wait *wait);
 /* Returns the status for a write that can be neither handled nor passed on: ST_NO_SPACE if only

@@ -101,8 +101,9 @@ static bool release(struct cluster *cluster, struct read_index_wait *list, bool 
     while (list) {
         struct read_index_wait *wait = list;
         list = wait->next;
-        if (all || now >= wait->until_ms || takes_write(cluster, wait->arrived_ms)) {
-            read_index_finish(wait, ST_OK);
+        bool passes = all || takes_write(cluster, wait->arrived_ms);
+        if (passes || now >= wait->until_ms) {
+            read_index_finish(wait, passes || !cluster_has_epoch(cluster) ? ST_OK : ST_NOT_LEADER);
             continue;
         }
         (void)pthread_mutex_lock(&cluster->lock);

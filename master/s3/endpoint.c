@@ -118,14 +118,16 @@ static unsigned other_shard(const struct s3 *s3)
     return s3->operation->needs & AT_KEY ? shards_other(shards, &s3->key) : 0;
 }
 
-static void serve_or_forward_now(void *arg, enum status st UNUSED)
+static void serve_or_forward_now(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     const struct master *master = s3->worker->master;
     struct cluster *cluster = master->cluster;
     unsigned shard = other_shard(s3);
     char why[SHARDS_WHY];
-    if (!s3->hops && shards_refuse_clients(master->shards)) {
+    if (st) {
+        s3_fail(s3, st, NULL);
+    } else if (!s3->hops && shards_refuse_clients(master->shards)) {
         s3_fail(s3, ST_SHARD_UNAVAILABLE, shards_why(master->shards, 0, why));
     } else if (shard || (cluster && !s3_reads(s3) && !cluster_may_write(cluster))) {
         s3_forward(s3, shard);

@@ -50,19 +50,21 @@ class ElectionTest(MastersTest):
         leader, (other,) = c.writer(), c.followers()
         c.put_soon(leader, "/before", "value")
         lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
-        with Raw(leader.port) as reader, Raw(leader.port) as deleter:
-            for connection in (reader, deleter):
+        with Raw(leader.port) as reader, Raw(leader.port) as deleter, Raw(leader.port) as shard:
+            for connection in (reader, deleter, shard):
                 connection.send(b"HEAD /admin/health HTTP/1.1\r\nHost: a\r\n\r\n")
                 self.assertEqual(connection.answer("HEAD").status, 200)
             self.expect(c.get_at(leader, "/new"), 404)
             leader.pause()
             self.assertEqual(c.etcd("lease/revoke", ID=lease)[0], 200)
             c.put_soon(other, "/new", "value", seconds=60, timeout=15)
+            shard.send(b"DELETE /admin/stored/new HTTP/1.1\r\nHost: a\r\n\r\n")
             reader.send(b"GET /new HTTP/1.1\r\nHost: a\r\n\r\n")
             deleter.send(b"DELETE /new HTTP/1.1\r\nHost: a\r\n\r\n")  # A 404 would need no append.
             leader.resume()
             self.assertIn(reader.answer().status, (302, 503))
             self.assertIn(deleter.answer().status, (307, 503))
+            self.assertIn(shard.answer().status, (307, 503))
 
     def test_a_leader_whose_lease_is_revoked_early_loses_no_s3_delete(self):
         c = self.new_masters(masters=2, start=False, master_options=["--session-ttl", "10m"])
@@ -86,6 +88,14 @@ class ElectionTest(MastersTest):
             leader.resume()
             if self.expect(connection.answer(), 204, 503).status == 204:
                 self.expect(door_of(other).get("/bucket/new"), 404)
+
+    def test_a_leader_that_cannot_reach_etcd_does_not_report_a_missing_key(self):
+        c = self.new_masters(masters=1, etcds=1, master_options=["--session-ttl", "10m"])
+        c.put_soon(c.master, "/before", "value")
+        c.etcds[0].pause()
+        self.addCleanup(c.etcds[0].resume)
+        time.sleep(0.5)  # longer than a read lease
+        self.expect(fetch("DELETE", c.master.url + "/missing", timeout=60 * SLOW), 503)
 
     def test_an_idle_cluster_writes_nothing_to_etcd(self):
         c = self.new_masters(masters=2)
