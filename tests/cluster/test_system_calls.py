@@ -54,8 +54,11 @@ class SystemCallTest(ServerTest):
         store = self.local_machine()
         trace = store.root / "trace"
         store.prefix = ["strace", "-DD", "-ff", "-e", "raw=all", "-o", trace]
-        store.start("a", "--tls")
+        (store / "secret").write_text("a cluster secret that is long enough\n")
+        store.start("a", "--tls", "--secret", "secret")
         store.prefix = []
+        mirror = store.home / "security/credentials"
+        store.until("the access keys are stored", lambda: "#revision=" in mirror.read_text())
         self.assert_readable(store, self.fill(store, {**objects(1), "/large": os.urandom(1 << 20)}))
         self.expect(store.request("DELETE", "/large"), 204)
         store.larder("scrub", "--wait")

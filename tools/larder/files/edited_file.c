@@ -119,11 +119,19 @@ static bool set_new_access(const struct edited_file *file, int fd)
     return !service || (fchown(fd, 0, service->gr_gid) == 0 && fchmod(fd, 0640) == 0);
 }
 
+/* The service's unit forbids fchown(), even if it changes nothing. Sets errno on failure. */
+static bool copy_owner(const struct stat *old, int fd)
+{
+    struct stat info;
+    return !fstat(fd, &info) && ((info.st_uid == old->st_uid && info.st_gid == old->st_gid) ||
+                                 !fchown(fd, old->st_uid, old->st_gid));
+}
+
 /* Sets errno on failure. */
 static bool copy_access(const struct edited_file *file, int fd)
 {
     char value[XATTR_SIZE_MAX];
-    if (fchown(fd, file->stat.st_uid, file->stat.st_gid))
+    if (!copy_owner(&file->stat, fd))
         return false;
     /* If the policy forbids setting the label, the file keeps the default of its directory. */
     ssize_t len = getxattr(file->path, SELINUX_LABEL, value, sizeof value);
