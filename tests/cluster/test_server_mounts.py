@@ -75,7 +75,7 @@ class ServiceTest(ServerTest):
             return done.stderr
 
         store.run("a", "--setup-only")  # The store is older than the service's memory.
-        start(0)
+        self.assertNotIn("--state-file", start(0))
         start(0)
         wipe(store / "a")
         self.assertIn(f"delete {store / 'state/has-store'}", start(1))

@@ -3,9 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/output.h"
 
 /* A token creates no store, and its master knows whether this machine has had disks. */
@@ -21,14 +25,28 @@ bool state_file_check(const struct machine *machine)
     return false;
 }
 
-void state_file_create(const struct machine *machine)
+/* Returns 0 or an errno. */
+static int write_marker(const char *path)
 {
     static const char text[] = "This machine has had a store. While this file exists, 'larder "
                                "server' does not create another.\n";
+    char copy[PATH_MAX];
+    if ((size_t)snprintf(copy, sizeof copy, "%s", path) >= sizeof copy)
+        return ENAMETOOLONG;
+    int dir_fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir_fd < 0)
+        return errno;
+    int error = durable_write(dir_fd, tree_name(path), text, strlen(text)) ? errno : 0;
+    (void)close(dir_fd);
+    return error;
+}
+
+void state_file_create(const struct machine *machine)
+{
     const char *path = machine->options->state_file;
-    if (path && *path && access(path, F_OK) &&
-        (durable_write(AT_FDCWD, path, text, strlen(text)) || swap_sync_parent(path)))
+    int error = path && *path && access(path, F_OK) ? write_marker(path) : 0;
+    if (error)
         output_error("--state-file: cannot create %s: %s. Until that is corrected, a start without "
                      "any of the disks creates a new store",
-                     path, strerror(errno));
+                     path, strerror(error));
 }
