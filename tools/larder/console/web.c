@@ -21,7 +21,7 @@
 #include "tools/larder/console/connections.h"
 #include "tools/larder/terminal/interrupt.h"
 
-enum { EXCHANGES_MAX = CONNECTIONS_MAX / 2, FORM_MAX = 8192, SIGNAL_MS = 100 };
+enum { EXCHANGES_MAX = CONNECTIONS_MAX / 2, FORM_MAX = 8192, STOP_POLL_MS = 100 };
 
 struct exchange {
     /* This must be first, because the handler's calls cast it to the exchange. */
@@ -40,6 +40,7 @@ struct exchange {
 struct web {
     struct web_options options;
     struct loop *loop;
+    struct loop_watch *signal_watch;
     struct loop_timer *timer;
     struct pool *pool;
     struct connections *connections;
@@ -280,25 +281,33 @@ static void arrived(void *arg, struct connection *connection)
 
 /* --- The server --- */
 
-/* Polls for a signal. After one, it closes all connections, but keeps the loop running until the
- * last handler returns, because handlers wait for the loop. */
-static void check_signal(void *arg)
+/* Closes all connections, but keeps the loop running until the last handler returns, because
+ * handlers wait for the loop. */
+static void stop(void *arg)
 {
     struct web *web = arg;
-    bool stopping = interrupt_seen();
-    if (stopping)
-        connections_close(web->connections);
-    if (!stopping || web->exchanges)
-        loop_timer_set(web->timer, SIGNAL_MS);
+    connections_close(web->connections);
+    if (web->exchanges)
+        loop_timer_set(web->timer, STOP_POLL_MS);
     else
         loop_stop(web->loop);
+}
+
+static void signal_arrived(void *arg, bool readable UNUSED, bool writable UNUSED)
+{
+    struct web *web = arg;
+    loop_watch_free(web->signal_watch);
+    web->signal_watch = NULL;
+    stop(web);
 }
 
 struct web *web_new(const struct web_options *options, struct buf *why)
 {
     struct web *web = calloc(1, sizeof *web);
-    if (web && (web->loop = loop_new()) &&
-        (web->timer = loop_timer_new(web->loop, check_signal, web)) &&
+    int fd = interrupt_fd();
+    if (web && fd >= 0 && (web->loop = loop_new()) &&
+        (web->signal_watch = loop_watch_new(web->loop, fd, true, false, signal_arrived, web)) &&
+        (web->timer = loop_timer_new(web->loop, stop, web)) &&
         (web->pool = pool_new(WEB_THREADS, EXCHANGES_MAX)) &&
         (web->connections = connections_new(web->loop, options->tls, arrived, web))) {
         web->options = *options;
@@ -319,7 +328,6 @@ unsigned web_port(const struct web *web)
 
 void web_run(struct web *web)
 {
-    check_signal(web);
     loop_run(web->loop);
 }
 
@@ -327,6 +335,7 @@ void web_free(struct web *web)
 {
     connections_free(web->connections);
     pool_free(web->pool);
+    loop_watch_free(web->signal_watch);
     loop_timer_free(web->timer);
     loop_free(web->loop);
     free(web);

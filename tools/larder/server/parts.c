@@ -153,9 +153,13 @@ bool parts_wait(struct parts *parts, unsigned ms)
 {
     struct pollfd sources[1 + PARTS] = {{.fd = parts->signals, .events = POLLIN}};
     nfds_t count = 1;
-    for (size_t i = 0; i < PARTS; i++)
-        if (parts->list[i].child.pid)
-            sources[count++] = (struct pollfd){.fd = parts->list[i].child.output, .events = POLLIN};
+    for (size_t i = 0; i < PARTS; i++) {
+        const struct part *part = &parts->list[i];
+        if (part->child.pid)
+            sources[count++] = (struct pollfd){.fd = part->child.output, .events = POLLIN};
+        else if (part->wanted && ms > DELAY_MIN_MS)
+            ms = DELAY_MIN_MS; /* It is waiting to be restarted. */
+    }
     (void)poll(sources, count, (int)ms);
     handle_signals(parts);
     for (size_t i = 0; i < PARTS; i++) {

@@ -269,13 +269,20 @@ static bool is_changing_mode(const struct roster *roster)
     return roster && (roster->mode == ROSTER_FORMING || roster->mode == ROSTER_DISSOLVING);
 }
 
+/* An open store is checked more often, so that it closes soon after it is given credentials. */
+static unsigned pause_ms(const struct machine *machine, uint64_t check_ms)
+{
+    uint64_t now = loop_now_ms();
+    return machine->members->secured && check_ms > now ? (unsigned)(check_ms - now) : POLL_MS;
+}
+
 /* Returns true if the store has been given credentials. */
 static bool keep_running(struct supervisor *supervisor)
 {
     uint64_t check_ms = 0, renewed_hour = UINT64_MAX;
     supervisor->parts->have_started = true;
     notify_manager("READY=1");
-    while (parts_wait(supervisor->parts, POLL_MS)) {
+    while (parts_wait(supervisor->parts, pause_ms(supervisor->machine, check_ms))) {
         if (security_is_requested(supervisor->machine))
             return true;
         /* This follows the wall clock, so that a corrected clock takes effect at once. */

@@ -7,18 +7,25 @@
  */
 #include "tools/larder/terminal/interrupt.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <sys/eventfd.h>
 #include <time.h>
 
 #include "common/http/http_fetch.h"
 
-/* This flag is lock-free, so a signal handler may set it. */
+/* These are lock-free, so a signal handler may use them. */
 static atomic_bool seen;
+static atomic_int event = -1;
 
 static void on_signal(int number UNUSED)
 {
+    int saved = errno;
     atomic_store(&seen, true);
+    if (event >= 0)
+        (void)eventfd_write(event, 1);
+    errno = saved;
 }
 
 void interrupt_watch(void)
@@ -33,6 +40,15 @@ void interrupt_watch(void)
 bool interrupt_seen(void)
 {
     return atomic_load(&seen);
+}
+
+int interrupt_fd(void)
+{
+    if (event < 0)
+        event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (event >= 0 && interrupt_seen())
+        (void)eventfd_write(event, 1);
+    return event;
 }
 
 void interrupt_sleep(unsigned long long ms)

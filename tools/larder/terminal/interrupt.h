@@ -13,6 +13,9 @@ void interrupt_watch(void);
 /* Returns whether a signal has arrived. Any thread may call this. */
 bool interrupt_seen(void);
 
+/* Returns a descriptor that is readable once a signal has arrived, or -1. Do not close it. */
+int interrupt_fd(void);
+
 /* Sleeps for `ms` milliseconds, or until a signal arrives. */
 void interrupt_sleep(unsigned long long ms);
 
