@@ -60,7 +60,10 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     if (!claim.lease || !may_try(&context, false))
         return ST_NOT_LEADER;
     cluster->proposed = entry_last(&entry);
+    uint64_t sent_ms = election_clock_ms();
     enum status st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
+    if (!st)
+        election_extend_read_lease(cluster, sent_ms);
     if (st && st != ST_OUTCOME_UNKNOWN && st != ST_NOT_LEADER)
         cluster->proposed = first - 1;
     if (!st)

@@ -16,7 +16,8 @@
  * enough for that, because etcd can revoke a lease before its time (etcd issue 15247), and so can
  * an operator. The read lease depends only on etcd's linearizable reads:
  *
- * - It lasts for READ_LEASE_MS from the time at which the leader *sent* a poll that showed its key.
+ * - It lasts for READ_LEASE_MS from the time at which the leader *sent* a poll that showed its key,
+ *   or an append that succeeded, which required the key.
  * - A successor's key was created after that time. The successor waits for SUCCESSION_MS after it
  *   has seen its key, so the read lease has ended before the first append.
  *
@@ -87,6 +88,11 @@ bool election_leads_at(struct cluster *cluster, uint64_t ms)
     if (ms + READ_LEASE_MS / 2 >= until_ms && !atomic_exchange(&cluster->read_lease_wanted, true))
         thread_wake(&cluster->threads[ELECTION]);
     return ms < until_ms;
+}
+
+void election_extend_read_lease(struct cluster *cluster, uint64_t sent_ms)
+{
+    cluster->read_lease_until_ms = sent_ms + READ_LEASE_MS;
 }
 
 bool election_has_read_lease(struct cluster *cluster)
@@ -267,7 +273,7 @@ static void poll_leader(struct election *election)
         election->won_ms = loop_now_ms();
     election->term = term;
     if (term)
-        cluster->read_lease_until_ms = sent_ms + READ_LEASE_MS;
+        election_extend_read_lease(cluster, sent_ms);
     if (atomic_exchange(&cluster->read_lease_wanted, false) && term)
         thread_wake(&cluster->threads[HANDOVER]);
     bool may_begin = term && loop_now_ms() - election->won_ms >= SUCCESSION_MS;

@@ -16,7 +16,8 @@
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 
-enum { PROBE_MS = 2000, TIMEOUT_MS = 1500 };
+/* A healthy member is probed less often, because every master probes every member. */
+enum { HEALTHY_MS = 4000, UNHEALTHY_MS = 1000, TIMEOUT_MS = 1500 };
 
 struct etcd_probe {
     struct cluster *cluster;
@@ -36,7 +37,8 @@ static bool has_space_alarm(const struct json *status)
     return false;
 }
 
-static void probe_once(struct etcd_probe *probe)
+/* Returns whether the member is healthy. */
+static bool probe_once(struct etcd_probe *probe)
 {
     struct cluster *cluster = probe->cluster;
     _Atomic uint64_t *unanswered_ms = &cluster->unanswered_ms[probe - cluster->probes];
@@ -56,14 +58,14 @@ static void probe_once(struct etcd_probe *probe)
                        string_member(status, "version"));
     (void)pthread_mutex_unlock(&cluster->lock);
     json_free(status);
+    return healthy;
 }
 
 static void *probe_run(void *arg)
 {
     struct etcd_probe *probe = arg;
-    do
-        probe_once(probe);
-    while (!thread_pause(&probe->thread, PROBE_MS));
+    while (!thread_pause(&probe->thread, probe_once(probe) ? HEALTHY_MS : UNHEALTHY_MS))
+        continue;
     return NULL;
 }
 

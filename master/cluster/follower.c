@@ -21,7 +21,8 @@
 #include "master/cluster/member.h"
 
 enum {
-    IDLE_MS = 50,      /* the pause once the index has caught up */
+    IDLE_MS = 50,      /* the pause once the index has caught up, with --stale-reads */
+    BATCH_MS = 150,    /* the same without that option, when a read fetches what it needs */
     BUSY_MS = 2000,    /* how long after the last entry the pause is that short */
     QUIET_MS = 10000,  /* the pause after that; a new head ends it */
     FAILED_MS = 500,   /* the pause after a failure of etcd or the disk */
@@ -439,7 +440,7 @@ static void fetch(struct follower *follower)
     } else if (st) {
         back_off(follower);
     } else if (!count || (count < OPLOG_FETCH && cluster->head <= index_sequence(index))) {
-        pause_for(follower, quiet ? QUIET_MS : IDLE_MS);
+        pause_for(follower, quiet ? QUIET_MS : cluster->config->stale_reads ? IDLE_MS : BATCH_MS);
     } else if (count == OPLOG_FETCH) {
         (void)throttle(follower);
     }

@@ -126,6 +126,8 @@ uint64_t election_clock_ms(void);
 /* Returns true if this master's read lease lasts beyond the time `ms`. If it ends soon after that
  * time, or has ended, asks for a poll, after which the HANDOVER thread is woken. */
 bool election_leads_at(struct cluster *cluster, uint64_t ms);
+/* Notes that a request to etcd, which was sent at that time, has found this master's leader key. */
+void election_extend_read_lease(struct cluster *cluster, uint64_t sent_ms);
 /* Returns true if no other master can have appended to the log since this one became the leader. */
 bool election_has_read_lease(struct cluster *cluster);
 /* Returns true if this master's term has ended while etcd is at its quota. It then keeps the leader
