@@ -260,6 +260,7 @@ class SeveralMasters(KeysTest, MastersTest):
         _, leader, follower = self.two_masters()
         former = self.add(leader, "former", "--permissions", "keys")
         self.assertEqual(self.status(follower, former), 200)
+        self.expect(curl("-u", former, follower.url + "/%61dmin/keys?stale&avoid=x"), 404)
 
         def remove():
             self.keys(leader, "remove", "former")
