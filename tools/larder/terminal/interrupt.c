@@ -8,10 +8,10 @@
 #include "tools/larder/terminal/interrupt.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/eventfd.h>
-#include <time.h>
 
 #include "common/http/http_fetch.h"
 
@@ -53,11 +53,11 @@ int interrupt_fd(void)
 
 void interrupt_sleep(unsigned long long ms)
 {
-    /* Sleep in short slices, because the signal may be delivered to another thread. */
+    /* The signal may be delivered to another thread, so without the event, the slices are short. */
     while (ms && !interrupt_seen()) {
-        unsigned long long slice = ms < 50 ? ms : 50;
-        struct timespec time = {0, (long)slice * 1000000L};
-        (void)nanosleep(&time, NULL);
+        struct pollfd source = {.fd = event, .events = POLLIN};
+        unsigned long long most = source.fd < 0 ? 50 : 1000, slice = ms < most ? ms : most;
+        (void)poll(&source, 1, (int)slice);
         ms -= slice;
     }
 }
