@@ -244,6 +244,10 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
                            op.key_len - strlen(INDEX_WORK));
         if (is_key && index->record_cache)
             record_cache_changing(index->record_cache, op.key, op.key_len);
+        if (index->record_cache && op.key_len > strlen(INDEX_META) &&
+            !memcmp(op.key, INDEX_META "/", strlen(INDEX_META "/")))
+            record_cache_changing(index->record_cache, op.key + strlen(INDEX_META),
+                                  op.key_len - strlen(INDEX_META));
         if (!is_key && op.value)
             index_note_suspect(index, op.key, op.key_len, op.value, op.value_len);
         if (op.value)
