@@ -150,6 +150,7 @@ static void write_maintenance(const struct shard_responses *all, struct buf *out
         {"audit", "rounds", STATUS_MIN, false},
         {"audit", "finished", STATUS_MIN, false},
         {"audit", "skipped", STATUS_SUM, false},
+        {"audit", "behind", STATUS_MAX, true},
     };
     const size_t count = sizeof rows / sizeof rows[0];
     for (size_t i = 0; i < count; i++) {

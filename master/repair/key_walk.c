@@ -123,7 +123,7 @@ void key_walk_advance(void *arg)
 void key_walk_start(struct key_walk *walk)
 {
     index_cursor_begin(&walk->cursor, walk->worker->master->index, walk->prefix,
-                       strlen(walk->prefix), NULL);
+                       strlen(walk->prefix), walk->start);
     walk->running = true;
     walk->last = walk->stopped = false;
     walk->reading_ms = 0;

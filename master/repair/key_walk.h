@@ -34,7 +34,8 @@ enum {
 struct key_walk {
     /* The caller sets the following members before key_walk_init(). */
     struct worker *worker;
-    const char *prefix; /* "/" to walk over all keys, or INDEX_WORK "/" for those with work. */
+    const char *prefix;      /* "/" to walk over all keys, or INDEX_WORK "/" for those with work. */
+    const struct buf *start; /* The entry at which a walk starts. NULL or empty means the first. */
     /* Decides what to do with the entry at the cursor. It runs on the thread pool, for one entry at
      * a time, possibly while the loop works on earlier keys. If it is NULL, all keys are
      * selected. */
@@ -67,7 +68,7 @@ struct key_walk {
 bool key_walk_init(struct key_walk *walk) MUST_CHECK;
 void key_walk_free(struct key_walk *walk);
 
-/* Starts a walk at the first key. No walk may be in progress. */
+/* Starts a walk. No walk may be in progress. */
 void key_walk_start(struct key_walk *walk);
 void key_walk_done(struct key_walk *walk);
 /* Starts as many keys as the limit allows, without waiting for the current pause to end. `arg` is
