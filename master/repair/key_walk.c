@@ -73,6 +73,8 @@ static void read_page(void *arg)
         if (!walk->last)
             select_key(walk);
     }
+    if (walk->page_ended)
+        walk->page_ended(walk->arg);
     walk->page_ms = loop_now_ms() - began;
 }
 

@@ -40,6 +40,9 @@ struct key_walk {
      * a time, possibly while the loop works on earlier keys. If it is NULL, all keys are
      * selected. */
     unsigned (*select)(void *arg, const struct index_cursor *at);
+    /* If not NULL, this is called on the thread pool after each page has been read. `last` is then
+     * true if no page follows. */
+    void (*page_ended)(void *arg);
     /* Starts work on a key, and returns false if that is not possible. If it returns true,
      * key_walk_done() must be called later, when the work has ended. */
     bool (*begin)(void *arg, const struct key *key, unsigned reason);
