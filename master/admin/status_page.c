@@ -15,7 +15,7 @@
  * - `machines`, `crowded` and `single_master` are as in survival.h. `crowded` includes internal
  *   keys.
  *
- * availability_report.c describes `availability`.
+ * availability_report.c describes `availability`, and totals_page.c describes `buckets`.
  *
  * `census` has these members:
  *
@@ -64,6 +64,7 @@
 #include "master/admin/availability.h"
 #include "master/admin/status_shards.h"
 #include "master/admin/survival.h"
+#include "master/admin/totals_page.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -357,6 +358,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     json_break(&text);
     census_json(&census, config->replicas, &text);
     add_room(&capacity, census.exact, &text);
+    totals_page_status(master, all, &text);
     if (all)
         status_write_shards(all, &text);
     else
