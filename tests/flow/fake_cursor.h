@@ -28,8 +28,9 @@ static inline void keys_are(size_t count, const char *value)
 void index_cursor_begin(struct index_cursor *cursor, struct index *index UNUSED, const char *prefix,
                         size_t prefix_len, const struct buf *start)
 {
-    ck_assert_ptr_null(start);
     *cursor = (struct index_cursor){.at = 0};
+    if (start && start->len > prefix_len + 1) /* It is one of the keys, or one with a NUL. */
+        cursor->at = strtoul(start->data + prefix_len + 1, NULL, 10) + !start->data[start->len - 1];
     buf_add(&cursor->prefix, prefix, prefix_len);
     fake_cursor.begun++;
     fake_cursor.open++;
