@@ -5,7 +5,7 @@
 #include "common/format/key.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/index/index_object.h"
+#include "master/index/index.h"
 #include "master/repair/late_md5.h"
 #include "tests/flow/fake_base.h"
 
@@ -18,17 +18,6 @@ static struct key fake_key;
 bool index_epoch(struct index *index UNUSED, struct epoch *turn UNUSED)
 {
     return false;
-}
-
-/* The fake indexes have no record cache. */
-enum status index_get_object(struct index *index, const struct key *key, struct record *rec,
-                             struct buf *text, struct meta *meta)
-{
-    enum status st = index_get(index, key, rec);
-    if (st)
-        return st;
-    st = index_get_meta(index, key, rec, text, meta);
-    return st == ST_NOT_FOUND ? ST_NO_METADATA : st;
 }
 
 /* No MD5 is pending in these tests. */
