@@ -11,7 +11,7 @@
  *
  * A round with repairs makes several passes over the queue, so that the most urgent keys come
  * first. The first pass handles keys with at most one replica left, the next pass those with two,
- * and so on. The last pass handles all remaining keys.
+ * and so on. The last pass handles all remaining keys. repair_pace.h sets the pace of such a round.
  */
 #include "master/repair/janitor.h"
 
@@ -33,15 +33,18 @@
 #include "master/repair/key_walk.h"
 #include "master/repair/late_md5.h"
 #include "master/repair/repair_key.h"
+#include "master/repair/repair_pace.h"
 #include "master/repair/sweep.h"
 #include "master/volumes/volumes.h"
 
 enum {
     CONCURRENCY = 32,      /* Keys in progress at a time, per event loop. */
     CONCURRENCY_MAX = 128, /* The limit on keys in progress for all loops together. */
-    CONCURRENCY_BUSY = 4,  /* The limit while clients are busy, since they need the same disks. */
-    SMALL_MAX = 1024,      /* This many repairs of small objects use up the whole limit. */
-    BUSY_RATE = 40,        /* Clients count as busy at this many requests per second. */
+    CONCURRENCY_BUSY = 4,  /* The limit for removing garbage while clients are busy. */
+    PER_VOLUME = 8,        /* Each volume justifies this many repairs, even above the limit. */
+    /* This many repairs of small objects use up the whole limit. */
+    SMALL_MAX = REPAIR_PACE_WINDOW_MAX,
+    BUSY_RATE = 40, /* Clients count as busy at this many requests per second. */
 
     PAUSE_MS = 500,        /* The normal pause between rounds. */
     PAUSE_MAX_MS = 4000,   /* The limit to which the pause grows while rounds make no progress. */
@@ -76,6 +79,7 @@ struct round {
     uint64_t settled;                  /* Keys that have no work left. */
     struct outcomes cleared, repaired; /* The results for CLEAR keys and for REPAIR keys. */
     bool repairs;                      /* If false, this round only removes garbage. */
+    bool repairing;                    /* The round has started a repair. */
     bool repairs_reported; /* Also repair the replicas that `larder verify` has reported. */
     uint64_t unrepairable; /* Keys for which place_copies_is_hopeless() was true. */
     uint64_t wall_ms;      /* The wall-clock time that decides which garbage is due. */
@@ -86,6 +90,13 @@ struct round {
     uint64_t to_repair; /* Keys that need repair. */
     uint64_t reported;  /* Keys that need repair only because of `repairs_reported`. */
     uint64_t oldest_ms; /* The earliest time at which any of the keys came to need repair, or 0. */
+};
+
+/* A repair that is in progress. */
+struct timed_repair {
+    struct janitor *janitor;
+    uint64_t began_ms;
+    bool small;
 };
 
 struct janitor {
@@ -105,11 +116,13 @@ struct janitor {
     uint64_t repair_pause_ms; /* The delay before failed repairs are retried. */
     uint64_t repair_due_ms;
     size_t next_worker;
-    size_t small_repairs;      /* The repairs of small objects that are in progress. */
+    size_t small_repairs; /* The repairs of small objects that are in progress. */
+    struct repair_pace pace;
     struct index_change probe; /* An empty change that tests whether the index is writable again. */
     bool probing;
     struct sweep *sweep;
     struct audit *audit;
+    uint64_t tick_ms;         /* The time of the last watch_tick(). */
     uint64_t requests;        /* master_requests() at the last watch_tick(). */
     uint64_t quiet_ticks;     /* The number of ticks since `requests` last changed. */
     uint64_t loss_count;      /* volumes_loss_count() at the last watch_tick(). */
@@ -180,14 +193,24 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
 
 /* --- working on keys, on the event loop --- */
 
+static size_t loop_slots(const struct janitor *janitor)
+{
+    return MIN(CONCURRENCY * janitor->worker->master->worker_count, CONCURRENCY_MAX);
+}
+
 /* The requests for small objects are batched, and get cheaper the more of them are in progress.
- * Large objects must not be started at that rate, because each needs buffers and a thread.
- * CONCURRENCY_BUSY is chosen to leave clients about four fifths of their throughput. */
+ * Large objects must not be started at that rate, because each needs buffers and a thread. */
 static void set_concurrency(struct janitor *janitor)
 {
-    size_t slots = MIN(CONCURRENCY * janitor->worker->master->worker_count, CONCURRENCY_MAX);
+    size_t slots = loop_slots(janitor);
+    if (!janitor->round.repairing) {
+        janitor->walk.concurrency = janitor->busy ? CONCURRENCY_BUSY : slots;
+        return;
+    }
+    slots = MAX(slots, MIN(PER_VOLUME * janitor->writable, SMALL_MAX / 2));
     size_t discount = janitor->small_repairs * (SMALL_MAX - slots) / SMALL_MAX;
-    janitor->walk.concurrency = janitor->busy ? CONCURRENCY_BUSY : slots + discount;
+    size_t limit = repair_pace_limit(&janitor->pace);
+    janitor->walk.concurrency = MIN(limit, slots + discount);
 }
 
 static bool is_small(struct index *index, const struct key *key)
@@ -225,17 +248,33 @@ static void key_cleared(void *arg, enum repair_key_result end)
 
 static void key_repaired(void *arg, enum repair_key_result end)
 {
-    struct janitor *janitor = arg;
+    struct timed_repair *repair = arg;
+    struct janitor *janitor = repair->janitor;
+    repair_pace_end(&janitor->pace, loop_now_ms() - repair->began_ms,
+                    end == REPAIR_KEY_DONE || end == REPAIR_KEY_MORE);
+    janitor->small_repairs -= repair->small;
+    free(repair);
+    set_concurrency(janitor);
     janitor->round.unrepairable += end == REPAIR_KEY_UNREPAIRABLE;
     count_outcome(janitor, &janitor->round.repaired, end);
 }
 
-static void small_key_repaired(void *arg, enum repair_key_result end)
+static bool begin_repair(struct janitor *janitor, struct worker *worker, const struct key *key)
 {
-    struct janitor *janitor = arg;
-    janitor->small_repairs--;
+    struct timed_repair *repair = malloc(sizeof *repair);
+    if (!repair)
+        return false;
+    bool small = is_small(worker->master->index, key);
+    *repair = (struct timed_repair){janitor, loop_now_ms(), small};
+    if (!repair_key_start(worker, janitor->worker->loop, key, true, key_repaired, repair)) {
+        free(repair);
+        return false;
+    }
+    repair_pace_begin(&janitor->pace);
+    janitor->small_repairs += small;
+    janitor->round.repairing = true;
     set_concurrency(janitor);
-    key_repaired(janitor, end);
+    return true;
 }
 
 /* Starts the work for a key. Keys are assigned to the event loops in rotation. */
@@ -249,16 +288,9 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
      * new replicas can be verified with the MD5. If there can be no MD5 now, the work goes on. */
     if (reason >= HASH && late_md5_schedule(master->late_md5, key, repair))
         return false;
-    bool small = repair && !janitor->busy && is_small(master->index, key);
-    bool begun = repair_key_start(worker, janitor->worker->loop, key, repair,
-                                  small    ? small_key_repaired
-                                  : repair ? key_repaired
-                                           : key_cleared,
-                                  janitor);
-    if (begun && small) {
-        janitor->small_repairs++;
-        set_concurrency(janitor);
-    }
+    bool begun =
+        repair ? begin_repair(janitor, worker, key)
+               : repair_key_start(worker, janitor->worker->loop, key, false, key_cleared, janitor);
     janitor->round.cleared.failed += !begun;
     return begun;
 }
@@ -335,6 +367,7 @@ static void begin_round(void *arg)
     janitor->pausing = janitor->round_requested = false;
     sweep_tick(janitor->sweep);
     audit_tick(janitor->audit);
+    set_concurrency(janitor);
     key_walk_start(&janitor->walk);
 }
 
@@ -407,6 +440,8 @@ static void end_pass(void *arg, enum status st UNUSED)
         key_walk_start(&janitor->walk);
         return;
     }
+    if (!round->repairing)
+        repair_pace_reset_window(&janitor->pace);
     atomic_store(&janitor->waiting, round->keys - round->settled);
     atomic_store(&janitor->repairs, round->to_repair);
     if (round->repairs)
@@ -467,6 +502,13 @@ static void watch_tick(void *arg)
     uint64_t requests = master_requests(master);
     master->client_rate = (requests - janitor->requests) * 1000 / WATCH_MS;
     janitor->quiet_ticks = requests == janitor->requests ? janitor->quiet_ticks + 1 : 0;
+    const struct repair_pace_tick tick = {.wall_ms = loop_wall_ms(),
+                                          .elapsed_ms = now - janitor->tick_ms,
+                                          .requests = requests - janitor->requests,
+                                          .min_alone = MAX(loop_slots(janitor), 2 * writable),
+                                          .min_with_clients = MAX(CONCURRENCY_BUSY, 2 * writable)};
+    repair_pace_tick(&janitor->pace, &tick);
+    janitor->tick_ms = now;
     janitor->requests = requests;
     janitor->busy = master->client_rate >= BUSY_RATE;
     set_concurrency(janitor);
@@ -499,6 +541,8 @@ struct janitor *janitor_new(struct worker *worker)
         janitor_free(janitor);
         return NULL;
     }
+    janitor->pace.share = worker->master->config->repair_share;
+    janitor->tick_ms = loop_now_ms();
     janitor->pausing = true;
     janitor->pause_ms = PAUSE_MS;
     loop_timer_set(janitor->timer, PAUSE_MS);

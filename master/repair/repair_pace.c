@@ -1,0 +1,117 @@
+/*
+ * Implements the pace of repair. See repair_pace.h.
+ *
+ * Time is divided into cycles. In each, repair runs until clients have lost their share of the
+ * cycle, and then pauses. Repairs that are in progress cannot be paused, so any further loss is
+ * charged to the next cycles.
+ *
+ * Repair runs in bursts instead of with a narrow window because writes share syncs and seeks only
+ * if many are in progress. Cycles follow the wall clock, so that shards, which share the disks,
+ * work and pause at the same times.
+ */
+#include "master/repair/repair_pace.h"
+
+#include <sys/param.h>
+
+enum {
+    /* The window settles where a repair takes this long. That is enough to keep hard disks busy,
+     * and far from the timeouts after which a volume counts as down. */
+    TARGET_MS = 1000,
+    CYCLE_MS = 4000,
+    PROBE_CYCLES = 3,    /* One in this many cycles may begin with a probe. */
+    SAMPLE_MS = 450,     /* A probe ends once no repair has been in progress for this long. */
+    PROBE_MAX_MS = 3000, /* It also ends after this long, since a large object may take minutes. */
+    MIN_RATE = 20,       /* Fewer requests per second are too few to measure a loss. */
+    LOST_MAX_MS = CYCLE_MS /* This limits the length of a pause. */
+};
+
+static double budget_ms(const struct repair_pace *pace)
+{
+    return CYCLE_MS * pace->share / 100.0;
+}
+
+static bool has_clients(const struct repair_pace *pace)
+{
+    return pace->absent_ms < CYCLE_MS;
+}
+
+/* Averages the rate over about the last SAMPLE_MS without repairs. */
+static void measure_free_rate(struct repair_pace *pace, const struct repair_pace_tick *tick)
+{
+    double earlier_ms = (double)MIN(pace->quiet_ms, SAMPLE_MS);
+    pace->free_rate = (pace->free_rate * earlier_ms + (double)tick->requests) /
+                      (earlier_ms + (double)tick->elapsed_ms);
+    pace->quiet_ms += tick->elapsed_ms;
+    if (pace->quiet_ms >= SAMPLE_MS)
+        pace->stale_ms = pace->probe_ms = 0;
+}
+
+/* A tick with more requests than expected makes up for one with fewer. */
+static void count_loss(struct repair_pace *pace, const struct repair_pace_tick *tick)
+{
+    if (pace->free_rate * 1000 < MIN_RATE || !has_clients(pace)) {
+        pace->lost_ms = 0;
+    } else if (pace->worked) {
+        pace->lost_ms += (double)tick->elapsed_ms - (double)tick->requests / pace->free_rate;
+        pace->lost_ms = MIN(MAX(pace->lost_ms, 0), LOST_MAX_MS);
+    }
+}
+
+/* A probe is a pause that only serves to measure `free_rate`. */
+static void begin_cycle(struct repair_pace *pace)
+{
+    pace->lost_ms = MAX(pace->lost_ms - budget_ms(pace), 0);
+    if (pace->cycle % PROBE_CYCLES == 0 && pace->stale_ms >= CYCLE_MS && has_clients(pace))
+        pace->probe_ms = PROBE_MAX_MS;
+}
+
+void repair_pace_tick(struct repair_pace *pace, const struct repair_pace_tick *tick)
+{
+    if (!pace->cycle)
+        pace->absent_ms = CYCLE_MS;
+    pace->absent_ms = tick->requests ? 0 : pace->absent_ms + tick->elapsed_ms;
+    pace->stale_ms += tick->elapsed_ms;
+    pace->probe_ms -= MIN(pace->probe_ms, tick->elapsed_ms);
+    if (pace->worked)
+        pace->quiet_ms = 0;
+    else if (tick->elapsed_ms)
+        measure_free_rate(pace, tick);
+    count_loss(pace, tick);
+    pace->worked = pace->in_progress > 0;
+    if (pace->cycle != tick->wall_ms / CYCLE_MS) {
+        pace->cycle = tick->wall_ms / CYCLE_MS;
+        begin_cycle(pace);
+    }
+    bool yields = has_clients(pace) && pace->share < 100;
+    pace->min_window = yields ? tick->min_with_clients : tick->min_alone;
+}
+
+void repair_pace_begin(struct repair_pace *pace)
+{
+    pace->in_progress++;
+    pace->worked = true;
+}
+
+/* Once a whole window of repairs has ended, these steps have multiplied it by about TARGET_MS /
+ * took_ms, but at most by two. */
+void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool progressed)
+{
+    double step = (TARGET_MS - (double)took_ms) / (double)MAX(took_ms, TARGET_MS);
+    double window = MAX(pace->window, (double)pace->min_window);
+    /* A window that is mostly unused has not been shown to be too small. */
+    if (step < 0 || (progressed && 2 * (double)pace->in_progress >= window))
+        pace->window = MIN(window + step, REPAIR_PACE_WINDOW_MAX);
+    pace->in_progress--;
+}
+
+void repair_pace_reset_window(struct repair_pace *pace)
+{
+    pace->window = 0;
+}
+
+size_t repair_pace_limit(const struct repair_pace *pace)
+{
+    if (pace->share < 100 && (pace->probe_ms || pace->lost_ms >= budget_ms(pace)))
+        return 0;
+    return MAX((size_t)pace->window, pace->min_window);
+}
