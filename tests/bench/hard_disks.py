@@ -62,23 +62,25 @@ class HardDisk:
         self.unmount()
         run(["cp", "--sparse=always", file, self.image], 120)
 
-    def mount(self, slow):
+    def mount(self, slow, keep=True):
         """Mounts the disk, with or without the delay. If it was mounted, it must not be in use, and is
-        unmounted first, so nothing of it remains in the kernel's caches."""
+        unmounted first, so nothing of it remains in the kernel's caches. Without `keep`, a slow disk
+        forgets all changes when it is unmounted."""
         self.unmount()
         if slow:
-            self._serve()
+            self._serve(keep)
         # Without direct I/O, the kernel would cache the device's file and read ahead in it.
         backing = ["--direct-io=on", self.file] if slow else [self.image]
         self.device = run(["losetup", "-f", "--show", *backing], 60).decode().strip()
         run(["mount", "-o", "noatime,no_prefetch_block_bitmaps", self.device, self.path], 60)
 
-    def _serve(self):
+    def _serve(self, keep):
         open(self.file, "w").close()
         # fuamode=discard keeps the speed of the real disk below the image out of the measurement.
         self.fuse = subprocess.Popen(
             ["nbdfuse", self.file, "--command", "nbdkit", "-s", "--exit-with-parent", "--filter=noparallel",
-             "--filter=delay", "--filter=fua", "file", self.image, "serialize=all-requests",
+             "--filter=delay", "--filter=fua", *([] if keep else ["--filter=cow"]), "file", self.image,
+             *([] if keep else ["cow-block-size=4096"]), "serialize=all-requests",
              f"rdelay={ACCESS_MS}ms", f"wdelay={ACCESS_MS}ms", "fuamode=discard"],
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         poll("nbdfuse serves the disk", 30, lambda: os.path.getsize(self.file) > 0)
@@ -131,8 +133,8 @@ class HardDisks(list):
             calls = [pool.submit(action, disk) for disk in self]
         return [call.result() for call in calls]
 
-    def mount(self, slow):
-        self.each(lambda disk: disk.mount(slow))
+    def mount(self, slow, keep=True):
+        self.each(lambda disk: disk.mount(slow, keep))
 
     def __enter__(self):
         try:
