@@ -6,11 +6,16 @@
 
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+/* The kernel doubles RECEIVE_BUFFER. At a round-trip time of NEARBY_RTT_US, one connection can
+ * still receive about 400 MB per second. */
+enum { RECEIVE_BUFFER = 128 * 1024, NEARBY_RTT_US = 500 };
 
 struct http_socket {
     struct http_sockets *sockets;
@@ -114,6 +119,15 @@ bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const v
 {
     const struct http_socket *entry = (size_t)fd < sockets->table_size ? sockets->table[fd] : NULL;
     return entry && entry->ours && entry->user == user;
+}
+
+void http_sockets_limit_receive_buffer(int fd)
+{
+    const int size = RECEIVE_BUFFER;
+    struct tcp_info info;
+    socklen_t len = sizeof info;
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 && info.tcpi_rtt <= NEARBY_RTT_US)
+        (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
 }
 
 static int port_of(struct http_socket *entry)

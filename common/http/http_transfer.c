@@ -81,6 +81,7 @@ struct progress {
     char addresses[HTTP_NAMES_ADDRESSES];
     const char *address, *next_address; /* These point into `addresses`, or are NULL. */
     int fd;                             /* The socket that libcurl last used, or -1. */
+    int new_fd;                         /* The socket that was last opened for this call. */
     int events;                         /* The CURL_POLL_* events that libcurl awaits on `fd`. */
     int socket_error;                   /* The errno, if no socket could be created. */
     bool evicted;                       /* An idle connection was already closed for this call. */
@@ -132,6 +133,7 @@ struct http_transfers {
 };
 
 static const char *proxy;
+static bool limits_receive_buffers;
 /* libcurl 8.9 to 8.14 keeps a zero timeout pending for a download that curl_easy_pause() has
  * paused, so the event loop would spin. A pause by CURL_WRITEFUNC_PAUSE is not affected. */
 static bool pausing_spins;
@@ -139,6 +141,11 @@ static bool pausing_spins;
 void http_client_use_proxy(const char *url)
 {
     proxy = url;
+}
+
+void http_client_limit_receive_buffers(void)
+{
+    limits_receive_buffers = true;
 }
 
 #define SET(option, value) (curl_easy_setopt(transfer->easy, CURLOPT_##option, value) == CURLE_OK)
@@ -439,6 +446,7 @@ static curl_socket_t on_open_socket(void *arg, curlsocktype kind UNUSED, struct 
     bool exhausted =
         fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS);
     now->socket_error = exhausted ? errno : 0;
+    now->new_fd = fd;
     if (!now->connect_deadline_ms)
         now->connect_deadline_ms = loop_now_ms() + (timeout_ms ? timeout_ms : CONNECT_TIMEOUT_MS);
     enter(transfer, CONNECTING);
@@ -487,6 +495,8 @@ static int on_connected(void *arg, char *address, char *local_address UNUSED, in
     now->stale = is_stale(transfer, local_port);
     if (now->stale || !may_send(transfer))
         return CURL_PREREQFUNC_ABORT;
+    if (limits_receive_buffers && now->stage != QUEUED)
+        http_sockets_limit_receive_buffer(now->new_fd);
     if (now->address && now->connect_deadline_ms)
         http_names_prefer(transfer->host, address);
     now->connect_deadline_ms = 0;
