@@ -640,4 +640,5 @@ void janitor_metrics(struct janitor *janitor, struct buf *out)
              "# TYPE larder_repair_oldest_seconds gauge\nlarder_repair_oldest_seconds %" PRIu64
              "\n",
              atomic_load(&janitor->repairs), oldest_seconds(janitor));
+    audit_metrics(janitor->audit, out);
 }
