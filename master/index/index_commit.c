@@ -24,6 +24,7 @@
 #include "common/base/file_advice.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
+#include "common/base/pool.h"
 #include "common/base/thread.h"
 #include "common/format/entry.h"
 #include "common/format/shard_map.h"
@@ -610,6 +611,7 @@ enum status index_open_db(struct index *index)
 
 static void free_index(struct index *index)
 {
+    pool_free(index->prefetchers);
     ldb_close(index->db);
     record_cache_free(index->record_cache);
     key_filter_free(index->key_filter);
@@ -675,10 +677,11 @@ enum status index_open(struct index **to, const struct index_options *options)
     index->last = &index->first;
     index->path = strdup(options->path);
     index->batch = ldb_batch_new();
+    index->prefetchers = index_prefetchers_new();
     if (options->record_cache_bytes)
         index->record_cache = record_cache_new(options->record_cache_bytes);
-    bool allocated =
-        index->path && index->batch && (index->record_cache || !options->record_cache_bytes);
+    bool allocated = index->path && index->batch && index->prefetchers &&
+                     (index->record_cache || !options->record_cache_bytes);
     enum status st = allocated ? index_open_db(index) : ST_NO_MEMORY;
     if (!st) {
         index->key_filter = make_filter(index);

@@ -43,6 +43,10 @@ struct index {
     struct record_cache *record_cache; /* May be NULL. Has its own locks. */
     struct key_filter *key_filter;     /* May be NULL. Needs no lock. */
 
+    /* The state of index_prefetch.c. */
+    struct pool *prefetchers;
+    _Atomic uint64_t read_excess_us;
+
     pthread_mutex_t snapshots_lock; /* Protects `snapshots`. Taken after db_lock. */
     struct index_snapshot *snapshots;
 
@@ -129,6 +133,13 @@ void index_note_shutdown(struct index *index);
 
 /* --- Other files --- */
 
+/* Reads the entry whose name is `prefix` and `key` into LevelDB's block cache. Returns true if it
+ * exists. */
+bool index_load_entry(struct index *index, const char *prefix, const struct key *key);
+/* Records how long the read of one entry took. */
+void index_note_read(struct index *index, uint64_t ms);
+/* Creates the pool for index_prefetch(). Returns NULL if it cannot. */
+struct pool *index_prefetchers_new(void) MUST_CHECK;
 /* Updates the bitmap of suspect keys for an entry that is added to the batch. The caller must hold
  * write_lock. */
 void index_note_suspect(struct index *index, const char *key, size_t key_len, const char *value,

@@ -326,6 +326,14 @@ bool record_cache_find(struct record_cache *cache, const struct key *key, struct
     return record_cache_find_object(cache, key, view, NULL, NULL, ticket) || ticket->found;
 }
 
+bool record_cache_has(struct record_cache *cache, const struct key *key, bool with_meta)
+{
+    struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
+    bool has = *lookup.link && (!with_meta || entry_of(lookup.shard, *lookup.link)->has_meta);
+    (void)pthread_mutex_unlock(&lookup.shard->lock);
+    return has;
+}
+
 void record_cache_put_object(struct record_cache *cache, const struct key *key,
                              const struct record_view *view, const struct meta *meta,
                              const struct record_cache_ticket *ticket)

@@ -54,6 +54,11 @@ bool record_cache_find_object(struct record_cache *record_cache, const struct ke
                               struct record_view *view, struct buf *text, struct meta *meta,
                               struct record_cache_ticket *ticket) MUST_CHECK;
 
+/* Returns whether the key's record is cached, and its metadata too if `with_meta` is set. This
+ * counts as neither a hit nor a miss. Thread-safe. */
+bool record_cache_has(struct record_cache *record_cache, const struct key *key,
+                      bool with_meta) MUST_CHECK;
+
 /* Returns the logical time for a ticket. This is for callers that read many records from the index
  * at once. Thread-safe. */
 uint64_t record_cache_now(const struct record_cache *record_cache) MUST_CHECK;

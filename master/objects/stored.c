@@ -26,6 +26,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/index/index_object.h"
+#include "master/index/index_prefetch.h"
 #include "master/index/record_cache.h"
 #include "master/index/trust.h"
 #include "master/objects/confirm.h"
@@ -456,8 +457,8 @@ static void confirmed(void *arg, enum status st, uint64_t replicas UNUSED)
         finish(lookup, st);
 }
 
-static void find(struct worker *worker, const struct key *key, struct stored *object,
-                 void (*found)(void *arg, enum status st), void *arg)
+static void find_now(struct worker *worker, const struct key *key, struct stored *object,
+                     void (*found)(void *arg, enum status st), void *arg)
 {
     enum status st = object ? stored_read(worker->master, object) : stored_exists(worker, key);
     struct key buffer;
@@ -480,6 +481,42 @@ static void find(struct worker *worker, const struct key *key, struct stored *ob
     else if (confirm_start(worker, object ? stored_record_key(object, &buffer) : key, confirmed,
                            lookup))
         finish(lookup, ST_NO_MEMORY);
+}
+
+/* A lookup that waits for its entries to be read from a slow disk. */
+struct prefetching {
+    struct worker *worker;
+    struct key key;
+    struct stored *object;
+    void (*found)(void *arg, enum status st);
+    void *arg;
+};
+
+static void prefetched(void *arg)
+{
+    struct prefetching *waiting = arg;
+    find_now(waiting->worker, &waiting->key, waiting->object, waiting->found, waiting->arg);
+    free(waiting);
+}
+
+static void find(struct worker *worker, const struct key *key, struct stored *object,
+                 void (*found)(void *arg, enum status st), void *arg)
+{
+    const struct master *master = worker->master;
+    const struct index_lookup lookup = {.key = key,
+                                        .kind = object ? INDEX_LOOKUP_OBJECT : INDEX_LOOKUP_RECORD,
+                                        .version = object ? object->version
+                                                          : (struct version_id){VERSION_NONE, 0}};
+    bool slow =
+        index_should_prefetch(master->index, &lookup) && shards_is_here(master->shards, key);
+    struct prefetching *waiting = slow ? malloc(sizeof *waiting) : NULL;
+    if (!waiting) {
+        find_now(worker, key, object, found, arg);
+        return;
+    }
+    *waiting = (struct prefetching){worker, *key, object, found, arg};
+    if (!index_prefetch(master->index, &lookup, worker->loop, prefetched, waiting))
+        prefetched(waiting);
 }
 
 void stored_check_eager(struct worker *worker, const struct key *key,

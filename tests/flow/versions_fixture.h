@@ -20,6 +20,7 @@
 #include "tests/flow/fake_index_object.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
+#include "tests/flow/fake_prefetch.h"
 #include "tests/flow/fake_replicate.h"
 #include "tests/flow/fake_volumes.h"
 
