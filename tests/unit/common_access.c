@@ -214,7 +214,7 @@ START_TEST(a_cached_signing_key_serves_only_its_secret_and_day)
         ck_assert_int_eq(check_signed_by("L", "first"), ST_SIGNATURE);
     }
     ck_assert(is_cached("first", scope) && is_cached("second", scope));
-    context.now_ms += 24 * 3600 * 1000ULL;
+    context.now_ms += 24ULL * 3600 * 1000;
     ck_assert(!check_signed_by("K", "first") && strcmp(signer.scope, scope) != 0);
     ck_assert(!load("L second read"));
     ck_assert_int_eq(check_signed_by("K", "first"), ST_NO_ACCOUNT);
