@@ -23,7 +23,8 @@ enum {
     NO_EPOCH = 128
 };
 
-/* The position in this table is stored, so entries may only be appended. */
+/* The position in this table is stored, so it must never change. An unknown position counts as
+ * corruption, so a release without a new entry would quarantine the files that use it. */
 static const struct {
     const char *prefix; /* The start of the stored header; see common/access/stored_checksum.h. */
     size_t bytes;

@@ -353,13 +353,18 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     bool is_compact = compact_attribute_format(text, end->md5, w->written, w->op->epoch.id[0]);
     size_t packed_len =
         is_compact && end->headers ? compact_attribute_pack(packed, text, type, end->headers) : 0;
-    w->has_md5 = true;
+    bool supported = true;
+    enum status st;
     if (packed_len)
-        return set_binary_attribute(w, COMPACT_ATTRIBUTE, packed, packed_len, &w->has_md5);
-    enum status st = is_compact ? set_attribute(w, COMPACT_ATTRIBUTE, text, &w->has_md5)
-                                : set_separate_attributes(w, end, &w->has_md5);
-    bool supported = w->has_md5;
-    if (!st && type[0])
+        st = set_binary_attribute(w, COMPACT_ATTRIBUTE, packed, packed_len, &supported);
+    else if (is_compact)
+        st = set_attribute(w, COMPACT_ATTRIBUTE, text, &supported);
+    else
+        st = set_separate_attributes(w, end, &supported);
+    w->has_md5 = supported;
+    if (st || packed_len) /* The packed form includes the type and the headers. */
+        return st;
+    if (type[0])
         st = set_attribute(w, "user.larder.type", type, &supported);
     return st || !end->headers ? st : set_headers(w, end->headers);
 }
