@@ -61,7 +61,7 @@ class DamagedStore:
 
     def repaired(self):
         metrics = fetch("GET", self.store.url + "/admin/metrics").body.decode()
-        return int(re.search(r"^larder_work_settled_total (\d+)", metrics, re.M).group(1))
+        return int(re.search(r"^larder_repairs_total (\d+)", metrics, re.M).group(1))
 
     def trickle(self, seconds):
         return load(self.store.url, "get-follow", 64, seconds, rate=100, order="random", **SMALL)

@@ -65,6 +65,7 @@ static void round_ends(enum repair_key_result end)
 
 static struct {
     unsigned ticks, demands;
+    uint64_t loss_count_done;
     bool stopped, busy;
 } fake_sweep, fake_audit;
 
@@ -85,6 +86,11 @@ void sweep_tick(struct sweep *sweep UNUSED)
 void sweep_request(struct sweep *sweep UNUSED)
 {
     fake_sweep.demands++;
+}
+
+uint64_t sweep_loss_count_done(const struct sweep *sweep UNUSED)
+{
+    return fake_sweep.loss_count_done;
 }
 
 void sweep_stop(struct sweep *sweep UNUSED)
@@ -425,6 +431,40 @@ START_TEST(the_most_urgent_come_first)
 }
 END_TEST
 
+/* A second disk is lost during a long repair, and leaves the first key with one replica. */
+START_TEST(another_loss_does_not_wait_for_a_long_round)
+{
+    keys_are(100, "W1\nfew 2\n");
+    time_passes(500);
+    pool_runs();
+    time_passes(6000);
+    ck_assert_uint_gt(fake_sweep.ticks, 1);
+    ck_assert_uint_gt(fake_audit.ticks, 1);
+    pool_runs(); /* This counts the queue. */
+    one_is_done(REPAIR_KEY_DONE);
+    ck_assert_uint_eq(repairs.under_way, AT_ONCE);
+    struct buf metrics = BUF_INIT;
+    janitor_metrics(janitor, &metrics);
+    ck_assert_ptr_nonnull(strstr(buf_text(&metrics), "\nlarder_repair_queue 100\n"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&metrics), "\nlarder_repairs_total 1\n"));
+    buf_free(&metrics);
+
+    fake_cursor.every = 100;
+    fake_cursor.other = "W1\nfew 1\n";
+    fake_sweep.loss_count_done++;
+    time_passes(250);
+    round_ends(REPAIR_KEY_DONE);
+    ck_assert_uint_eq(repairs.started, AT_ONCE + 1);
+    check_counters(0, AT_ONCE + 1);
+    time_passes(1);
+    pool_runs();
+    ck_assert_uint_eq(repairs.under_way, 1);
+    ck_assert_str_eq(repairs.last, "/k000000");
+    round_ends(REPAIR_KEY_DONE);
+    ck_assert_uint_eq(repairs.started, AT_ONCE + 1 + 100);
+}
+END_TEST
+
 START_TEST(a_wake_up_ends_the_pause)
 {
     janitor_wake(NULL);
@@ -562,6 +602,7 @@ int main(void)
                                    {the_most_urgent_come_first, 1},
                                    {only_small_objects_are_repaired_in_greater_numbers, 2},
                                    {more_volumes_get_more_repairs_beside_clients, 2},
+                                   {another_loss_does_not_wait_for_a_long_round, 1},
                                    {a_wake_up_ends_the_pause, 3},
                                    {so_does_a_volume, 2},
                                    {garbage_that_is_not_due_stays, 1},
