@@ -57,9 +57,23 @@ static void count_loss(struct repair_pace *pace, const struct repair_pace_tick *
     }
 }
 
+/* Busy clients make every repair slow, so the window stays at its minimum, and their requests may
+ * crowd out the repair. The minimum therefore doubles after a cycle in which they lost less than
+ * their share, and halves if they lost far more. */
+static void adapt_shared_window(struct repair_pace *pace)
+{
+    if (!has_clients(pace))
+        pace->shared_window = 0;
+    else if (pace->lost_ms >= MIN(2 * budget_ms(pace), LOST_MAX_MS))
+        pace->shared_window = pace->min_window / 2;
+    else if (pace->in_progress >= pace->min_window && pace->lost_ms < budget_ms(pace))
+        pace->shared_window = 2 * pace->min_window;
+}
+
 /* A probe is a pause that only serves to measure `free_rate`. */
 static void begin_cycle(struct repair_pace *pace)
 {
+    adapt_shared_window(pace);
     pace->lost_ms = MAX(pace->lost_ms - budget_ms(pace), 0);
     if (pace->cycle % PROBE_CYCLES == 0 && pace->stale_ms >= CYCLE_MS && has_clients(pace))
         pace->probe_ms = PROBE_MAX_MS;
@@ -83,7 +97,8 @@ void repair_pace_tick(struct repair_pace *pace, const struct repair_pace_tick *t
         begin_cycle(pace);
     }
     bool yields = has_clients(pace) && pace->share < 100;
-    pace->min_window = yields ? tick->min_with_clients : tick->min_alone;
+    size_t shared = MAX(pace->shared_window, tick->min_with_clients);
+    pace->min_window = yields ? MIN(shared, tick->min_alone) : tick->min_alone;
 }
 
 void repair_pace_begin(struct repair_pace *pace)
@@ -107,6 +122,7 @@ void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool progressed
 void repair_pace_reset_window(struct repair_pace *pace)
 {
     pace->window = 0;
+    pace->shared_window = 0;
 }
 
 size_t repair_pace_limit(const struct repair_pace *pace)

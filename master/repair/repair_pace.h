@@ -24,6 +24,7 @@ struct repair_pace {
     unsigned share; /* The percentage of their throughput that clients may lose. */
     double window;
     size_t min_window;
+    size_t shared_window; /* The smallest window with clients, as adapted to their loss. */
     size_t in_progress;
     bool worked;        /* A repair was in progress at some time since the last tick. */
     uint64_t cycle;     /* The number of the current cycle. */
@@ -40,7 +41,7 @@ struct repair_pace_tick {
     uint64_t elapsed_ms; /* The time since the last tick. */
     uint64_t requests;   /* The number of client requests in that time. */
     /* The smallest window without and with clients. It applies to large objects, whose repair is
-     * slow even if the disks have time to spare. */
+     * slow even if the disks have time to spare. With clients, it varies between the two. */
     size_t min_alone, min_with_clients;
 };
 

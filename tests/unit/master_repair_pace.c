@@ -12,6 +12,9 @@ static struct {
     uint64_t now;
     double repair_rate;            /* The repairs per second that the disks can complete. */
     double free_rate, slowed_rate; /* Requests per second, without and with a repair. */
+    /* If not 0, the clients keep this many requests in progress, and the disks divide their time
+     * evenly between these and the repairs. `slowed_rate` is then unused. */
+    double clients;
     bool failing;
     uint64_t began[REPAIR_PACE_WINDOW_MAX];
     size_t first, count;
@@ -54,9 +57,15 @@ static void run(uint64_t ms)
     world.slowest_ms = 0;
     for (uint64_t i = 0; i < ms; i++) {
         double rate = world.count ? world.slowed_rate : world.free_rate;
+        double repair_rate = world.repair_rate;
+        if (world.clients > 0) {
+            double clients_part = world.clients / (world.clients + (double)world.count);
+            rate = world.free_rate * clients_part;
+            repair_rate *= 1 - clients_part;
+        }
         world.requests += rate / (double)ms;
         world.request_progress += rate / 1000;
-        world.repair_progress = world.count ? world.repair_progress + world.repair_rate / 1000 : 0;
+        world.repair_progress = world.count ? world.repair_progress + repair_rate / 1000 : 0;
         if (++world.now % TICK_MS == 0)
             tick();
         while (world.count && world.repair_progress >= 1) {
@@ -134,6 +143,20 @@ START_TEST(busy_clients_lose_the_share)
 }
 END_TEST
 
+/* Beside these clients, even the fewest repairs take more than a second. */
+START_TEST(many_clients_do_not_crowd_out_repair)
+{
+    static const unsigned shares[] = {10, 20, 40};
+    double share = shares[_i] / 100.0;
+    create_world(shares[_i], 40, 400, 0);
+    world.clients = 40;
+    run(MINUTE_MS / 2);
+    run(5ULL * MINUTE_MS);
+    ck_assert_double_eq_tol(world.requests / 400, 1 - share, 0.06);
+    ck_assert_double_ge(world.repaired, 0.8 * share * 40);
+}
+END_TEST
+
 /* That clients want less than before is not a loss. */
 START_TEST(repair_speeds_up_when_the_load_falls)
 {
@@ -156,5 +179,6 @@ int main(void)
     tcase_add_loop_test(pace, the_window_follows_the_speed_of_the_disks, 0, 3);
     tcase_add_loop_test(pace, clients_that_lose_nothing_hardly_slow_repair, 0, 3);
     tcase_add_loop_test(pace, busy_clients_lose_the_share, 0, 4);
+    tcase_add_loop_test(pace, many_clients_do_not_crowd_out_repair, 0, 3);
     return suite_run(suite);
 }
