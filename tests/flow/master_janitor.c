@@ -268,7 +268,7 @@ START_TEST(only_small_objects_are_repaired_in_greater_numbers)
 {
     bool small = _i;
     object_size = small ? 16384 : 16385;
-    keys_are(3 * SMALL_AT_ONCE, SUSPECT);
+    keys_are(3UL * SMALL_AT_ONCE, SUSPECT);
     time_passes(500);
     pool_runs();
     ck_assert_uint_eq(repairs.under_way, AT_ONCE);
@@ -281,7 +281,7 @@ START_TEST(only_small_objects_are_repaired_in_greater_numbers)
     ck_assert_uint_eq(repairs.under_way,
                       small ? SMALL_AT_ONCE / AT_ONCE * (AT_ONCE - 1) + 1 : AT_ONCE);
     round_ends(REPAIR_KEY_DONE);
-    ck_assert_uint_eq(repairs.started, 3 * SMALL_AT_ONCE);
+    ck_assert_uint_eq(repairs.started, 3UL * SMALL_AT_ONCE);
 }
 END_TEST
 
