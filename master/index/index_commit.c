@@ -643,28 +643,6 @@ static void init_locks(struct index *index)
     (void)pthread_cond_init(&index->queued, NULL);
 }
 
-/*
- * Creates a key filter with space for about four times the current number of keys. The size is
- * estimated from the disk space that the keys take. A short key takes about 36 bytes on disk, so it
- * gets 36 bits in the filter, and it needs only 10.
- *
- * Returns NULL if the index is too large for a filter of the maximum size to be useful. Lookups
- * then work without one, but are slower.
- */
-static struct key_filter *make_filter(const struct index *index)
-{
-    enum { DISK_BYTES_PER_BYTE = 8, OVERLOAD_MAX = 4 };
-    size_t max_bytes = index->options.key_filter_bytes;
-    size_t min_bytes = max_bytes / 4;
-    /* All keys of objects start with '/', and '0' is the next character. */
-    uint64_t wanted = ldb_size(index->db, "/", "0") / DISK_BYTES_PER_BYTE;
-    if (!max_bytes || wanted / OVERLOAD_MAX > max_bytes)
-        return NULL;
-    return key_filter_new(wanted < min_bytes   ? min_bytes
-                          : wanted < max_bytes ? (size_t)wanted
-                                               : max_bytes);
-}
-
 enum status index_open(struct index **to, const struct index_options *options)
 {
     struct index *index = calloc(1, sizeof *index);
@@ -684,7 +662,8 @@ enum status index_open(struct index **to, const struct index_options *options)
                      (index->record_cache || !options->record_cache_bytes);
     enum status st = allocated ? index_open_db(index) : ST_NO_MEMORY;
     if (!st) {
-        index->key_filter = make_filter(index);
+        if (options->key_filter_bytes) /* Without it, lookups are only slower. */
+            index->key_filter = key_filter_new(options->key_filter_bytes);
         index_recheck_suspects(index);
         if (options->changes)
             changes_reset(options->changes, index->sequence); /* The ring starts empty. */
