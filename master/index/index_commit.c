@@ -612,6 +612,7 @@ enum status index_open_db(struct index *index)
 static void free_index(struct index *index)
 {
     pool_free(index->prefetchers);
+    index_compactor_free(index->compactor);
     ldb_close(index->db);
     record_cache_free(index->record_cache);
     key_filter_free(index->key_filter);
@@ -667,7 +668,9 @@ enum status index_open(struct index **to, const struct index_options *options)
         index_recheck_suspects(index);
         if (options->changes)
             changes_reset(options->changes, index->sequence); /* The ring starts empty. */
-        st = thread_start(&index->committer, committer, index) ? ST_OK : ST_NO_MEMORY;
+        index->compactor = index_compactor_new(index);
+        if (!index->compactor || !thread_start(&index->committer, committer, index))
+            st = ST_NO_MEMORY;
     }
     if (st) {
         free_index(index);
@@ -690,6 +693,7 @@ static void flush_tables(struct index *index)
 void index_stop(struct index *index)
 {
     index_warm_stop(index);
+    index_compactor_stop(index->compactor);
     (void)pthread_mutex_lock(&index->lock);
     index->ending = true;
     (void)pthread_cond_signal(&index->queued);

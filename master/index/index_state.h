@@ -18,6 +18,10 @@ enum { INDEX_CORRUPT_MAX = 64 };
 
 enum { INDEX_SUSPECT_WORDS = 1024 };
 
+/* A cursor's page normally takes less than a millisecond. About 30,000 deleted entries make it take
+ * this long. */
+enum { INDEX_SLOW_PAGE_MS = 8 };
+
 struct index {
     struct index_options options;
     char *path;
@@ -42,6 +46,8 @@ struct index {
     struct ldb *db;
     struct record_cache *record_cache; /* May be NULL. Has its own locks. */
     struct key_filter *key_filter;     /* May be NULL. Needs no lock. */
+
+    struct compactor *compactor; /* NULL while the index is being opened. Has its own lock. */
 
     /* The state of index_prefetch.c. */
     struct pool *prefetchers;
@@ -130,6 +136,17 @@ enum status index_load(struct index *index) MUST_CHECK;
 /* Records a clean shutdown after the last commit, so that sequence numbers continue without a gap.
  * If this or the previous write fails, the next start skips ahead, which is harmless. */
 void index_note_shutdown(struct index *index);
+
+/* --- index_compact.c --- */
+
+/* Starts the thread that compacts slow ranges. Returns NULL if it cannot. */
+struct compactor *index_compactor_new(struct index *index) MUST_CHECK;
+/* Waits for the current compaction, and prevents further ones. */
+void index_compactor_stop(struct compactor *compactor);
+/* Stops the compactor, which may be NULL, and frees it. */
+void index_compactor_free(struct compactor *compactor);
+/* Reports that it took INDEX_SLOW_PAGE_MS to seek to `from` and reach `entries` entries. */
+void index_note_slow_page(struct index *index, const struct buf *from, unsigned entries);
 
 /* --- Other files --- */
 
