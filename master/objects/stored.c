@@ -152,6 +152,8 @@ enum status stored_read(const struct master *master, struct stored *object)
         object->is_marker = true;
         return ST_NOT_FOUND;
     }
+    if (st) /* The ACL and tags of a record that was rejected must not decide about access. */
+        object->meta = (struct meta){.headers = NULL};
     return unless_moved(master, &object->key, st);
 }
 
