@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "common/base/md5.h"
-#include "common/base/md5_lanes.h"
 #include "common/format/address.h"
 #include "common/format/version.h"
 
@@ -47,18 +46,13 @@ static uint64_t negative_log(uint32_t number)
 /* The cost is exponentially distributed, with the weight as its rate. The chance of having the
  * lowest cost is therefore proportional to the weight. Among equal weights, a higher score never
  * has a higher cost, so the order is that of the scores. */
-static uint64_t cost_of(const unsigned char *score, uint64_t weight)
-{
-    return weight ? (negative_log(read_be32(score)) << 32) / weight : 0;
-}
-
 static enum status rate(struct placement_rating *rating, const struct key *key, const char *name,
                         size_t len, uint64_t weight)
 {
     struct version_parts object; /* A version stays in place when it moves to a version key. */
     (void)version_key_split(key->bytes, key->len, &object);
     enum status st = md5_pair(object.key, object.len, name, len, rating->score);
-    rating->cost = st ? 0 : cost_of(rating->score, weight);
+    rating->cost = weight && !st ? (negative_log(read_be32(rating->score)) << 32) / weight : 0;
     return st;
 }
 
@@ -164,46 +158,24 @@ static size_t find_surplus(const struct placement_best *best)
 /* This is an insertion sort. Equal ratings keep the order in which they were offered, as in
  * placement_rank(). An entry that is dropped cannot be needed again, because each later volume only
  * adds to the competition. */
-static void insert(struct placement_best *best, const struct placement_rating *rating,
-                   const struct placement_volume *volume)
+enum status placement_offer(struct placement_best *best, const struct key *key,
+                            const struct placement_volume *volume)
 {
+    struct placement_rating rating;
+    enum status st = rate(&rating, key, volume->name, volume->len, volume->weight);
+    if (st)
+        return st;
     size_t at = best->count++;
-    for (; at && compare_ratings(rating, &best->list[at - 1].rating) < 0; at--)
+    for (; at && compare_ratings(&rating, &best->list[at - 1].rating) < 0; at--)
         best->list[at] = best->list[at - 1];
-    best->list[at].rating = *rating;
+    best->list[at].rating = rating;
     best->list[at].volume = *volume;
     if (best->count > best->limit) {
         at = find_surplus(best);
         for (best->count--; at < best->count; at++)
             best->list[at] = best->list[at + 1];
     }
-}
-
-enum status placement_offer(struct placement_best *best, const struct key *key,
-                            const struct placement_volume *volume)
-{
-    struct placement_rating rating;
-    enum status st = rate(&rating, key, volume->name, volume->len, volume->weight);
-    if (!st)
-        insert(best, &rating, volume);
-    return st;
-}
-
-void placement_offer_group(struct placement_best *best, const struct key *key,
-                           const struct placement_volume *volumes, size_t count)
-{
-    _Static_assert((int)PLACEMENT_GROUP <= (int)MD5_LANES, "each volume needs a lane");
-    struct md5_lane lanes[PLACEMENT_GROUP];
-    struct version_parts object;
-    (void)version_key_split(key->bytes, key->len, &object);
-    for (size_t i = 0; i < count; i++)
-        lanes[i] = (struct md5_lane){.suffix = volumes[i].name, .len = volumes[i].len};
-    md5_lanes(object.key, object.len, lanes, count);
-    for (size_t i = 0; i < count; i++) {
-        struct placement_rating rating = {.cost = cost_of(lanes[i].digest, volumes[i].weight)};
-        memcpy(rating.score, lanes[i].digest, MD5_SIZE);
-        insert(best, &rating, &volumes[i]);
-    }
+    return ST_OK;
 }
 
 bool placement_matches(const struct placement_best *best, size_t i, unsigned subvolumes,

@@ -78,11 +78,6 @@ struct placement_best {
  * MD5 could not be computed. */
 enum status placement_offer(struct placement_best *best, const struct key *key,
                             const struct placement_volume *volume) MUST_CHECK;
-/* Does the same for up to PLACEMENT_GROUP volumes, and is several times as fast for a full group.
- */
-enum { PLACEMENT_GROUP = 8 };
-void placement_offer_group(struct placement_best *best, const struct key *key,
-                           const struct placement_volume *volumes, size_t count);
 /* Returns whether `place` is the replica location of entry `i` in `best`. */
 bool placement_matches(const struct placement_best *best, size_t i, unsigned subvolumes,
                        const char *place) MUST_CHECK;

@@ -221,15 +221,11 @@ START_TEST(the_best_few_begin_the_order)
         unsigned subvolumes = disks[i % 3];
         ck_assert_int_eq(placement_rank(&key, names, VOLUMES, subvolumes, places), ST_OK);
         struct placement_best best = {.limit = 1 + i % (VOLUMES + 2)};
-        struct placement_volume offered[VOLUMES];
-        unsigned grouped = i / 3 % (PLACEMENT_GROUP + 1); /* The others are offered one by one. */
         for (unsigned v = 0; v < VOLUMES; v++) {
             const char *name = names[(v * 4 + i) % VOLUMES];
-            offered[v] = (struct placement_volume){.name = name, .len = strlen(name)};
+            const struct placement_volume volume = {.name = name, .len = strlen(name)};
+            ck_assert_int_eq(placement_offer(&best, &key, &volume), ST_OK);
         }
-        placement_offer_group(&best, &key, offered, grouped);
-        for (unsigned v = grouped; v < VOLUMES; v++)
-            ck_assert_int_eq(placement_offer(&best, &key, &offered[v]), ST_OK);
         ck_assert_uint_eq(best.count, best.limit < VOLUMES ? best.limit : VOLUMES);
         for (size_t v = 0; v < best.count; v++) {
             ck_assert(placement_matches(&best, v, subvolumes, places[v].name));
