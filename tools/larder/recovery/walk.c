@@ -23,12 +23,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "common/base/json.h"
 #include "common/format/guard_keys.h"
 #include "common/format/name.h"
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
+#include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/scan.h"
@@ -43,6 +45,9 @@ enum {
      * response to the other is processed. */
     THREADS_PER_PLACE = 2,
     THREADS_MIN = 16,
+    /* A thread has an event loop and keeps up to 16 idle connections, and LevelDB may use half of
+     * all descriptors. */
+    DESCRIPTORS_PER_THREAD = 64,
     /* The maximum length of a directory path. It is more than any key needs, and it stops the walk
        in a loop of symbolic links. */
     DIRECTORY_MAX = 4096
@@ -427,6 +432,9 @@ static enum status walk_places(struct walk *walk, unsigned threads)
 static unsigned default_threads(size_t places)
 {
     size_t threads = places * THREADS_PER_PLACE;
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / DESCRIPTORS_PER_THREAD < threads)
+        threads = (size_t)(files.rlim_cur / DESCRIPTORS_PER_THREAD);
     if (threads < THREADS_MIN)
         return THREADS_MIN;
     return threads < WALK_THREADS_MAX ? (unsigned)threads : WALK_THREADS_MAX;
@@ -454,6 +462,7 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, bool w
     walk.places = inventory_places(inventory, &walk.place_count);
     memset(result, 0, sizeof *result);
     keep_freed_memory();
+    client_raise_fd_limit();
     walk.starts = calloc(walk.place_count + 1, sizeof *walk.starts);
     enum status st = walk.progress && walk.starts ? ST_OK : ST_NO_MEMORY;
     if (!st)
