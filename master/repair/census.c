@@ -10,7 +10,7 @@
  *
  * If a volume fails or returns, both the last count and the one in progress are updated from their
  * sets of replica locations (replica_sets.h). The census starts over only if that is not possible,
- * or if a shard joins or leaves.
+ * if a count lacks under-replicated keys that were written since, or if a shard joins or leaves.
  */
 #include "master/repair/census.h"
 
@@ -63,11 +63,12 @@ struct tally {
     struct census_count counts[KEY_KINDS];
     struct replica_sets *sets; /* NULL if there is no tally. */
     uint64_t reach;            /* The volumes_version() to which the counts apply. */
+    uint64_t state;            /* The index_version() when the walk began. */
     bool lost;                 /* The counts could not be updated. */
 };
 
 /* The circumstances in which a count began. */
-struct outset {
+struct count_start {
     uint64_t ms;       /* From loop_now_ms(). */
     uint64_t state;    /* index_version() */
     uint64_t list;     /* sharding.list */
@@ -99,10 +100,10 @@ struct census {
 
     /* The lock is held to change the remaining members, and to read them on other threads. */
     pthread_mutex_t lock;
-    struct outset latest;                    /* That of the latest count, which may be running. */
+    struct count_start latest;               /* The start of the latest count. */
     struct census_count progress[KEY_KINDS]; /* Its counts, as of the last page. */
     bool progress_lost;                      /* Its tally is lost. */
-    struct outset reported;                  /* That of the last complete count. */
+    struct count_start reported;             /* The start of the last complete count. */
     struct census_report report;             /* Its result. `age_ms` is not used. */
     uint64_t report_reach;                   /* The volumes_version() to which that applies. */
     struct folder_totals *totals;            /* Its totals, or NULL. */
@@ -196,18 +197,48 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
     return KEY_WALK_SKIP;
 }
 
-static void update_tally(struct tally *tally, struct volumes *volumes)
+/* Returns the fewest available replicas that any key in the tally has, but at most `wanted`. */
+static unsigned fewest_replicas(const struct tally *tally, unsigned wanted)
 {
-    uint64_t reach = volumes_version(volumes);
+    unsigned fewest = 0;
+    while (fewest < wanted && !tally->counts[KEYS_OF_CLIENTS].replicas[fewest] &&
+           !tally->counts[KEYS_INTERNAL].replicas[fewest])
+        fewest++;
+    return fewest;
+}
+
+/* Returns true if a key that waits for repair may have fewer replicas than any key in the tally.
+ * Keys that were written while a volume was down do not regain a replica when it returns. */
+static bool lacks_weaker_keys(const struct tally *tally, const struct master *master)
+{
+    unsigned fewest = fewest_replicas(tally, master->config->replicas);
+    struct index_cursor cursor;
+    bool found = false;
+    if (tally->state == index_version(master->index))
+        return false;
+    index_cursor_begin(&cursor, master->index, INDEX_WORK "/", strlen(INDEX_WORK "/"), NULL);
+    while (!found && index_cursor_next(&cursor)) {
+        struct record work = {0};
+        found = record_decode(&work, NULL, 0, cursor.value, cursor.value_len) == ST_OK &&
+                work.under_replicated && work.replicas_left < fewest;
+        record_free(&work);
+    }
+    return index_cursor_end(&cursor) != ST_OK || found;
+}
+
+static void update_tally(struct tally *tally, const struct master *master)
+{
+    uint64_t reach = volumes_version(master->volumes);
     if (reach != tally->reach && !tally->lost)
-        tally->lost = !replica_sets_update(tally->sets, tally->counts);
+        tally->lost =
+            !replica_sets_update(tally->sets, tally->counts) || lacks_weaker_keys(tally, master);
     tally->reach = reach;
 }
 
 static void page_counted(void *arg)
 {
     struct census *census = arg;
-    update_tally(&census->tally, census->worker->master->volumes);
+    update_tally(&census->tally, census->worker->master);
     if (census->walk.last)
         folder_totals_finish(census->new_totals);
     (void)pthread_mutex_lock(&census->lock);
@@ -219,7 +250,7 @@ static void page_counted(void *arg)
 static void update_last(void *arg)
 {
     struct census *census = arg;
-    update_tally(&census->updating, census->worker->master->volumes);
+    update_tally(&census->updating, census->worker->master);
 }
 
 /* --- on the event loop --- */
@@ -259,7 +290,8 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
     const struct master *master = census->worker->master;
     census->tally = (struct tally){
         .sets = replica_sets_new(master->volumes, master->config->replicas, SETS_BYTES),
-        .reach = reach};
+        .reach = reach,
+        .state = index_version(master->index)};
     census->new_totals = census->tally.sets ? folder_totals_new() : NULL;
     if (!census->new_totals) { /* The next tick tries again. */
         tally_free(&census->tally);
@@ -267,10 +299,10 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
     }
     census->rechecked = false;
     (void)pthread_mutex_lock(&census->lock);
-    census->latest = (struct outset){.ms = loop_now_ms(),
-                                     .state = index_version(master->index),
-                                     .list = list,
-                                     .findings = atomic_load(&census->findings)};
+    census->latest = (struct count_start){.ms = loop_now_ms(),
+                                          .state = census->tally.state,
+                                          .list = list,
+                                          .findings = atomic_load(&census->findings)};
     memset(census->progress, 0, sizeof census->progress);
     census->progress_lost = false;
     (void)pthread_mutex_unlock(&census->lock);

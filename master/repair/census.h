@@ -42,7 +42,7 @@ struct census_report {
      * - The master has started or the shards have changed, and no count has finished since. The
      *   counts then cover only the keys counted so far.
      * - The volumes have changed. The counts are usually updated within a second. If they cannot be
-     *   (replica_sets.h), the first case applies.
+     *   (see census.c), the first case applies.
      * - census_invalidate() was called, and the keys have not been counted again yet.
      */
     bool complete;

@@ -99,6 +99,7 @@ static void setup(void)
     master_is_new();
     volumes_are(3);
     keys_are(KEYS, "v1:1,v2:1,v3:1");
+    fake_cursor.work = "";
     fake_cursor.every = 1000;
     fake_cursor.other = "DELETEDv1:1,v2:1,v3:1";
     census = census_new(&fake_worker);
@@ -240,6 +241,30 @@ START_TEST(only_the_first_count_runs_at_full_speed)
 }
 END_TEST
 
+/* While a volume is down, keys are stored with two replicas. In the other cases, the key in the
+ * repair queue has three, as during a drain, or there is none. */
+START_TEST(keys_written_during_an_outage_are_not_overlooked)
+{
+    static const char *const work[] = {"W1\nfew 2\n", "W1\nfew 3\n", ""};
+    fake_config.replicas = 3;
+    fake_cursor.count = MANY_KEYS;
+    job_ms = 100;
+    lives_for(3000);
+    fake_volumes[0].state = VOLUME_DOWN;
+    lives_for(1100);
+    assert_all_have(2);
+    changes_made++;
+    fake_cursor.work = work[_i];
+    if (_i == 0)
+        fake_cursor.other = "v2:1,v3:1";
+    volumes_are(3);
+    while (!report().complete)
+        lives_for(10);
+    ck_assert_uint_eq(report().count.replicas[2], _i == 0 ? MANY_KEYS / 1000 : 0);
+    ck_assert_int_eq(fake_cursor.read >= MANY_KEYS + MANY_KEYS, _i == 0);
+}
+END_TEST
+
 /* The counts so far are reported, and the totals are those of the last complete count. */
 START_TEST(counted_again_if_the_counts_cannot_be_updated)
 {
@@ -348,6 +373,7 @@ int main(void)
                                    {the_first_count_continues_after_a_failure, 1},
                                    {a_small_index_that_has_changed_is_counted_again, 1},
                                    {only_the_first_count_runs_at_full_speed, 1},
+                                   {keys_written_during_an_outage_are_not_overlooked, 3},
                                    {counted_again_if_the_counts_cannot_be_updated, 1},
                                    {totals_are_current_until_the_index_changes, 1},
                                    {a_record_is_damaged, 1},
