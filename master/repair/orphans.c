@@ -146,12 +146,12 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
            created + master->config->orphan_after_ms <= clock_earliest_ms(master);
 }
 
-/* Returns true if the key is under-replicated or suspect, or has no readable replica. A file that
- * is not in the record may then be the last good replica, for example on a lost volume that has
- * returned under a different name. */
+/* Returns true if the key is under-replicated or suspect, has a replica that is known to be bad, or
+ * has no readable replica. A file that is not in the record may then be the last good replica, for
+ * example on a lost volume that has returned under a different name. */
 static bool lacks_replicas(struct volumes *volumes, const struct record *rec)
 {
-    if (rec->under_replicated || rec->suspect)
+    if (rec->under_replicated || rec->suspect || record_bad_bits(rec))
         return true;
     for (size_t i = 0; i < rec->place_count; i++)
         if (volume_readable(volumes_state(volumes, rec->places[i])))

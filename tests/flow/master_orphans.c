@@ -206,8 +206,9 @@ END_TEST
 
 START_TEST(a_copy_that_may_be_needed_stays)
 {
-    static const char *const work[] = {"W1;few;", "W1;suspect;", "", ""};
-    static const enum volume_state other[] = {VOLUME_UP, VOLUME_UP, VOLUME_DOWN, VOLUME_FOREIGN};
+    static const char *const work[] = {"W1;few;", "W1;suspect;", "", "", "W1;corrupt 1;"};
+    static const enum volume_state other[] = {VOLUME_UP, VOLUME_UP, VOLUME_DOWN, VOLUME_FOREIGN,
+                                              VOLUME_UP};
     index_holds(VALUE, work[_i]);
     fake_volumes[1].state = other[_i];
     walk_to_file(NAME ".7", STORED_MS);
@@ -527,7 +528,7 @@ int main(void)
     const struct played tests[] = {{a_file_in_no_record_is_removed, 6},
                                    {a_shard_removes_nothing_while_keys_move, 3},
                                    {what_a_record_knows_stays, 6},
-                                   {a_copy_that_may_be_needed_stays, 4},
+                                   {a_copy_that_may_be_needed_stays, 5},
                                    {a_surplus_copy_stays_if_the_others_are_bad, 4},
                                    {a_scan_resumes_at_a_slice, 1},
                                    {volumes_are_listed_together_and_checked_in_turn, 1},
