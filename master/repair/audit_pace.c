@@ -5,21 +5,20 @@
 static const double planned = 0.9;
 /* A lag of a thirtieth of the period doubles the rate. */
 static const double catch_up = 30;
-/* This limits a step after an absurd lag. No store can check this many items in one step. */
-static const double step_max = 1e6;
 
-/* Returns the lag as a share of the period. */
+/* Returns the lag as a share of the period. It is at most 1, so that a wrong clock at a restart
+ * cannot make the audit saturate the disks. */
 static double lag(const struct audit_pace *pace)
 {
     double share = (double)pace->elapsed_ms / (double)pace->period_ms - pace->done * planned;
-    return share > 0 ? share : 0;
+    return share < 0 ? 0 : share < 1 ? share : 1;
 }
 
 uint64_t audit_pace_step(struct audit_pace *pace)
 {
     double steps = (double)pace->period_ms * planned / AUDIT_STEP_MS;
     double items = (double)pace->items / steps * (1 + catch_up * lag(pace));
-    items = pace->carry + (items < 1 ? 1 : items < step_max ? items : step_max);
+    items = pace->carry + (items < 1 ? 1 : items);
     uint64_t whole = (uint64_t)items;
     pace->carry = items - (double)whole;
     return whole;

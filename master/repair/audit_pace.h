@@ -4,7 +4,7 @@
  *
  * The schedule spreads the work evenly over nine tenths of the period. Work that lags behind the
  * schedule, for example after an outage or because keys were added, speeds up in proportion to its
- * lag. It is "behind" if the lag exceeds the remaining tenth.
+ * lag, to at most 31 times the planned rate. It is "behind" if the lag exceeds the remaining tenth.
  */
 #ifndef LARDER_MASTER_AUDIT_PACE_H
 #define LARDER_MASTER_AUDIT_PACE_H

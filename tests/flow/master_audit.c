@@ -351,6 +351,20 @@ START_TEST(a_pass_resumes_after_a_restart)
 }
 END_TEST
 
+START_TEST(a_wrong_clock_does_not_remove_the_pace)
+{
+    fake_cursor.count = 999999;
+    keys.counted = 100000000;
+    time_passes(FIRST_MS);
+    steps_pass(10);
+    unsigned before = report().keys;
+    master_restarts((uint64_t)50 * 365 * 24 * ROUND_MS);
+    keys_are_checked(well);
+    steps_pass(4);
+    ck_assert_double_eq_tol(report().keys - before, 42.87 * 31, 5);
+}
+END_TEST
+
 START_TEST(a_requested_pass_resumes_at_full_speed)
 {
     fake_config.audit_days = 0;
@@ -562,6 +576,7 @@ int main(void)
                                    {zero_days_means_only_on_request, 1},
                                    {the_pace_follows_the_size_of_the_store, 2},
                                    {a_pass_resumes_after_a_restart, 2},
+                                   {a_wrong_clock_does_not_remove_the_pace, 1},
                                    {a_requested_pass_resumes_at_full_speed, 1},
                                    {a_follower_keeps_its_position, 1},
                                    {what_is_suspect, 7},
