@@ -26,7 +26,7 @@ struct audit_position {
     uint64_t slice;      /* The first slice that the orphan scan has not finished (orphans.h). */
     uint64_t keys, suspects, files, orphans;
     uint64_t skipped; /* The parts of the volumes or the index that could not be read. */
-    struct key after; /* The last key that was checked. It is empty before the first. */
+    struct key after; /* The last key whose check was started, or an empty key. */
     bool in_pass;     /* If this is false, the other members are meaningless. */
 };
 

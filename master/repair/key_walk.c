@@ -135,10 +135,7 @@ void key_walk_start(struct key_walk *walk)
 void key_walk_done(struct key_walk *walk)
 {
     walk->in_progress--;
-    if (walk->pause_ms && !walk->stopped)
-        loop_timer_set(walk->timer, walk->pause_ms);
-    else
-        key_walk_advance(walk);
+    key_walk_advance(walk);
 }
 
 void key_walk_stop(struct key_walk *walk)

@@ -52,7 +52,6 @@ struct key_walk {
     void *arg;
     /* The caller may change the following members at any time. */
     size_t concurrency;    /* The maximum number of keys in progress. */
-    uint64_t pause_ms;     /* The pause after each key. */
     unsigned pause_factor; /* The pause after each page, as a multiple of its reading time. */
 
     /* The caller may read the remaining members, but must not change them. */

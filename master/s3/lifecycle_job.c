@@ -181,7 +181,7 @@ static bool start_page(struct lifecycle_job *job)
 }
 
 /* Notes where the listing continues. If memory runs out, the rest waits for the next visit. */
-static void keep_place(struct lifecycle_page *page, struct bucket *bucket)
+static void set_bookmark(struct lifecycle_page *page, struct bucket *bucket)
 {
     const struct buf *next = &page->catalog.next;
     struct bookmark *bookmark = next->len ? malloc(sizeof *bookmark + next->len) : NULL;
@@ -206,7 +206,7 @@ static void page_done(void *arg)
     if (removed(&job->page.counts) != job->removed_before)
         pause_ms /= 8;
     job->busy = false;
-    keep_place(&job->page, &job->buckets[job->turn]);
+    set_bookmark(&job->page, &job->buckets[job->turn]);
     if (!job->page.stopped)
         loop_timer_set(job->timer, 1 + (pause_ms < TICK_MS ? pause_ms : TICK_MS));
 }
