@@ -260,7 +260,7 @@ static void key_repaired(void *arg, enum repair_key_result end)
     struct timed_repair *repair = arg;
     struct janitor *janitor = repair->janitor;
     bool progressed = end == REPAIR_KEY_DONE || end == REPAIR_KEY_MORE;
-    repair_pace_end(&janitor->pace, loop_now_ms() - repair->began_ms, progressed);
+    repair_pace_end(&janitor->pace, loop_now_ms() - repair->began_ms, repair->small, progressed);
     atomic_fetch_add(&janitor->repaired, progressed);
     janitor->small_repairs -= repair->small;
     free(repair);

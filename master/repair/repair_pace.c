@@ -17,6 +17,7 @@ enum {
     /* The window settles where a repair takes this long. That is enough to keep hard disks busy,
      * and far from the timeouts after which a volume counts as down. */
     TARGET_MS = 1000,
+    SLOW_MS = 2 * TARGET_MS, /* A small object that takes longer has waited in a long queue. */
     CYCLE_MS = 4000,
     PROBE_CYCLES = 3,    /* One in this many cycles may begin with a probe. */
     SAMPLE_MS = 450,     /* A probe ends once no repair has been in progress for this long. */
@@ -74,6 +75,7 @@ static void adapt_shared_window(struct repair_pace *pace)
 static void begin_cycle(struct repair_pace *pace)
 {
     adapt_shared_window(pace);
+    pace->ceiling = MIN(1.1 * pace->ceiling, REPAIR_PACE_WINDOW_MAX);
     pace->lost_ms = MAX(pace->lost_ms - budget_ms(pace), 0);
     if (pace->cycle % PROBE_CYCLES == 0 && pace->stale_ms >= CYCLE_MS && has_clients(pace))
         pace->probe_ms = PROBE_MAX_MS;
@@ -107,21 +109,32 @@ void repair_pace_begin(struct repair_pace *pace)
     pace->worked = true;
 }
 
+static double ceiling(const struct repair_pace *pace)
+{
+    return pace->ceiling > 0 ? pace->ceiling : REPAIR_PACE_WINDOW_MAX;
+}
+
 /* Once a whole window of repairs has ended, these steps have multiplied it by about TARGET_MS /
  * took_ms, but at most by two. */
-void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool progressed)
+void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool small, bool progressed)
 {
     double step = (TARGET_MS - (double)took_ms) / (double)MAX(took_ms, TARGET_MS);
     double window = MAX(pace->window, (double)pace->min_window);
+    /* If one disk is much slower than the others, most repairs are quick and widen the window. But
+     * all of it collects at that disk, whose requests would time out. */
+    if (small && took_ms > SLOW_MS)
+        pace->ceiling =
+            MIN(ceiling(pace), MAX((double)pace->in_progress * SLOW_MS / (double)took_ms,
+                                   (double)pace->min_window));
     /* A window that is mostly unused has not been shown to be too small. */
     if (step < 0 || (progressed && 2 * (double)pace->in_progress >= window))
-        pace->window = MIN(window + step, REPAIR_PACE_WINDOW_MAX);
+        pace->window = MIN(window + step, ceiling(pace));
     pace->in_progress--;
 }
 
 void repair_pace_reset_window(struct repair_pace *pace)
 {
-    pace->window = 0;
+    pace->window = pace->ceiling = 0;
     pace->shared_window = 0;
 }
 

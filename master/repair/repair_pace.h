@@ -23,6 +23,7 @@ enum { REPAIR_PACE_WINDOW_MAX = 1024 };
 struct repair_pace {
     unsigned share; /* The percentage of their throughput that clients may lose. */
     double window;
+    double ceiling; /* A limit on the window that rises slowly, or 0 if there is none. */
     size_t min_window;
     size_t shared_window; /* The smallest window with clients, as adapted to their loss. */
     size_t in_progress;
@@ -49,9 +50,9 @@ struct repair_pace_tick {
 void repair_pace_tick(struct repair_pace *pace, const struct repair_pace_tick *tick);
 
 void repair_pace_begin(struct repair_pace *pace);
-/* A repair that made no progress may have been quick for that reason, and never widens the
- * window. */
-void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool progressed);
+/* `small` says that the object's size cannot explain a long time. A repair that made no progress
+ * may have been quick for that reason, and never widens the window. */
+void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool small, bool progressed);
 /* Shrinks the window to its minimum. Call it when the repairs are finished, because the next ones
  * may be much slower. */
 void repair_pace_reset_window(struct repair_pace *pace);

@@ -15,6 +15,7 @@ static struct {
     /* If not 0, the clients keep this many requests in progress, and the disks divide their time
      * evenly between these and the repairs. `slowed_rate` is then unused. */
     double clients;
+    unsigned quick_per_slow; /* For each repair, other disks complete this many at once. */
     bool failing;
     uint64_t began[REPAIR_PACE_WINDOW_MAX];
     size_t first, count;
@@ -48,7 +49,7 @@ static void end_repair(void)
     uint64_t took_ms = world.now - world.began[world.first++ % REPAIR_PACE_WINDOW_MAX];
     world.count--;
     world.slowest_ms = MAX(world.slowest_ms, took_ms);
-    repair_pace_end(&world.pace, took_ms, !world.failing);
+    repair_pace_end(&world.pace, took_ms, true, !world.failing);
 }
 
 static void run(uint64_t ms)
@@ -76,6 +77,10 @@ static void run(uint64_t ms)
         while (world.count < repair_pace_limit(&world.pace)) {
             ck_assert_uint_lt(world.count, REPAIR_PACE_WINDOW_MAX);
             world.began[(world.first + world.count++) % REPAIR_PACE_WINDOW_MAX] = world.now;
+            for (unsigned j = 0; j < world.quick_per_slow; j++) {
+                repair_pace_begin(&world.pace);
+                repair_pace_end(&world.pace, 1, true, true);
+            }
             repair_pace_begin(&world.pace);
         }
     }
@@ -93,6 +98,17 @@ START_TEST(the_window_follows_the_speed_of_the_disks)
     world.repair_rate = 10;
     run(5ULL * MINUTE_MS);
     ck_assert_uint_eq(world.count, MIN_ALONE);
+}
+END_TEST
+
+START_TEST(one_slow_disk_does_not_collect_a_wide_window)
+{
+    create_world(20, 50, 0, 0);
+    world.quick_per_slow = 20;
+    run(MINUTE_MS);
+    run(MINUTE_MS);
+    ck_assert_double_ge(world.repaired, 0.99 * 50);
+    ck_assert_uint_le(world.slowest_ms, 3000);
 }
 END_TEST
 
@@ -171,9 +187,9 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {quick_failures_do_not_widen_the_window,
-                                  the_next_repairs_start_with_a_narrow_window,
-                                  repair_speeds_up_when_the_load_falls, NULL};
+    const TTest *const tests[] = {
+        one_slow_disk_does_not_collect_a_wide_window, quick_failures_do_not_widen_the_window,
+        the_next_repairs_start_with_a_narrow_window, repair_speeds_up_when_the_load_falls, NULL};
     Suite *suite = suite_create("master_repair_pace");
     TCase *pace = suite_case(suite, "pace", tests);
     tcase_add_loop_test(pace, the_window_follows_the_speed_of_the_disks, 0, 3);
