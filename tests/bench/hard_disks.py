@@ -97,11 +97,18 @@ class HardDisk:
                 os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
                 os.close(fd)
 
+    def _statistics(self):
+        with open(f"/sys/block/{os.path.basename(self.device)}/stat") as f:
+            return [int(field) for field in f.read().split()]
+
     def accesses(self):
         """Returns the numbers of reads and writes that the device has completed."""
-        with open(f"/sys/block/{os.path.basename(self.device)}/stat") as f:
-            fields = f.read().split()
-        return int(fields[0]), int(fields[4])
+        fields = self._statistics()
+        return fields[0], fields[4]
+
+    def busy_seconds(self):
+        """Returns the total time for which the device has had a request in progress."""
+        return self._statistics()[9] / 1000
 
     def unmount(self):
         busy = os.path.ismount(self.path) and not works("umount", self.path)

@@ -55,7 +55,6 @@ class DamagedStore:
 
     def __init__(self, b, disks):
         self.disks, self.keys = disks, KEYS[len(disks)]
-        # Far fewer accesses than 1000 / ACCESS_MS mean that something else limits the repair.
         self.note = lambda text: b.rows[-1].notes.append(text)
         self.store = store = means.Store(b.folder(f"repair{len(disks)}"), volumes=len(disks), subvolumes=1)
         for volume, disk in zip(store.volumes, disks):
@@ -96,9 +95,10 @@ class DamagedStore:
         metrics = fetch("GET", self.store.url + "/admin/metrics").body.decode()
         return int(re.search(r"^larder_repairs_total (\d+)", metrics, re.M).group(1))
 
-    def accesses(self):
-        """Returns the average number of accesses that each remaining disk has completed."""
-        return sum(sum(disk.accesses()) for disk in self.disks[1:]) / (len(self.disks) - 1)
+    def usage(self):
+        """Returns the total accesses and busy seconds of the remaining disks."""
+        disks = self.disks[1:]
+        return sum(sum(disk.accesses()) for disk in disks), sum(disk.busy_seconds() for disk in disks)
 
     def trickle(self, seconds):
         return load(self.store.url, "get-follow", 64, seconds, rate=100, order="random", **SMALL)
@@ -111,12 +111,15 @@ class DamagedStore:
         with self.running(share, evicted):
             if lead_seconds:
                 clients(lead_seconds)
-            began, before, accesses = time.monotonic(), self.repaired(), self.accesses()
+            began, before, usage = time.monotonic(), self.repaired(), self.usage()
             result = clients(seconds) if clients else time.sleep(seconds)
             after = self.repaired()
             elapsed = time.monotonic() - began
             rate = (after - before) / elapsed
-            self.note(f"{len(self.disks)} disks: {(self.accesses() - accesses) / elapsed:.0f} accesses/s each")
+            accesses, busy = (new - old for new, old in zip(self.usage(), usage))
+            # Accesses take far longer than ACCESS_MS if the machine is too busy to simulate the disks.
+            self.note(f"{len(self.disks)} disks: {busy / elapsed / (len(self.disks) - 1):.0%} busy, "
+                      f"{1000 * busy / max(accesses, 1):.1f} ms per access")
         if after >= self.keys * 3 / len(self.disks) * 0.9:
             raise Failed("the repair ran out of objects")
         return rate, result
