@@ -20,8 +20,9 @@ class SlowIndex:
 
     def govern(self, master):
         """The master uses this disk from its next start on."""
+        asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         master.environment = {**os.environ, "LD_PRELOAD": self.path + ".so", "SLOW_TABLES": self.path,
-                              "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+                              "ASAN_OPTIONS": asan}
 
     def delay(self, milliseconds):
         """Sets the time that a read takes. It also applies to the reads in progress."""

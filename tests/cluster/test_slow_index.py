@@ -20,7 +20,8 @@ class SlowIndexTest(ClusterTest):
             try:
                 response = pool.submit(request, *arguments)
                 while not response.done():
-                    poll("a read hangs", 30 * SLOW, lambda: self.disk.waiting() or response.done(), every=0.002)
+                    poll("a read hangs", 30 * SLOW, lambda: self.disk.waiting() or response.done(),
+                         every=0.002)
                     self.read_cached_key()
                     self.disk.release()
             finally:
@@ -35,8 +36,8 @@ class SlowIndexTest(ClusterTest):
         return fetch(method, self.c.key_url(key), body, follow=False, timeout=30 * SLOW)
 
     def test_cached_keys_are_served_while_reads_hang(self):
-        self.c = c = self.new_cluster(**with_door("--threads", "1", "--cache", "1M", "--sync", "none", volumes=1),
-                                      volume_options=["--sync", "none"])
+        options = with_door("--threads", "1", "--cache", "1M", "--sync", "none", volumes=1)
+        self.c = c = self.new_cluster(**options, volume_options=["--sync", "none"])
         self.s3 = s3 = door_of(c.master)
         self.expect(s3.put("/bucket"), 200)
         self.expect(s3.put(CACHED, b"cached"), 200)
