@@ -399,7 +399,7 @@ static int connect_slowly(const char *at)
 /* Reads to the end; what follows the head must be the value. */
 static void finish_reading(int fd, size_t len)
 {
-    static char text[LARGE + 2000];
+    static char text[LONG + 2000];
     int large = MIB;
     size_t got = 0;
     ssize_t n;
@@ -430,6 +430,22 @@ START_TEST(test_slow_readers)
     for (unsigned i = 0; i < READERS; i++)
         finish_reading(fds[i], len);
     ck_assert_uint_eq(verified(), READERS);
+    end();
+}
+END_TEST
+
+/* The server frees the buffers of a client that pauses for a second, and reads the data again. A
+ * second client disconnects during its pause. */
+START_TEST(test_stalled_readers)
+{
+    const size_t lengths[] = {MIB, LARGE, LONG};
+    begin(path, lengths[_i]);
+    faults.uncached = true;
+    int stays = connect_slowly(path), leaves = connect_slowly(path);
+    (void)usleep(1300 * 1000);
+    (void)close(leaves);
+    finish_reading(stays, lengths[_i]);
+    ck_assert_uint_eq(metric("reads_damaged_total"), 0);
     end();
 }
 END_TEST
@@ -467,6 +483,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_unreadable, 0, SIZES);
     tcase_add_loop_test(tcase, test_every_call_fails_once, 0, 6);
     tcase_add_loop_test(tcase, test_slow_readers, 3, 5);
+    tcase_add_loop_test(tcase, test_stalled_readers, 0, 3);
     tcase_add_loop_test(tcase, test_readers_that_go, 0, 2);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
