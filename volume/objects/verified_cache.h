@@ -1,6 +1,7 @@
 /*
  * The verified cache remembers which objects were recently compared with their MD5, so that they
- * can be sent without being verified again.
+ * can be sent without being verified again. An entry for a large object (checksums.h) means only
+ * that its checksum file belongs to it. Its blocks are still verified on every read.
  *
  * An entry is identified by the file's device, inode, size and ctime. Any change to the data or
  * attributes updates the ctime, so a changed file simply stops matching its entry. Entries expire

@@ -3,7 +3,8 @@
  * they are sent. An object is small if it has at most CHECKSUMS_ABOVE bytes, and large otherwise.
  *
  *   get_cached   Sends a small object without leaving the event loop, if it was verified
- *                recently and is still in the page cache.
+ *                recently and is still in the page cache. Likewise verifies and sends a short
+ *                range of a large object that was read recently.
  *   get_open     (on the pool) Opens any other object.
  *   get_opened   Asks a master for the MD5 if the file has no MD5 attribute.
  *   get_plan     (on the pool) Plans the response.
@@ -100,6 +101,7 @@ struct get {
 };
 
 static bool get_cached(struct get *get);
+static bool get_cached_blocks(struct get *get);
 static void get_open(void *arg); /* on the pool */
 static void get_opened(void *arg);
 static void get_plan(void *arg); /* on the pool */
@@ -155,7 +157,7 @@ static bool is_other_object(const struct get *get)
 /* --- Deciding whether to verify --- */
 
 /* Returns true if the object is large, and is therefore verified by block checksums. A large object
- * is verified on every read, and never enters the verified cache (verified_cache.h). Sending it
+ * is verified on every read, even if it is in the verified cache (verified_cache.h). Sending it
  * takes so long that the kernel could evict its pages in the middle of the response, and read them
  * from the disk again without verification. */
 static bool is_large(const struct get *get)
@@ -198,9 +200,14 @@ static bool get_cached(struct get *get)
     }
     plan_response(&get->plan, get->flow.req, object);
     len = (size_t)plan->length;
-    if (is_other_object(get) || (plan->sends && !is_still_verified(get))) {
+    if (is_other_object(get) ||
+        (plan->sends && !(is_large(get) ? get_cached_blocks(get) : is_still_verified(get)))) {
         get_close(get);
         return false;
+    }
+    if (get->reading.data) {
+        get_send_chunk(get);
+        return true;
     }
     /* A short body is sent in one write with the headers. */
     if (plan->sends && plan->length <= COPY_MAX &&
@@ -232,7 +239,7 @@ static bool needs_verification(const struct get *get)
     if (!get->plan.sends ||
         !(store_content_hash(&object->attributes)[0] || object->attributes.malformed))
         return false;
-    if (verified_cache_has(cache, &file, loop_now_ms())) {
+    if (!is_large(get) && verified_cache_has(cache, &file, loop_now_ms())) {
         if (is_still_verified(get)) {
             verified_cache_describe(cache, &file, &object->attributes);
             return false;
@@ -242,7 +249,7 @@ static bool needs_verification(const struct get *get)
     return !declines_check(get);
 }
 
-/* --- On the pool --- */
+/* --- Chunks --- */
 
 static uint64_t block_start(uint64_t offset)
 {
@@ -312,6 +319,32 @@ static void free_chunks(struct get *get)
         free(get->sending.data);
     get->reading = get->sending = (struct chunk){0};
 }
+
+/* Reads and verifies the only chunk of a large object's response, on the event loop. After any
+ * failure, the thread pool repeats the read and finds the cause. */
+static bool get_cached_blocks(struct get *get)
+{
+    struct service *service = get->flow.service;
+    const struct store_op *op = &get->flow.op;
+    uint64_t start = block_start(get->plan.offset), len = blocks_left(get);
+    if (len > CHUNK || declines_check(get) ||
+        scrub_is_suspect(service->scrub, op->subvolume, op->file) ||
+        !memory_budget_take(service->budget, (size_t)len))
+        return false;
+    char *data = malloc((size_t)len);
+    if (!data || !block_reader_read_cached(op, &get->object, start, data, (size_t)len)) {
+        free(data);
+        memory_budget_release(service->budget, (size_t)len);
+        return false;
+    }
+    size_t from = (size_t)(get->plan.offset - start);
+    get->held = get->capacity = (size_t)len;
+    get->reading = (struct chunk){data, from, from + (size_t)get->plan.length};
+    atomic_fetch_add(&service->counters.reads_verified, 1);
+    return true;
+}
+
+/* --- On the pool --- */
 
 static void get_open(void *arg)
 {
@@ -417,8 +450,16 @@ static void get_read(void *arg)
         apply_check_result(get, CHECK_FAILED);
     else
         apply_check_result(get, get->blocks ? read_blocks(get) : read_small(get));
-    if (get->check == CHECK_GOOD && !get->started)
-        atomic_fetch_add(&get->flow.service->counters.reads_verified, 1);
+    if (get->check != CHECK_GOOD || get->started)
+        return;
+    atomic_fetch_add(&get->flow.service->counters.reads_verified, 1);
+    /* The checksum file has matched the file's own MD5 attribute, so get_cached() may use it. */
+    if (get->blocks && !block_reader_verified_all(get->blocks) && !get->needs_lookup &&
+        get->object.attributes.md5[0]) {
+        struct verified_file file = store_identify(&get->object);
+        verified_cache_add(get->flow.service->verified, &file, &get->object.attributes,
+                           loop_now_ms());
+    }
 }
 
 /* --- The response --- */
@@ -510,7 +551,7 @@ static void get_send_chunk(struct get *get)
     /* This header tells a master that every byte is verified before it is sent. If this response
      * fails, the master may therefore keep what it has received, and fetch the rest from another
      * replica. */
-    if (get->blocks)
+    if (is_large(get))
         http_reply_header(req, "Larder-Verified", "blocks");
     /* A larger buffer is streamed, so that it can be freed if the client stalls. */
     if (chunk->to - chunk->from == plan->length &&
