@@ -309,7 +309,7 @@ static bool is_in_cache(const struct disk *disk, struct verified_cache *cache,
         return false;
     copy_stat(object, &info);
     struct verified_file file = store_identify(object);
-    return verified_cache_attributes(cache, &file, &object->attributes);
+    return verified_cache_attributes(cache, &file, object);
 }
 
 bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
@@ -318,9 +318,6 @@ bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
     struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
     object->corrupt = false;
-    /* This function succeeds only if the attributes are cached, and the cache omits them if the
-     * object has any stored header other than the Content-Type. */
-    object->headers[0] = '\0';
     object->fd = sub && op->file[0] ? subvolume_open_cached(sub, op->file, flags) : -1;
     if (object->fd < 0)
         return false;

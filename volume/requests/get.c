@@ -241,7 +241,7 @@ static bool needs_verification(const struct get *get)
         return false;
     if (!is_large(get) && verified_cache_has(cache, &file, loop_now_ms())) {
         if (is_still_verified(get)) {
-            verified_cache_describe(cache, &file, &object->attributes);
+            verified_cache_describe(cache, &file, object);
             return false;
         }
         verified_cache_remove(cache, &file);
@@ -418,8 +418,7 @@ static enum check_result read_small(struct get *get)
         verified_cache_remove(get->flow.service->verified, &file);
     enum check_result result = check_small(&get->flow.op, &get->object, get->reading.data);
     if (result == CHECK_GOOD)
-        verified_cache_add(get->flow.service->verified, &file, &get->object.attributes,
-                           loop_now_ms());
+        verified_cache_add(get->flow.service->verified, &file, &get->object, loop_now_ms());
     get->reading.from = (size_t)(get->plan.offset + get->streamed);
     get->reading.to = (size_t)(get->plan.offset + get->plan.length);
     return result;
@@ -457,8 +456,7 @@ static void get_read(void *arg)
     if (get->blocks && !block_reader_verified_all(get->blocks) && !get->needs_lookup &&
         get->object.attributes.md5[0]) {
         struct verified_file file = store_identify(&get->object);
-        verified_cache_add(get->flow.service->verified, &file, &get->object.attributes,
-                           loop_now_ms());
+        verified_cache_add(get->flow.service->verified, &file, &get->object, loop_now_ms());
     }
 }
 
