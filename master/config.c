@@ -86,7 +86,7 @@ static const struct option_spec specs[] = {
     {"down-after", 0, OPTION_DURATION, &parsed.down_after_ms, 1, 0xffffffff, NULL, "TIME",
      "re-replicate a volume that is down this long (default: 10m)"},
     {"repair-share", 0, OPTION_UNSIGNED, &parsed.repair_share, 1, 100, NULL, "PERCENT",
-     "throughput that busy clients may lose to repair (default: 20)"},
+     "throughput that clients may lose to repair, 1-100 (default: 20)"},
     {"grace", 0, OPTION_DURATION, &parsed.grace_ms, 0, 86400000, NULL, "TIME",
      "keep an old version's files this long for readers (default: 3s)"},
     {"max-value", 0, OPTION_SIZE, &parsed.max_value, 0, 0, NULL, "SIZE",

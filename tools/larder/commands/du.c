@@ -183,7 +183,8 @@ static void print_caveats(const struct totals *totals)
         output_error("the sizes leave out %" PRIu64 " of the objects, which have none in the index",
                      totals->unsized);
     if (!totals->listed)
-        output_error("not every folder is shown, because there are too many or a name is too long");
+        output_error("some or all folders are left out, because there are too many or a name is "
+                     "too long. Leave out --quick to see them");
     buf_free(&text);
 }
 
@@ -203,8 +204,9 @@ static bool print_sizes(const struct du *du, struct client *client, struct sum *
         ok = output_flush();
         print_caveats(&totals);
     } else if (du->quick) {
-        output_error("the master has no totals for this prefix: it is still counting the keys, has "
-                     "too many buckets, or is too old. Try again later, or leave out --quick");
+        output_error(
+            "the master has no totals for this prefix: it is still counting the keys, has too many "
+            "buckets or one with a very long name, or is too old. Leave out --quick");
     } else {
         total->keys = total->bytes = 0;
         ok = sum_folders(du, client, total);

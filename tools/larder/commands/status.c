@@ -216,6 +216,8 @@ static void add_audit(struct buf *out, const struct json *audit)
                         (uint64_t[]){json_unsigned(audit, "keys"), json_unsigned(audit, "suspects"),
                                      json_unsigned(audit, "files"),
                                      json_unsigned(audit, "orphans")});
+    else
+        buf_adds(out, " since the master started");
     if (flag(audit, "behind"))
         buf_adds(out, "; behind schedule, and may not finish within --audit-days");
 }
