@@ -12,6 +12,7 @@
  * range.
  */
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "common/base/log.h"
@@ -22,6 +23,7 @@ enum {
     RANGES_MAX = 8,   /* Further reports are dropped. The next slow scan repeats them. */
     PAUSE_FACTOR = 9, /* The thread works for at most a tenth of the time. */
     PAUSE_MIN_MS = 100,
+    BUSY_CHANGES = 20, /* The index is busy if it has more changes than this in PAUSE_MIN_MS. */
     /* The pause after a compaction that did not help, or was not possible. LevelDB cannot be made
      * to compact its deepest level. */
     FUTILE_PAUSE_MS = 60 * 1000,
@@ -115,6 +117,17 @@ static bool take_range(struct compactor *compactor, struct range *range)
     return found;
 }
 
+/* Every write adds and deletes an entry under INDEX_WORK. In a busy index, a compaction of that
+ * range would slow down the writes, and its effect would not last. */
+static bool is_refilling(struct compactor *compactor, const struct range *range)
+{
+    if (strncmp(buf_text(&range->from), INDEX_WORK, strlen(INDEX_WORK)) != 0)
+        return false;
+    uint64_t before = index_sequence(compactor->index);
+    return thread_pause(&compactor->thread, PAUSE_MIN_MS) ||
+           index_sequence(compactor->index) - before > BUSY_CHANGES;
+}
+
 static void *run(void *arg)
 {
     struct compactor *compactor = arg;
@@ -124,9 +137,10 @@ static void *run(void *arg)
         uint64_t began = loop_now_ms();
         pause_ms = IDLE_MS;
         if (take_range(compactor, &range)) {
-            bool fast = compact_if_slow(compactor->index, &range);
+            bool futile =
+                !is_refilling(compactor, &range) && !compact_if_slow(compactor->index, &range);
             pause_ms =
-                PAUSE_FACTOR * (loop_now_ms() - began) + (fast ? PAUSE_MIN_MS : FUTILE_PAUSE_MS);
+                PAUSE_FACTOR * (loop_now_ms() - began) + (futile ? FUTILE_PAUSE_MS : PAUSE_MIN_MS);
             buf_free(&range.from);
         }
     } while (!thread_pause(&compactor->thread, (unsigned)pause_ms));
