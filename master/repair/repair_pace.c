@@ -45,6 +45,9 @@ static void measure_free_rate(struct repair_pace *pace, const struct repair_pace
     pace->quiet_ms += tick->elapsed_ms;
     if (pace->quiet_ms >= SAMPLE_MS)
         pace->stale_ms = pace->probe_ms = 0;
+    /* The average would need seconds to forget a high rate. */
+    if (MIN(pace->quiet_ms, pace->absent_ms) >= SAMPLE_MS)
+        pace->free_rate = 0;
 }
 
 /* A tick with more requests than expected makes up for one with fewer. */
@@ -120,14 +123,15 @@ void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool small, boo
 {
     double step = (TARGET_MS - (double)took_ms) / (double)MAX(took_ms, TARGET_MS);
     double window = MAX(pace->window, (double)pace->min_window);
+    /* A window that is mostly unused, as during a pause, says nothing about the right size. */
+    bool used = 2 * (double)pace->in_progress >= window;
     /* If one disk is much slower than the others, most repairs are quick and widen the window. But
      * all of it collects at that disk, whose requests would time out. */
-    if (small && took_ms > SLOW_MS)
+    if (used && small && took_ms > SLOW_MS)
         pace->ceiling =
             MIN(ceiling(pace), MAX((double)pace->in_progress * SLOW_MS / (double)took_ms,
                                    (double)pace->min_window));
-    /* A window that is mostly unused has not been shown to be too small. */
-    if (step < 0 || (progressed && 2 * (double)pace->in_progress >= window))
+    if (step < 0 || (progressed && used))
         pace->window = MIN(window + step, ceiling(pace));
     pace->in_progress--;
 }

@@ -173,6 +173,19 @@ START_TEST(many_clients_do_not_crowd_out_repair)
 }
 END_TEST
 
+START_TEST(clients_that_left_before_the_repair_cause_no_pause)
+{
+    create_world(20, 200, 0, 0);
+    for (unsigned i = 0; i < 12; i++) {
+        world.now += TICK_MS;
+        world.request_progress = i < 10 ? 5000 : 0;
+        tick();
+    }
+    run(3000);
+    ck_assert_double_ge(world.repaired, 0.99 * 200);
+}
+END_TEST
+
 /* That clients want less than before is not a loss. */
 START_TEST(repair_speeds_up_when_the_load_falls)
 {
@@ -187,9 +200,12 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        one_slow_disk_does_not_collect_a_wide_window, quick_failures_do_not_widen_the_window,
-        the_next_repairs_start_with_a_narrow_window, repair_speeds_up_when_the_load_falls, NULL};
+    const TTest *const tests[] = {clients_that_left_before_the_repair_cause_no_pause,
+                                  one_slow_disk_does_not_collect_a_wide_window,
+                                  quick_failures_do_not_widen_the_window,
+                                  the_next_repairs_start_with_a_narrow_window,
+                                  repair_speeds_up_when_the_load_falls,
+                                  NULL};
     Suite *suite = suite_create("master_repair_pace");
     TCase *pace = suite_case(suite, "pace", tests);
     tcase_add_loop_test(pace, the_window_follows_the_speed_of_the_disks, 0, 3);
