@@ -728,6 +728,7 @@ static void get_fail(struct get *get)
 {
     struct service *service = get->flow.service;
     enum status st = get->flow.result;
+    bool is_lost = st == ST_NOT_FOUND || st == ST_UNAVAILABLE || get->suspect;
     if (get->suspect) {
         atomic_fetch_add(&service->counters.reads_corrupt, 1);
         scrub_suspect(service->scrub, get->flow.op.subvolume, get->flow.op.file);
@@ -736,7 +737,7 @@ static void get_fail(struct get *get)
         http_reply_end(get->flow.req, false);
     else if (st == ST_CONFLICT)
         get_redirect_to_directory(get);
-    else if ((st != ST_NOT_FOUND && !get->suspect) || !redirect_to_replica(&get->flow))
+    else if (!is_lost || !redirect_to_replica(&get->flow))
         flow_refuse(get->flow.req, st);
     get_free(get);
 }
