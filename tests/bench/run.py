@@ -19,6 +19,7 @@ import rows_background
 import rows_base
 import rows_cluster_cost
 import rows_cpu
+import rows_downloads
 import rows_index
 import rows_masters
 import rows_reads
@@ -104,7 +105,8 @@ def main(wanted):
             rows_tool.all_rows(bench)
             rows.last_rows(bench)
             # These take long to set up, so each gets the whole time limit.
-            for module in (rows_small_puts, rows_status, rows_index, rows_background, rows_repair):
+            for module in (rows_small_puts, rows_downloads, rows_status, rows_index, rows_background,
+                           rows_repair):
                 bench.start_clock()
                 module.all_rows(bench)
     except KeyboardInterrupt:
