@@ -1,8 +1,7 @@
 /*
  * The steps that all edits share, before and after the flow does its own work:
  *
- * 1. edit_try() waits until the volumes are ready. If the index is slow, a prefetch of the
- *    key's entries precedes it.
+ * 1. edit_try() waits until temporary obstacles are gone.
  * 2. edit_lock() locks the key, reads its record, and runs the flow's `check`. Versioning may
  *    replace the flow at this point (history.h).
  * 3. edit_check_conditions() evaluates If-Match and similar conditions, which may need requests to
@@ -10,9 +9,10 @@
  * 4. edit_begin() hands over to the flow.
  * 5. The flow calls edit_end(), which unlocks the key and reports the result.
  *
- * Just after startup the volumes are still being checked and their disks claimed, so a write would
- * be refused or be under-replicated. Every edit waits for that. It also waits if a background job
- * has locked the key, which can take seconds during a repair on busy disks.
+ * There are two temporary obstacles. First, just after startup the volumes are still being checked
+ * and their disks claimed, so a write would be refused or be under-replicated. Second, background
+ * jobs such as the janitor lock a key for a few milliseconds, which should not cause a 409 for a
+ * client.
  *
  * If another client has locked the key, an edit with `exclusive` set (edit.h) fails at once with a
  * 409. Any other edit waits for the lock. The S3 endpoint uses edits that wait, because S3 clients
@@ -31,7 +31,6 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
-#include "master/index/index_prefetch.h"
 #include "master/index/keylock.h"
 #include "master/index/trust.h"
 #include "master/objects/health.h"
@@ -44,30 +43,23 @@
 /*
  * An edit that has to wait tries again every RETRY_MS. It waits at most:
  *
+ * - BACKGROUND_WAIT_MS for a background job to unlock the key.
  * - VOLUMES_WAIT_MS for disks to be claimed, which is slow if a volume has many disks.
- * - LOCK_WAIT_MS for the key's lock. This is less than the timeout of S3 clients.
+ * - CLIENT_WAIT_MS for other clients. This is less than the timeout of S3 clients.
  */
-enum { RETRY_MS = 5, VOLUMES_WAIT_MS = 10000, LOCK_WAIT_MS = 20000, HEAD_TIMEOUT_MS = 5000 };
+enum {
+    RETRY_MS = 5,
+    BACKGROUND_WAIT_MS = 2000,
+    VOLUMES_WAIT_MS = 10000,
+    CLIENT_WAIT_MS = 20000,
+    HEAD_TIMEOUT_MS = 5000
+};
 
 static void edit_try(void *arg);
 static void edit_lock(struct edit *edit);
 static void edit_check_conditions(struct edit *edit);
 static void edit_heads_done(void *arg, const struct fanout_response *responses, size_t count);
 static void edit_begin(struct edit *edit, enum status st);
-
-/* Returns true if edit_try() will be called once the key's entries are in the cache. */
-static bool prefetch(struct edit *edit)
-{
-    const struct edit_operation *op = &edit->op;
-    struct index *index = edit->worker->master->index;
-    bool conditional = op->match || op->none_match || op->unmodified || op->seen;
-    const struct index_lookup lookup = {.key = &edit->key,
-                                        .kind = conditional ? INDEX_LOOKUP_CONDITION
-                                                            : INDEX_LOOKUP_EDIT,
-                                        .version = op->version};
-    return index_should_prefetch(index, &lookup) &&
-           index_prefetch(index, &lookup, edit->worker->loop, edit_try, edit);
-}
 
 static enum status edit_new(struct worker *worker, const struct key *key,
                             const struct edit_flow *flow, const struct edit_operation *op,
@@ -81,8 +73,6 @@ static enum status edit_new(struct worker *worker, const struct key *key,
     edit->key = *key;
     edit->flow = flow;
     record_init(&edit->rec);
-    if (prefetch(edit))
-        return ST_OK;
     if (eager)
         edit_try(edit);
     else
@@ -135,7 +125,8 @@ static void edit_try(void *arg)
         return;
     }
     bool settling = volumes_settling(master->volumes, master->config->replicas);
-    if (!settling || !retry_later(edit, VOLUMES_WAIT_MS))
+    bool blocked = settling || keylock_is_background(master->locks, &edit->key);
+    if (!blocked || !retry_later(edit, settling ? VOLUMES_WAIT_MS : BACKGROUND_WAIT_MS))
         edit_lock(edit);
 }
 
@@ -221,12 +212,9 @@ static void edit_lock(struct edit *edit)
         edit_wrong_shard(edit);
         return;
     }
-    bool waits = !edit->locked &&
-                 (!edit->op.exclusive || !keylock_held_by_client(master->locks, &edit->key));
-    if (waits && retry_later(edit, LOCK_WAIT_MS))
+    if (!edit->locked && !edit->op.exclusive && retry_later(edit, CLIENT_WAIT_MS))
         return;
-    if (!edit->locked)
-        st = waits && !edit->timer ? ST_NO_MEMORY : ST_CONFLICT;
+    st = edit->locked ? ST_OK : ST_CONFLICT;
     if (!st)
         st = index_get_all(master->index, &edit->key, &edit->rec);
     if (!st && needs_md5(edit) && !edit->awaited_md5) {

@@ -45,10 +45,9 @@ class Growth(FailoverTest):
 
     def test_options_belong_to_the_store(self):
         first, second, third = self.new_hosts(3)
-        first.more["master"] = ["--protect", "--cors=https://app.example", "--repair-share=50"]
+        first.more["master"] = ["--protect", "--cors=https://app.example"]
         self.start_cluster(first, second, third)
-        self.assertEqual(roster(third)["options"],
-                         {"protect": "true", "cors": "https://app.example", "repair-share": "50"})
+        self.assertEqual(roster(third)["options"], {"protect": "true", "cors": "https://app.example"})
 
         # Leaving an option out changes nothing, and a mistake stays on its machine.
         first.more["master"] = []
@@ -62,8 +61,7 @@ class Growth(FailoverTest):
         for machine in (first, second, third):
             machine.until("the master has the new options", lambda m=machine: status(m).get("replicas") == 2)
         self.await_cluster(first, second, third)
-        self.assertEqual(roster(first)["options"],
-                         {"protect": "true", "cors": "", "name": "store.example", "repair-share": "50"})
+        self.assertEqual(roster(first)["options"], {"protect": "true", "cors": "", "name": "store.example"})
         self.expect(second.request("DELETE", "/photos/0"), 403)
         curl = f"curl -s --cacert {first.home}/security/ca.pem https://store.example:3000/admin/health"
         for machine in (first, second, third):

@@ -525,7 +525,9 @@ static const char summary[] =
 
 int rebuild_run(int argc, char **argv)
 {
-    struct rebuild rebuild = {.subvolumes = 10, .replicas = 3};
+    /* The default is 16 threads, because cold disks need many concurrent requests. If the
+     * directories are in the page cache, 4 threads are faster. */
+    struct rebuild rebuild = {.subvolumes = 10, .replicas = 3, .threads = 16};
     const struct option_spec options[] = {
         {"db", 'd', OPTION_TEXT, &rebuild.db, 0, 0, NULL, "DIR",
          "directory of the index (required)"},
@@ -542,7 +544,7 @@ int rebuild_run(int argc, char **argv)
         {"replicas", 'r', OPTION_UNSIGNED, &rebuild.replicas, 1, RECORD_REPLICAS_MAX, NULL, "N",
          "the master's --replicas (default: 3)"},
         {"threads", 't', OPTION_UNSIGNED, &rebuild.threads, 1, WALK_THREADS_MAX, NULL, "N",
-         "directories to list at a time (default: 2 per disk; 16 or more)"},
+         "directories to list at a time (default: 16)"},
     };
     const struct option_program program = {"larder rebuild",
                                            "--db DIR --volumes HOST:PORT,... [OPTION]...", summary,
