@@ -61,6 +61,9 @@ class RepairedMetadata(RebuildTest):
         poll("the other volume has them", 30 * SLOW,
              lambda: contents <= set(map(self.read, paths(c, c.volumes[1]))))
         self.ok(self.s3.put(other + "/k", b"value"))
+        member_list = os.path.join(c.volumes[1].dir, ".larder/members")
+        poll("the other volume knows of the removal", 30 * SLOW,
+             lambda: os.path.exists(member_list) and lost.address.encode() not in self.read(member_list))
         self.lose_index(c)
         self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1",
                       "--subvolumes", str(c.subvolumes), "--volumes", c.names()[1])
