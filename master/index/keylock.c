@@ -115,12 +115,12 @@ bool keylock_try_nested(struct keylock *locks, const struct key *key)
     return try_lock(locks, key, false, false);
 }
 
-bool keylock_is_background(struct keylock *locks, const struct key *key)
+bool keylock_held_by_client(struct keylock *locks, const struct key *key)
 {
     const struct held *held = *lock_and_find(locks, key);
-    bool background = held && held->background;
+    bool by_client = held && !held->background;
     (void)pthread_mutex_unlock(&locks->lock);
-    return background;
+    return by_client;
 }
 
 void keylock_release(struct keylock *locks, const struct key *key)

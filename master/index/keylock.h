@@ -30,8 +30,8 @@ bool keylock_try_background(struct keylock *locks, const struct key *key) MUST_C
 /* Locks a history key (common/format/version.h) for a caller that holds the lock of the object's
  * own key. The guard is not asked, because a shard move waits for that lock anyway. */
 bool keylock_try_nested(struct keylock *locks, const struct key *key) MUST_CHECK;
-/* Returns true if background work holds the key's lock. */
-bool keylock_is_background(struct keylock *locks, const struct key *key);
+/* Returns true if the key is locked, and not by background work. */
+bool keylock_held_by_client(struct keylock *locks, const struct key *key);
 /* Releases a lock that the caller holds. Any thread may do this. */
 void keylock_release(struct keylock *locks, const struct key *key);
 /* Calls fn for each locked key. fn must not call into this module. */

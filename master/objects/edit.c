@@ -1,7 +1,7 @@
 /*
  * The steps that all edits share, before and after the flow does its own work:
  *
- * 1. edit_try() waits until temporary obstacles are gone.
+ * 1. edit_try() waits until the volumes are ready.
  * 2. edit_lock() locks the key, reads its record, and runs the flow's `check`. Versioning may
  *    replace the flow at this point (history.h).
  * 3. edit_check_conditions() evaluates If-Match and similar conditions, which may need requests to
@@ -9,10 +9,9 @@
  * 4. edit_begin() hands over to the flow.
  * 5. The flow calls edit_end(), which unlocks the key and reports the result.
  *
- * There are two temporary obstacles. First, just after startup the volumes are still being checked
- * and their disks claimed, so a write would be refused or be under-replicated. Second, background
- * jobs such as the janitor lock a key for a few milliseconds, which should not cause a 409 for a
- * client.
+ * Just after startup the volumes are still being checked and their disks claimed, so a write would
+ * be refused or be under-replicated. Every edit waits for that. It also waits if a background job
+ * has locked the key, which can take seconds during a repair on busy disks.
  *
  * If another client has locked the key, an edit with `exclusive` set (edit.h) fails at once with a
  * 409. Any other edit waits for the lock. The S3 endpoint uses edits that wait, because S3 clients
@@ -43,17 +42,10 @@
 /*
  * An edit that has to wait tries again every RETRY_MS. It waits at most:
  *
- * - BACKGROUND_WAIT_MS for a background job to unlock the key.
  * - VOLUMES_WAIT_MS for disks to be claimed, which is slow if a volume has many disks.
- * - CLIENT_WAIT_MS for other clients. This is less than the timeout of S3 clients.
+ * - LOCK_WAIT_MS for the key's lock. This is less than the timeout of S3 clients.
  */
-enum {
-    RETRY_MS = 5,
-    BACKGROUND_WAIT_MS = 2000,
-    VOLUMES_WAIT_MS = 10000,
-    CLIENT_WAIT_MS = 20000,
-    HEAD_TIMEOUT_MS = 5000
-};
+enum { RETRY_MS = 5, VOLUMES_WAIT_MS = 10000, LOCK_WAIT_MS = 20000, HEAD_TIMEOUT_MS = 5000 };
 
 static void edit_try(void *arg);
 static void edit_lock(struct edit *edit);
@@ -125,8 +117,7 @@ static void edit_try(void *arg)
         return;
     }
     bool settling = volumes_settling(master->volumes, master->config->replicas);
-    bool blocked = settling || keylock_is_background(master->locks, &edit->key);
-    if (!blocked || !retry_later(edit, settling ? VOLUMES_WAIT_MS : BACKGROUND_WAIT_MS))
+    if (!settling || !retry_later(edit, VOLUMES_WAIT_MS))
         edit_lock(edit);
 }
 
@@ -212,9 +203,12 @@ static void edit_lock(struct edit *edit)
         edit_wrong_shard(edit);
         return;
     }
-    if (!edit->locked && !edit->op.exclusive && retry_later(edit, CLIENT_WAIT_MS))
+    bool waits = !edit->locked &&
+                 (!edit->op.exclusive || !keylock_held_by_client(master->locks, &edit->key));
+    if (waits && retry_later(edit, LOCK_WAIT_MS))
         return;
-    st = edit->locked ? ST_OK : ST_CONFLICT;
+    if (!edit->locked)
+        st = waits && !edit->timer ? ST_NO_MEMORY : ST_CONFLICT;
     if (!st)
         st = index_get_all(master->index, &edit->key, &edit->rec);
     if (!st && needs_md5(edit) && !edit->awaited_md5) {

@@ -13,7 +13,7 @@ static struct {
 
 bool keylock_try(struct keylock *locks UNUSED, const struct key *key UNUSED)
 {
-    if (fake_lock.taken)
+    if (fake_lock.taken || fake_lock.quiet)
         return false;
     ck_assert(!fake_lock.held);
     fake_lock.held = true;
@@ -26,9 +26,9 @@ bool keylock_try_background(struct keylock *locks, const struct key *key)
     return keylock_try(locks, key);
 }
 
-bool keylock_is_background(struct keylock *locks UNUSED, const struct key *key UNUSED)
+bool keylock_held_by_client(struct keylock *locks UNUSED, const struct key *key UNUSED)
 {
-    return fake_lock.quiet;
+    return fake_lock.taken;
 }
 
 void keylock_release(struct keylock *locks UNUSED, const struct key *key UNUSED)

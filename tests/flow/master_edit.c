@@ -80,10 +80,10 @@ END_TEST
 
 START_TEST(does_not_wait_for_ever)
 {
-    fake_lock.quiet = fake_lock.taken = true;
-    fake_settling = _i; /* which takes longer, with very many disks */
+    fake_lock.quiet = !_i;
+    fake_lock.taken = fake_settling = _i;
     write_arrives();
-    time_passes(_i ? 9999 : 1999);
+    time_passes(_i ? 9999 : 19999);
     ck_trace("");
     time_passes(1);
     ck_trace("reply:409 ");

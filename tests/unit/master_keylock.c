@@ -124,13 +124,13 @@ START_TEST(work_of_the_janitor_is_told_apart)
 {
     struct key key;
     ck_assert_int_eq(key_from_bytes(&key, "/quiet", 6), ST_OK);
-    ck_assert(!keylock_is_background(locks, &key));
+    ck_assert(!keylock_held_by_client(locks, &key));
     ck_assert(keylock_try_background(locks, &key));
-    ck_assert(keylock_is_background(locks, &key));
+    ck_assert(!keylock_held_by_client(locks, &key));
     ck_assert(!keylock_try(locks, &key) && !keylock_try_background(locks, &key));
     keylock_release(locks, &key);
     ck_assert(keylock_try(locks, &key));
-    ck_assert(!keylock_is_background(locks, &key));
+    ck_assert(keylock_held_by_client(locks, &key));
     keylock_release(locks, &key);
 }
 END_TEST
