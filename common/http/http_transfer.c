@@ -54,6 +54,9 @@ enum {
     LARGE_UPLOAD = 4 * 1024 * 1024,
     FEW_UPLOADS = 12,
     SMALL_BUFFER = 16 * 1024,
+    /* Only a longer response limits its socket's receive buffer. A shorter one cannot hold more
+     * than its own size, and the limit would cost it up to a fifth more CPU time. */
+    LONG_RESPONSE = 1024 * 1024,
     IDLE_SECONDS = 50, /* This is below the idle timeout of larder's servers and of nginx. */
     RESOLVE_POLL_MS = 10,
     RESOLVE_TIMEOUT_MS = 10 * 1000, /* This allows for a DNS retry, which comes after 5 s. */
@@ -81,7 +84,6 @@ struct progress {
     char addresses[HTTP_NAMES_ADDRESSES];
     const char *address, *next_address; /* These point into `addresses`, or are NULL. */
     int fd;                             /* The socket that libcurl last used, or -1. */
-    int new_fd;                         /* The socket that was last opened for this call. */
     int events;                         /* The CURL_POLL_* events that libcurl awaits on `fd`. */
     int socket_error;                   /* The errno, if no socket could be created. */
     bool evicted;                       /* An idle connection was already closed for this call. */
@@ -446,7 +448,6 @@ static curl_socket_t on_open_socket(void *arg, curlsocktype kind UNUSED, struct 
     bool exhausted =
         fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS);
     now->socket_error = exhausted ? errno : 0;
-    now->new_fd = fd;
     if (!now->connect_deadline_ms)
         now->connect_deadline_ms = loop_now_ms() + (timeout_ms ? timeout_ms : CONNECT_TIMEOUT_MS);
     enter(transfer, CONNECTING);
@@ -495,8 +496,6 @@ static int on_connected(void *arg, char *address, char *local_address UNUSED, in
     now->stale = is_stale(transfer, local_port);
     if (now->stale || !may_send(transfer))
         return CURL_PREREQFUNC_ABORT;
-    if (limits_receive_buffers && now->stage != QUEUED)
-        http_sockets_limit_receive_buffer(now->new_fd);
     if (now->address && now->connect_deadline_ms)
         http_names_prefer(transfer->host, address);
     now->connect_deadline_ms = 0;
@@ -533,11 +532,23 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
     return len;
 }
 
+static void limit_if_long(struct http_transfer *transfer)
+{
+    const struct http_call *call = transfer->call;
+    const char *length = call->spec.write ? http_call_header(call, "Content-Length") : NULL;
+    if (length && strtoull(length, NULL, 10) > LONG_RESPONSE && has_socket(transfer))
+        http_sockets_limit_receive_buffer(transfer->now.fd);
+}
+
 static size_t on_header(char *line, size_t size, size_t count, void *arg)
 {
     struct http_transfer *transfer = arg;
     transfer->now.active_ms = loop_coarse_ms();
-    return http_response_add_line(&transfer->call->response, line, size * count) ? size * count : 0;
+    if (!http_response_add_line(&transfer->call->response, line, size * count))
+        return 0;
+    if (limits_receive_buffers && size * count <= 2) /* The empty line ends the headers. */
+        limit_if_long(transfer);
+    return size * count;
 }
 
 /* Pauses before libcurl has read data that it would have to copy into a buffer of its own. This

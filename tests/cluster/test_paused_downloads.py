@@ -54,7 +54,7 @@ class StalledVolumeDownloadTest(ClusterTest):
                 self.assertEqual(download.head()[0], 206)
             if not SANITIZED:
                 poll("the buffers are released", 10 * SLOW,
-                     lambda: held_memory(volume) - before < len(objects) * MIB // 2)
+                     lambda: held_memory(volume) - before < len(objects) * MIB)
             for download, body in zip(downloads, objects.values()):
                 received = bytearray(download.buffer)
                 while len(received) < len(body) - 77:

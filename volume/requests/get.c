@@ -44,6 +44,7 @@
 #include "common/base/buf.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"
+#include "common/http/http_unsent.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/lookup.h"
@@ -64,6 +65,10 @@ enum {
     DIRECT_CHUNK = 1024 * 1024, /* This is larger because every direct read waits for the disk. */
     /* A response of at least this size is long; see plan_reading_ahead(). */
     LONG_RESPONSE = 4 * 1024 * 1024,
+    /* The limits on unsent data in the kernel. A stalled download may hold 1 MiB in all, and a
+     * master that relays it needs most of that for its own buffers. */
+    UNSENT_TO_CLIENT = 640 * 1024,
+    UNSENT_TO_SERVER = 64 * 1024,
     STALL_MS = 1000, /* A client that accepts nothing for this long has stalled. */
     /* The polling interval and timeout while another request computes the block checksums. */
     WAIT_STEP_MS = 20,
@@ -539,12 +544,21 @@ static void get_wait(struct get *get)
     }
 }
 
+static void limit_unsent(const struct get *get)
+{
+    struct http_request *req = get->flow.req;
+    if (get->plan.sends && get->plan.length > HTTP_UNSENT_DEFAULT)
+        http_limit_unsent(req, http_request_header(req, "Larder-Internal") ? UNSENT_TO_SERVER
+                                                                           : UNSENT_TO_CLIENT);
+}
+
 /* Starts the response with the first chunk, which may be the only one. */
 static void get_send_chunk(struct get *get)
 {
     struct http_request *req = get->flow.req;
     const struct response_plan *plan = &get->plan;
     const struct chunk *chunk = &get->reading;
+    limit_unsent(get);
     response_headers(plan, req, &get->object);
     /* This header tells a master that every byte is verified before it is sent. If this response
      * fails, the master may therefore keep what it has received, and fetch the rest from another
@@ -675,6 +689,7 @@ static void get_send_file(struct get *get)
     struct http_request *req = get->flow.req;
     int fd = get->object.fd;
     free_chunks(get);
+    limit_unsent(get);
     response_headers(plan, req, &get->object);
     /* The file's size could not be confirmed, and the file may be truncated. This header tells a
      * master not to record that size in the index. */
