@@ -27,6 +27,7 @@ struct config {
     unsigned orphan_after_ms;            /* The age at which an unreferenced file may be deleted. */
     unsigned audit_days;                 /* The time for one audit; 0 to audit only on request. */
     unsigned down_after_ms;              /* How long a volume may be down before it is lost. */
+    unsigned repair_share;               /* The percentage of throughput that clients may lose. */
     unsigned sync;                       /* 0 for "full", 1 for "none". */
     unsigned threads;                    /* The number of event loops. */
     unsigned pool_threads;               /* The size of the thread pool for index scans. */

@@ -25,6 +25,7 @@
 #include "common/base/reload.h"
 #include "common/format/address.h"
 #include "common/format/scheme.h"
+#include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/server.h"
 
@@ -55,6 +56,7 @@ static void keep_memory_small(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, 272 << 10);
     (void)mallopt(M_TRIM_THRESHOLD, 2 << 20);
+    http_client_limit_receive_buffers();
 }
 
 /* Blocks the signals that wait_for_exit() handles. Call it before creating any thread, so that all

@@ -30,6 +30,7 @@
 #include "master/admin/accounts_route.h"
 #include "master/admin/admin.h"
 #include "master/admin/replica_info.h"
+#include "master/admin/totals_page.h"
 #include "master/api/account.h"
 #include "master/api/api.h"
 #include "master/api/permit.h"
@@ -72,7 +73,10 @@ struct route {
 static void list_keys(struct worker *worker, struct http_request *req)
 {
     bool detailed = http_request_has(req, "sizes") || http_request_has(req, "versions");
-    (detailed ? list_sizes_start : list_start)(worker, req);
+    if (http_request_has(req, "totals"))
+        totals_page_list(worker, req);
+    else
+        (detailed ? list_sizes_start : list_start)(worker, req);
 }
 
 static void delete_key(struct worker *worker, struct http_request *req, const struct key *key)
@@ -131,6 +135,7 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, "/admin/volumes", .start = admin_volumes},
     {GET, PERMIT_ADMIN, "/admin/volume-keys", membership_count, .reads_index = true},
     {GET, PERMIT_ADMIN, "/admin/keys", keys_start, .reads_index = true},
+    {GET, PERMIT_ADMIN, "/admin/totals", totals_page_admin, .reads_index = true},
     {GET, PERMIT_ADMIN, "/admin/digest", .start = admin_digest},
     {GET, PERMIT_ADMIN, "/admin/checkpoint", .start = checkpoint_start},
     {GET, PERMIT_ADMIN, "/admin/catalog", .start = list_sizes_part},

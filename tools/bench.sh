@@ -3,7 +3,7 @@
 # Usage: bench.sh [ROW]...   (a row's name or the beginning of it; the report of a whole run lists them)
 # The row "limits" runs the tests that have a speed limit, and fails if one is exceeded. It is part of a
 # whole run, unless BASE or PEERS is set.
-#   FULL=1           the large rows, too: half an hour, and 25 GB of disk
+#   FULL=1           the large rows, too: over an hour, and 25 GB of disk
 #   BASE=COMMIT      instead: beside larder as of that commit (or in that directory), in nine turns
 #   PEER=URL         another server of this API (minikeyvalue, say), measured in the same turns
 #   PEERS=DIR        compare with the programs minio, garage and weed in DIR instead; see tests/bench/README.md

@@ -379,7 +379,7 @@ enum status credentials_read(const char *path, bool is_reload, bool is_optional,
         st = ST_OK;
     else if (st)
         buf_addf(why, "cannot read %s: %s", path,
-                 st == ST_CORRUPT ? "it is larger than 1 MiB"
+                 st == ST_CORRUPT ? "it is larger than " EDITED_FILE_MAX_TEXT
                                   : file_advice_unreadable(path, errno));
     else if (is_finished || !is_reload)
         st = parse(&parser, &content, path, why);

@@ -4,7 +4,8 @@
  * account's secret key, and compares the two signatures.
  *
  * If the access key is unknown, the signature is still computed, with a dummy secret key. The check
- * therefore takes as long as it does for a wrong secret key.
+ * therefore takes as long as it does for a wrong secret key. For the same reason, only a correct
+ * signature is checked faster if its signing key is cached (signing_keys.h).
  */
 #include "common/access/signature.h"
 
@@ -14,6 +15,7 @@
 #include <time.h>
 
 #include "common/access/canonical.h"
+#include "common/access/signing_keys.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
 #include "common/format/key.h"
@@ -119,21 +121,10 @@ static bool set_scope(struct signer *s, const char *scope)
     return true;
 }
 
-/* Derives the signing key from the secret key. The HMAC of each component of the scope is the key
- * for the next one. */
 static bool derive_key(struct signer *s, const char *secret)
 {
-    struct buf first = BUF_INIT;
-    buf_adds(&first, "AWS4");
-    buf_adds(&first, secret);
-    bool ok = buf_ok(&first) &&
-              crypto_hmac(CRYPTO_SHA256, first.data, first.len, s->scope, DAY_LENGTH, s->key);
-    buf_free(&first);
-    for (const char *at = strchr(s->scope, '/'); ok && at; at = strchr(at + 1, '/'))
-        ok =
-            crypto_hmac(CRYPTO_SHA256, s->key, sizeof s->key, at + 1, strcspn(at + 1, "/"), s->key);
-    s->has_key = ok;
-    return ok;
+    s->has_key = signing_key_derive(secret, s->scope, s->key);
+    return s->has_key;
 }
 
 /* Signs a digest, and stores the signature in s->last. `chain` holds the lines that go between the
@@ -194,6 +185,35 @@ static void explain_mismatch(const struct http_head *head, char *names, char why
 
 /* Checks the signature against the canonical path and query, and then against the path and query as
  * they were sent (canonical.h). */
+static enum status check_head(struct check *c, const struct claim *claim)
+{
+    for (int as_sent = 0; as_sent <= 1; as_sent++) {
+        enum status st = sign_head(c->signer, c->head, claim, as_sent);
+        if (st || matches(c->signer, claim->signature))
+            return st;
+    }
+    return ST_SIGNATURE;
+}
+
+/* A failed check always derives the key once, so that its duration does not reveal that an access
+ * key is in use. It caches nothing, so that it cannot evict the keys of other clients. */
+static enum status check_with_secret(struct check *c, const struct claim *claim, const char *secret)
+{
+    struct signer *s = c->signer;
+    struct signing_key_id id;
+    if (!signing_key_identify(secret, s->scope, &id))
+        return ST_NO_MEMORY;
+    bool cached = s->has_key = signing_keys_find(&id, s->key);
+    if (!cached && !derive_key(s, secret))
+        return ST_NO_MEMORY;
+    enum status st = check_head(c, claim);
+    if (st || !s->account)
+        return cached && !derive_key(s, secret) ? ST_NO_MEMORY : st;
+    if (!cached)
+        signing_keys_add(&id, s->key);
+    return ST_OK;
+}
+
 static enum status check_v4(struct check *c, const struct claim *claim)
 {
     struct signer *s = c->signer;
@@ -212,16 +232,10 @@ static enum status check_v4(struct check *c, const struct claim *claim)
                 name);
         return ST_HEADER_UNSIGNED;
     }
-    if (!derive_key(s, find_secret(c, access_key)))
-        return ST_NO_MEMORY;
-    for (int as_sent = 0; as_sent <= 1; as_sent++) {
-        enum status st = sign_head(s, c->head, claim, as_sent);
-        if (st || matches(s, claim->signature))
-            return st;
-    }
-    if (c->context->why && s->account)
+    enum status st = check_with_secret(c, claim, find_secret(c, access_key));
+    if (st == ST_SIGNATURE && c->context->why && s->account)
         explain_mismatch(c->head, claim->names, c->context->why);
-    return ST_SIGNATURE;
+    return st;
 }
 
 static enum status check_v4_header(struct check *c, char *rest)

@@ -69,6 +69,11 @@ enum status durable_write(int dir_fd, const char *name, const void *data, size_t
 
 enum status durable_read(int dir_fd, const char *name, struct buf *out)
 {
+    return durable_read_limited(dir_fd, name, READ_MAX, out);
+}
+
+enum status durable_read_limited(int dir_fd, const char *name, size_t limit, struct buf *out)
+{
     int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return status_of_errno(errno);
@@ -83,7 +88,7 @@ enum status durable_read(int dir_fd, const char *name, struct buf *out)
         if (n <= 0)
             break;
         buf_add(out, chunk, (size_t)n);
-        if (out->len > READ_MAX) {
+        if (out->len > limit) {
             st = ST_CORRUPT;
             break;
         }

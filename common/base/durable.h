@@ -36,6 +36,9 @@ enum status durable_write(int dir_fd, const char *name, const void *data, size_t
  * not exist. Returns ST_CORRUPT if `out` grows beyond 1 MiB, because none of these files is that
  * large. */
 enum status durable_read(int dir_fd, const char *name, struct buf *out) MUST_CHECK;
+/* Works like durable_read(), with a limit of `limit` bytes. */
+enum status durable_read_limited(int dir_fd, const char *name, size_t limit,
+                                 struct buf *out) MUST_CHECK;
 /* Creates a directory in dir_fd, and syncs dir_fd. It also succeeds if the directory, or a symbolic
  * link to one, already exists. Returns ST_IO if another kind of file has that name. */
 enum status durable_mkdir(int dir_fd, const char *name) MUST_CHECK;

@@ -198,7 +198,7 @@ enum status file_writers_read(const char *path, struct buf *out, bool *is_finish
 {
     struct stat before;
     bool is_regular = !stat(path, &before) && S_ISREG(before.st_mode);
-    enum status st = durable_read(AT_FDCWD, path, out);
+    enum status st = durable_read_limited(AT_FDCWD, path, EDITED_FILE_MAX, out);
     *is_finished = st || !is_regular || (!file_writers_exist(path) && !was_modified(path, &before));
     return st;
 }

@@ -24,7 +24,11 @@ void file_writers_track(const char *path);
  * but a regular file. */
 bool file_writers_exist(const char *path) MUST_CHECK;
 
-/* Works like durable_read(), and sets *is_finished to false if the file was being written. */
+enum { EDITED_FILE_MAX = 16 * 1024 * 1024 };
+#define EDITED_FILE_MAX_TEXT "16 MiB"
+
+/* Works like durable_read() with a limit of EDITED_FILE_MAX, and sets *is_finished to false if the
+ * file was being written. */
 enum status file_writers_read(const char *path, struct buf *out, bool *is_finished) MUST_CHECK;
 
 #endif

@@ -85,6 +85,15 @@ static bool in_limits(const struct option_spec *option, unsigned long long numbe
            (number >= option->min && number <= option->max);
 }
 
+/* A percentage may have its sign, as in "20%" or "20 %". */
+static bool parse_whole(const struct option_spec *option, const char *value, uint64_t *whole)
+{
+    if (decimal_parse(value, whole))
+        return true;
+    return option->argument && !strcmp(option->argument, "PERCENT") &&
+           decimal_next(&value, whole) && !strcmp(value + strspn(value, " "), "%");
+}
+
 /* Sets an option that is a number, a duration or a size. Only a size is stored in 64 bits. The
  * other kinds must fit in an unsigned int, regardless of the range in the table. */
 static bool set_number(const struct option_program *program, const struct option_spec *option,
@@ -96,7 +105,7 @@ static bool set_number(const struct option_program *program, const struct option
     if (option->kind != OPTION_UNSIGNED)
         problem = quantity_parse(option->kind == OPTION_SIZE ? QUANTITY_SIZE : QUANTITY_DURATION,
                                  value, strlen(value), &number);
-    else if (decimal_parse(value, &whole))
+    else if (parse_whole(option, value, &whole))
         number = whole;
     else
         problem = "is not a whole number";
@@ -326,7 +335,9 @@ static bool config_line(const struct option_program *program, char *line, const 
     }
     if (!option)
         return subset ||
-               fail(program, where, "unknown option (see --help); write each line as NAME = VALUE");
+               fail(program, where,
+                    value ? "unknown option (see --help)"
+                          : "unknown option (see --help); write each line as NAME = VALUE");
     if (!value && !is_flag(option))
         return fail(program, where, "the value is missing; write NAME = VALUE");
     if (value && !(value = clean_value(program, option, where, value)))

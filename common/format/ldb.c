@@ -342,6 +342,11 @@ void ldb_flush(struct ldb *db)
     leveldb_compact_range(db->db, "", 0, "", 0);
 }
 
+void ldb_compact(struct ldb *db, const struct buf *from, const struct buf *to)
+{
+    leveldb_compact_range(db->db, buf_text(from), from->len, buf_text(to), to->len);
+}
+
 struct ldb_snapshot *ldb_snapshot_new(struct ldb *db)
 {
     struct ldb_snapshot *snapshot = malloc(sizeof *snapshot);

@@ -102,6 +102,10 @@ enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char *
  */
 void ldb_flush(struct ldb *db);
 
+/* Does what ldb_flush() does, and then merges the tables that have keys from `from` to `to`, which
+ * drops the deleted entries that no snapshot needs. Writes continue in the meantime. */
+void ldb_compact(struct ldb *db, const struct buf *from, const struct buf *to);
+
 /* Creates a snapshot, through which several iterators can see the same state regardless of later
  * writes. Free it before closing the database. Returns NULL if there is not enough memory. */
 struct ldb_snapshot *ldb_snapshot_new(struct ldb *db) MUST_CHECK;

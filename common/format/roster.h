@@ -55,6 +55,7 @@ enum roster_option {
     SHARED_ABANDON_AFTER,
     SHARED_LIFECYCLE_DAY,
     SHARED_DOWN_AFTER,
+    SHARED_REPAIR_SHARE,
     ROSTER_OPTIONS
 };
 extern const char *const roster_option_names[ROSTER_OPTIONS];

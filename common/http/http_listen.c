@@ -10,14 +10,16 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/http/http_unsent.h"
 
 /* Sets the options of a listening socket, which the accepted sockets inherit at no cost. TCP
  * keepalive detects after two minutes that a client has lost power or its route, even if the
- * request has a longer timeout. */
+ * request has a longer timeout. http_unsent.h explains TCP_NOTSENT_LOWAT. */
 static bool set_listen_options(int fd)
 {
-    const int on = 1, idle = 60, interval = 15, probes = 4;
+    const int on = 1, idle = 60, interval = 15, probes = 4, unsent = HTTP_UNSENT_DEFAULT;
     return setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) == 0 &&
+           setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent) == 0 &&
            setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) == 0 &&
            setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on) == 0 &&
            setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof idle) == 0 &&

@@ -5,12 +5,18 @@
 #include "common/http/http_sockets.h"
 
 #include <errno.h>
+#include <linux/tcp.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+/* The kernel doubles RECEIVE_BUFFER. It is the most that net.core.rmem_max allows by default. With
+ * 128 KiB, libcurl's reads are short, and a relay needs a third more CPU time. At a round-trip time
+ * of NEARBY_RTT_US, one connection can still receive about 600 MB per second. */
+enum { RECEIVE_BUFFER = 208 * 1024, NEARBY_RTT_US = 500 };
 
 struct http_socket {
     struct http_sockets *sockets;
@@ -114,6 +120,16 @@ bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const v
 {
     const struct http_socket *entry = (size_t)fd < sockets->table_size ? sockets->table[fd] : NULL;
     return entry && entry->ours && entry->user == user;
+}
+
+void http_sockets_limit_receive_buffer(int fd)
+{
+    const int size = RECEIVE_BUFFER;
+    struct tcp_info info = {0};
+    socklen_t len = sizeof info;
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
+        info.tcpi_min_rtt <= NEARBY_RTT_US)
+        (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
 }
 
 static int port_of(struct http_socket *entry)

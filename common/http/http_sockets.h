@@ -40,6 +40,11 @@ bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, boo
 /* Returns true if the socket is open and was last watched for `user`. */
 bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const void *user);
 
+/* Limits the receive buffer of a socket for the rest of its life, if the server is nearby. The
+ * kernel would otherwise let it grow to megabytes, and fill it while the caller accepts no data. A
+ * distant server needs that much in flight, so its connections are not limited. */
+void http_sockets_limit_receive_buffer(int fd);
+
 /* Returns true if the server has closed the idle connection that has this local port. */
 bool http_sockets_is_stale(struct http_sockets *sockets, int local_port) MUST_CHECK;
 

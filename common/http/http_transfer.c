@@ -54,6 +54,9 @@ enum {
     LARGE_UPLOAD = 4 * 1024 * 1024,
     FEW_UPLOADS = 12,
     SMALL_BUFFER = 16 * 1024,
+    /* Only a longer response limits its socket's receive buffer. A shorter one cannot hold more
+     * than its own size, and the limit would cost it up to a fifth more CPU time. */
+    LONG_RESPONSE = 1024 * 1024,
     IDLE_SECONDS = 50, /* This is below the idle timeout of larder's servers and of nginx. */
     RESOLVE_POLL_MS = 10,
     RESOLVE_TIMEOUT_MS = 10 * 1000, /* This allows for a DNS retry, which comes after 5 s. */
@@ -132,6 +135,7 @@ struct http_transfers {
 };
 
 static const char *proxy;
+static bool limits_receive_buffers;
 /* libcurl 8.9 to 8.14 keeps a zero timeout pending for a download that curl_easy_pause() has
  * paused, so the event loop would spin. A pause by CURL_WRITEFUNC_PAUSE is not affected. */
 static bool pausing_spins;
@@ -139,6 +143,11 @@ static bool pausing_spins;
 void http_client_use_proxy(const char *url)
 {
     proxy = url;
+}
+
+void http_client_limit_receive_buffers(void)
+{
+    limits_receive_buffers = true;
 }
 
 #define SET(option, value) (curl_easy_setopt(transfer->easy, CURLOPT_##option, value) == CURLE_OK)
@@ -523,11 +532,23 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
     return len;
 }
 
+static void limit_if_long(struct http_transfer *transfer)
+{
+    const struct http_call *call = transfer->call;
+    const char *length = call->spec.write ? http_call_header(call, "Content-Length") : NULL;
+    if (length && strtoull(length, NULL, 10) > LONG_RESPONSE && has_socket(transfer))
+        http_sockets_limit_receive_buffer(transfer->now.fd);
+}
+
 static size_t on_header(char *line, size_t size, size_t count, void *arg)
 {
     struct http_transfer *transfer = arg;
     transfer->now.active_ms = loop_coarse_ms();
-    return http_response_add_line(&transfer->call->response, line, size * count) ? size * count : 0;
+    if (!http_response_add_line(&transfer->call->response, line, size * count))
+        return 0;
+    if (limits_receive_buffers && size * count <= 2) /* The empty line ends the headers. */
+        limit_if_long(transfer);
+    return size * count;
 }
 
 /* Pauses before libcurl has read data that it would have to copy into a buffer of its own. This

@@ -159,6 +159,8 @@ static bool add_entry(void *arg, const char *key, size_t key_len, const char *va
     if (!checkpoint->with_disks &&
         (has_prefix(key, key_len, INDEX_DISKS) || has_prefix(key, key_len, INDEX_CLOCK)))
         return true;
+    if (has_prefix(key, key_len, INDEX_AUDIT)) /* No copy of the index continues this audit. */
+        return true;
     if (checkpoint->entries.len >= CHECKPOINT_BLOCK) {
         checkpoint->last = false;
         return false;

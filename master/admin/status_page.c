@@ -15,7 +15,7 @@
  * - `machines`, `crowded` and `single_master` are as in survival.h. `crowded` includes internal
  *   keys.
  *
- * availability_report.c describes `availability`.
+ * availability_report.c describes `availability`, and totals_page.c describes `buckets`.
  *
  * `census` has these members:
  *
@@ -64,6 +64,7 @@
 #include "master/admin/availability.h"
 #include "master/admin/status_shards.h"
 #include "master/admin/survival.h"
+#include "master/admin/totals_page.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -357,6 +358,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     json_break(&text);
     census_json(&census, config->replicas, &text);
     add_room(&capacity, census.exact, &text);
+    totals_page_status(master, all, &text);
     if (all)
         status_write_shards(all, &text);
     else
@@ -539,8 +541,8 @@ static void add_master_metrics(struct master *master, struct buf *out)
         {"larder_sent_bytes_total", "Bytes sent to clients.", sum.bytes_out},
         {"larder_index_changes_total", "Changes committed to the index.", changes},
         {"larder_index_writes_total", "Synced index writes, each of one or more changes.", writes},
-        {"larder_index_recalled_total", "GETs whose record was in the cache.", hits},
-        {"larder_index_read_total", "GETs whose record was not in the cache.", misses},
+        {"larder_index_recalled_total", "Reads whose record was in the cache.", hits},
+        {"larder_index_read_total", "Reads whose record was not in the cache.", misses},
         {"larder_index_recalled_keys", "Records in the cache.", cached},
         {"larder_index_warming", "1 while the index is read at startup.", index_warming(index)},
         {"larder_index_queue", "Index changes waiting to be written.", index_queued(index)},

@@ -2,10 +2,10 @@
  * This file combines the statuses of all shards into one /admin/status response. It also writes the
  * extra fields that each shard reports for that purpose.
  *
- * `problems`, `census`, `work`, `settled`, `repair`, `sweep`, `audit` and the size of the objects
- * are combined. `rounds` and `finished` are the lowest values of any shard. The other members, such
- * as `ready` and `restored`, describe this master. When keys start to move, `census.whole` is false
- * until all shards have counted again. These members are added:
+ * `problems`, `census`, `buckets`, `work`, `settled`, `repair`, `sweep`, `audit` and the size of
+ * the objects are combined. `rounds` and `finished` are the lowest values of any shard. The other
+ * members, such as `ready` and `restored`, describe this master. When keys start to move,
+ * `census.whole` is false until all shards have counted again. These members are added:
  *
  * - `shard` is this master's shard, or 0 if it has not joined or was removed.
  * - `partial` means that the counts are inaccurate, because a shard is down or restored.
@@ -150,6 +150,7 @@ static void write_maintenance(const struct shard_responses *all, struct buf *out
         {"audit", "rounds", STATUS_MIN, false},
         {"audit", "finished", STATUS_MIN, false},
         {"audit", "skipped", STATUS_SUM, false},
+        {"audit", "behind", STATUS_MAX, true},
     };
     const size_t count = sizeof rows / sizeof rows[0];
     for (size_t i = 0; i < count; i++) {

@@ -23,6 +23,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/index/index_prefetch.h"
 #include "master/index/record_cache.h"
 #include "master/index/trust.h"
 #include "master/objects/confirm.h"
@@ -290,7 +291,8 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         reply_found(worker, req, key, &found);
 }
 
-/* A request that waits for the volumes to confirm its object, or to compute its MD5. */
+/* A request that waits for a prefetch, or for the volumes to confirm its object or compute its MD5.
+ */
 struct pending_get {
     struct worker *worker;
     struct http_request *req;
@@ -367,10 +369,31 @@ static void await_md5(struct worker *worker, struct http_request *req, const str
     late_md5_wait_eager(worker, key, md5_awaited, get);
 }
 
-void get_start(struct worker *worker, struct http_request *req, const struct key *key)
+static void look_up(struct worker *worker, struct http_request *req, const struct key *key)
 {
     if (trust_must_confirm(worker->master))
         confirm_first(worker, req, key);
     else
         serve(worker, req, key, NULL, UINT64_MAX, true);
+}
+
+static void prefetched(void *arg)
+{
+    struct pending_get *get = arg;
+    look_up(get->worker, get->req, &get->key);
+    free(get);
+}
+
+void get_start(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    struct index *index = worker->master->index;
+    const struct index_lookup lookup = {.key = key, .kind = INDEX_LOOKUP_REDIRECT};
+    struct pending_get *get = index_should_prefetch(index, &lookup) ? malloc(sizeof *get) : NULL;
+    if (!get) {
+        look_up(worker, req, key);
+        return;
+    }
+    *get = (struct pending_get){.worker = worker, .req = req, .key = *key};
+    if (!index_prefetch(index, &lookup, worker->loop, prefetched, get))
+        prefetched(get);
 }

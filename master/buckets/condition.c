@@ -93,7 +93,9 @@ const char *strings_next(const struct buf *list, const char *previous)
     return at < list->len ? list->data + at : NULL;
 }
 
-/* After a mismatch, only the last '*' takes more text, so the time is at most quadratic. */
+/* The literal text after a '*' is found with memmem(), or compared with the end of `text`. If it
+ * has a '?' or case is ignored, the last '*' takes one more byte after each mismatch, which needs
+ * quadratic time at worst. */
 bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ignore_case)
 {
     const char *after_star = NULL;
@@ -103,6 +105,16 @@ bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ig
         if (wanted == '*') {
             after_star = ++pattern;
             resume = at;
+            size_t literal = strcspn(pattern, "*?");
+            if (ignore_case || pattern[literal] == '?')
+                continue;
+            if (!pattern[literal])
+                return literal <= len - at && !memcmp(text + len - literal, pattern, literal);
+            const char *match = memmem(text + at, len - at, pattern, literal);
+            if (!match)
+                return false;
+            at = (size_t)(match - text) + literal;
+            pattern += literal;
         } else if (wanted == '?') {
             pattern++;
             do

@@ -89,6 +89,7 @@ static void retired(void *arg)
 static void publish(struct buckets *buckets, struct bucket_list *list)
 {
     struct bucket_list *old = atomic_exchange(&buckets->list, list);
+    buckets->changes++;
     struct retirement *retirement = old == &unreadable ? NULL : malloc(sizeof *retirement);
     if (!retirement)
         return;

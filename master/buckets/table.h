@@ -34,6 +34,7 @@ struct bucket_list {
 struct buckets {
     struct master *master;
     struct bucket_list *_Atomic list;
+    _Atomic uint64_t changes; /* This increases after `list` has been replaced. */
     /* This master's shard has left the store, and the other shards have different settings. */
     atomic_bool left_behind;
     /* This master was started to join a store that has settings, so an empty list is incomplete. */

@@ -5,6 +5,7 @@
 
 #include "master/buckets/settings.h"
 #include "master/context.h"
+#include "master/index/index_prefetch.h"
 #include "master/objects/stored.h"
 
 struct lookup {
@@ -28,13 +29,14 @@ static void report(const struct master *master, const struct access *access,
 }
 
 /* Returns whether the object must be looked up to find out if it exists. The index alone answers
- * that for the usual request. */
+ * that for the usual request, unless it would have to wait for a slow disk. */
 static bool may_be_missing(struct worker *worker, const struct access *access,
                            struct version_id version)
 {
     struct key key;
+    const struct index_lookup lookup = {.key = &key, .kind = INDEX_LOOKUP_RECORD};
     return version.kind || key_from_bytes(&key, access->key, access->len) ||
-           stored_exists(worker, &key);
+           index_should_prefetch(worker->master->index, &lookup) || stored_exists(worker, &key);
 }
 
 /* If the lookup fails in a bucket without settings, a request that needs an ACL is denied. Objects

@@ -261,8 +261,8 @@ void index_store(struct index *index, char id[IDENTITY_SIZE + 1]);
  */
 enum status index_listed(struct index *index, const char *volumes, struct buf *out) MUST_CHECK;
 /* Saves an entry that only concerns this master, unless the index already has this value. `prefix`
- * is INDEX_DISKS or INDEX_CLOCK. The write does not go through a cluster's log, and does not change
- * the sequence number. Blocks. */
+ * is INDEX_DISKS, INDEX_CLOCK or INDEX_AUDIT. The write does not go through a cluster's log, and
+ * does not change the sequence number. Blocks. */
 enum status index_save_local(struct index *index, const char *prefix, const char *name,
                              const char *value, bool sync) MUST_CHECK;
 /* These two functions are for a new leader. The first adds the operations that start the epoch

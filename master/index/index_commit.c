@@ -24,6 +24,7 @@
 #include "common/base/file_advice.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
+#include "common/base/pool.h"
 #include "common/base/thread.h"
 #include "common/format/entry.h"
 #include "common/format/shard_map.h"
@@ -244,6 +245,10 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
                            op.key_len - strlen(INDEX_WORK));
         if (is_key && index->record_cache)
             record_cache_changing(index->record_cache, op.key, op.key_len);
+        if (index->record_cache && op.key_len > strlen(INDEX_META) &&
+            !memcmp(op.key, INDEX_META "/", strlen(INDEX_META "/")))
+            record_cache_changing(index->record_cache, op.key + strlen(INDEX_META),
+                                  op.key_len - strlen(INDEX_META));
         if (!is_key && op.value)
             index_note_suspect(index, op.key, op.key_len, op.value, op.value_len);
         if (op.value)
@@ -606,6 +611,8 @@ enum status index_open_db(struct index *index)
 
 static void free_index(struct index *index)
 {
+    pool_free(index->prefetchers);
+    index_compactor_free(index->compactor);
     ldb_close(index->db);
     record_cache_free(index->record_cache);
     key_filter_free(index->key_filter);
@@ -637,28 +644,6 @@ static void init_locks(struct index *index)
     (void)pthread_cond_init(&index->queued, NULL);
 }
 
-/*
- * Creates a key filter with space for about four times the current number of keys. The size is
- * estimated from the disk space that the keys take. A short key takes about 36 bytes on disk, so it
- * gets 36 bits in the filter, and it needs only 10.
- *
- * Returns NULL if the index is too large for a filter of the maximum size to be useful. Lookups
- * then work without one, but are slower.
- */
-static struct key_filter *make_filter(const struct index *index)
-{
-    enum { DISK_BYTES_PER_BYTE = 8, OVERLOAD_MAX = 4 };
-    size_t max_bytes = index->options.key_filter_bytes;
-    size_t min_bytes = max_bytes / 4;
-    /* All keys of objects start with '/', and '0' is the next character. */
-    uint64_t wanted = ldb_size(index->db, "/", "0") / DISK_BYTES_PER_BYTE;
-    if (!max_bytes || wanted / OVERLOAD_MAX > max_bytes)
-        return NULL;
-    return key_filter_new(wanted < min_bytes   ? min_bytes
-                          : wanted < max_bytes ? (size_t)wanted
-                                               : max_bytes);
-}
-
 enum status index_open(struct index **to, const struct index_options *options)
 {
     struct index *index = calloc(1, sizeof *index);
@@ -671,17 +656,21 @@ enum status index_open(struct index **to, const struct index_options *options)
     index->last = &index->first;
     index->path = strdup(options->path);
     index->batch = ldb_batch_new();
+    index->prefetchers = index_prefetchers_new();
     if (options->record_cache_bytes)
         index->record_cache = record_cache_new(options->record_cache_bytes);
-    bool allocated =
-        index->path && index->batch && (index->record_cache || !options->record_cache_bytes);
+    bool allocated = index->path && index->batch && index->prefetchers &&
+                     (index->record_cache || !options->record_cache_bytes);
     enum status st = allocated ? index_open_db(index) : ST_NO_MEMORY;
     if (!st) {
-        index->key_filter = make_filter(index);
+        if (options->key_filter_bytes) /* Without it, lookups are only slower. */
+            index->key_filter = key_filter_new(options->key_filter_bytes);
         index_recheck_suspects(index);
         if (options->changes)
             changes_reset(options->changes, index->sequence); /* The ring starts empty. */
-        st = thread_start(&index->committer, committer, index) ? ST_OK : ST_NO_MEMORY;
+        index->compactor = index_compactor_new(index);
+        if (!index->compactor || !thread_start(&index->committer, committer, index))
+            st = ST_NO_MEMORY;
     }
     if (st) {
         free_index(index);
@@ -704,6 +693,7 @@ static void flush_tables(struct index *index)
 void index_stop(struct index *index)
 {
     index_warm_stop(index);
+    index_compactor_stop(index->compactor);
     (void)pthread_mutex_lock(&index->lock);
     index->ending = true;
     (void)pthread_cond_signal(&index->queued);

@@ -45,32 +45,48 @@ void index_cursor_expect(struct index_cursor *cursor, uint64_t entries)
     cursor->expected = entries + 1;
 }
 
-static void fill_page(struct index_cursor *cursor, struct ldb_iter *iter)
+/* Copies entries to the page, and returns the number of positions that the iterator has had. If
+ * the page is full, the iterator is left at its last entry. */
+static unsigned copy_entries(struct index_cursor *cursor, struct ldb_iter *iter)
 {
     const struct buf *prefix = &cursor->prefix;
-    ldb_iter_seek(iter, buf_text(&cursor->next), cursor->next.len);
-    for (unsigned n = 1; ldb_iter_valid(iter); n++, ldb_iter_next(iter)) {
+    unsigned n = 1;
+    for (; ldb_iter_valid(iter); n++, ldb_iter_next(iter)) {
         struct lengths lengths;
         const char *key = ldb_iter_key(iter, &lengths.key);
         const char *value = ldb_iter_value(iter, &lengths.value);
         if (lengths.key < prefix->len || memcmp(key, prefix->data, prefix->len) != 0)
-            return;
+            break;
         char *to = buf_extend(&cursor->page, sizeof lengths + lengths.key + lengths.value + 1);
         if (!to)
-            return;
+            break;
         to = mempcpy(mempcpy(to, &lengths, sizeof lengths), key, lengths.key);
         *(char *)mempcpy(to, value, lengths.value) = 0;
         if (n == (cursor->expected ? cursor->expected : cursor->entries) ||
             cursor->page.len >= PAGE_BYTES) {
-            /* The next page starts at the smallest key that is greater than this one. */
-            buf_clear(&cursor->next);
-            buf_add(&cursor->next, key, lengths.key);
-            buf_addc(&cursor->next, 0);
             cursor->is_last_page = false;
             cursor->expected -= cursor->expected ? n : 0;
-            return;
+            break;
         }
     }
+    return n;
+}
+
+static void fill_page(struct index_cursor *cursor, struct ldb_iter *iter)
+{
+    uint64_t began = loop_coarse_ms();
+    ldb_iter_seek(iter, buf_text(&cursor->next), cursor->next.len);
+    unsigned reached = copy_entries(cursor, iter);
+    if (!cursor->snapshot && loop_coarse_ms() - began >= INDEX_SLOW_PAGE_MS)
+        index_note_slow_page(cursor->index, &cursor->next, reached);
+    if (cursor->is_last_page)
+        return;
+    /* The next page starts at the smallest key that is greater than the last one. */
+    size_t len;
+    const char *key = ldb_iter_key(iter, &len);
+    buf_clear(&cursor->next);
+    buf_add(&cursor->next, key, len);
+    buf_addc(&cursor->next, 0);
 }
 
 /* Reads the next page. LevelDB's iterator skips a block that it cannot read, and reports the error

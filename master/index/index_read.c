@@ -65,9 +65,11 @@ uint64_t index_corrupt_count(struct index *index)
 
 /* --- Reading one key --- */
 
-static enum status get(struct index *index, const char *prefix, const struct key *key, bool once,
-                       struct buf *out)
+/* The coarse clock is cheap, and is exact enough on average. */
+static enum status read_entry(struct index *index, const char *prefix, const struct key *key,
+                              bool once, struct buf *out)
 {
+    uint64_t began = loop_coarse_ms();
     char full[sizeof INDEX_WORK + KEY_CAPACITY];
     size_t prefix_len = strlen(prefix);
     memcpy(mempcpy(full, prefix, prefix_len), key->bytes, key->len);
@@ -76,6 +78,22 @@ static enum status get(struct index *index, const char *prefix, const struct key
     if (index->db)
         st = (once ? ldb_get_uncached : ldb_get)(index->db, full, prefix_len + key->len, out);
     (void)pthread_rwlock_unlock(&index->db_lock);
+    index_note_read(index, loop_coarse_ms() - began);
+    return st;
+}
+
+bool index_load_entry(struct index *index, const char *prefix, const struct key *key)
+{
+    struct buf value = BUF_INIT;
+    enum status st = read_entry(index, prefix, key, false, &value);
+    buf_free(&value);
+    return !st;
+}
+
+static enum status get(struct index *index, const char *prefix, const struct key *key, bool once,
+                       struct buf *out)
+{
+    enum status st = read_entry(index, prefix, key, once, out);
     if (st && st != ST_NOT_FOUND)
         log_event(LOG_ERROR, "index", "event=read-failed status=\"%s\"", status_text(st));
     return st;

@@ -18,6 +18,10 @@ enum { INDEX_CORRUPT_MAX = 64 };
 
 enum { INDEX_SUSPECT_WORDS = 1024 };
 
+/* A cursor's page normally takes less than a millisecond. About 30,000 deleted entries make it take
+ * this long. */
+enum { INDEX_SLOW_PAGE_MS = 8 };
+
 struct index {
     struct index_options options;
     char *path;
@@ -42,6 +46,12 @@ struct index {
     struct ldb *db;
     struct record_cache *record_cache; /* May be NULL. Has its own locks. */
     struct key_filter *key_filter;     /* May be NULL. Needs no lock. */
+
+    struct compactor *compactor; /* NULL while the index is being opened. Has its own lock. */
+
+    /* The state of index_prefetch.c. */
+    struct pool *prefetchers;
+    _Atomic uint64_t read_excess_us;
 
     pthread_mutex_t snapshots_lock; /* Protects `snapshots`. Taken after db_lock. */
     struct index_snapshot *snapshots;
@@ -127,8 +137,26 @@ enum status index_load(struct index *index) MUST_CHECK;
  * If this or the previous write fails, the next start skips ahead, which is harmless. */
 void index_note_shutdown(struct index *index);
 
+/* --- index_compact.c --- */
+
+/* Starts the thread that compacts slow ranges. Returns NULL if it cannot. */
+struct compactor *index_compactor_new(struct index *index) MUST_CHECK;
+/* Waits for the current compaction, and prevents further ones. */
+void index_compactor_stop(struct compactor *compactor);
+/* Stops the compactor, which may be NULL, and frees it. */
+void index_compactor_free(struct compactor *compactor);
+/* Reports that it took INDEX_SLOW_PAGE_MS to seek to `from` and reach `entries` entries. */
+void index_note_slow_page(struct index *index, const struct buf *from, unsigned entries);
+
 /* --- Other files --- */
 
+/* Reads the entry whose name is `prefix` and `key` into LevelDB's block cache. Returns true if it
+ * exists. */
+bool index_load_entry(struct index *index, const char *prefix, const struct key *key);
+/* Records how long the read of one entry took. */
+void index_note_read(struct index *index, uint64_t ms);
+/* Creates the pool for index_prefetch(). Returns NULL if it cannot. */
+struct pool *index_prefetchers_new(void) MUST_CHECK;
 /* Updates the bitmap of suspect keys for an entry that is added to the batch. The caller must hold
  * write_lock. */
 void index_note_suspect(struct index *index, const char *key, size_t key_len, const char *value,

@@ -4,7 +4,7 @@
  *
  * Each key is added to the key filter. Keys that are written during the scan are added by the
  * thread that writes them. The filter is therefore complete at the end of the scan, unless part of
- * the index could not be read.
+ * the index could not be read. The scan ends early if there are too many keys for the filter.
  *
  * If all records fit in the record cache, they are added to it too. For a larger index, records are
  * cached only when they are requested.
@@ -58,7 +58,8 @@ static void *warm(void *arg)
     uint64_t time = 0;
     uint64_t began = loop_now_ms();
     index_cursor_begin(&cursor, index, "/", 1, NULL);
-    while (!index->stop_warming) {
+    while (!index->stop_warming &&
+           (index->fills_cache || !key_filter_is_disabled(index->key_filter))) {
         /* Read the cache's logical clock before the cursor reads its next page. The cache can then
          * reject any record of that page that has changed in the meantime. */
         if (index->fills_cache && index_cursor_reads(&cursor))
@@ -73,7 +74,8 @@ static void *warm(void *arg)
     }
     /* After a read error, the filter may lack some keys. */
     bool all = !index_cursor_end(&cursor) && !index->stop_warming;
-    if (all && index->key_filter && add_history_work(index))
+    if (all && index->key_filter && !key_filter_is_disabled(index->key_filter) &&
+        add_history_work(index))
         key_filter_complete(index->key_filter);
     log_event(LOG_DEBUG, "index", "event=warmed keys=%u all=%d records=%d milliseconds=%llu", keys,
               all, index->fills_cache, (unsigned long long)(loop_now_ms() - began));

@@ -4,8 +4,8 @@
  * index, and keys are never removed.
  *
  * The filter takes effect only after the keys that existed at startup have been added
- * (index_warm.c). It is disabled permanently if the database is replaced. All functions are
- * thread-safe, except for those that create and free it.
+ * (index_warm.c). It is disabled permanently if the database is replaced, or if it is too full to
+ * be useful. All functions are thread-safe, except for those that create and free it.
  */
 #ifndef LARDER_MASTER_KEY_FILTER_H
 #define LARDER_MASTER_KEY_FILTER_H
@@ -18,8 +18,9 @@
 struct key;
 struct key_filter;
 
-/* Creates a filter of the given size. With ten bits per key, about 1% of missing keys are false
- * positives. Returns NULL if out of memory. */
+/* Creates a filter that grows to the given size. With ten bits per key, fewer than 2% of missing
+ * keys are false positives. It is useful down to about 3.5 bits per key. Returns NULL if out of
+ * memory. */
 struct key_filter *key_filter_new(size_t bytes) MUST_CHECK;
 /* Frees the filter, which may be NULL. */
 void key_filter_free(struct key_filter *key_filter);
@@ -30,6 +31,7 @@ void key_filter_add(struct key_filter *key_filter, const char *key, size_t len);
 void key_filter_complete(struct key_filter *key_filter);
 /* Disables the filter permanently, because the database may be replaced. */
 void key_filter_disable(struct key_filter *key_filter);
+bool key_filter_is_disabled(const struct key_filter *key_filter) MUST_CHECK;
 
 /* Returns true if the key is certainly not in the index. */
 bool key_filter_lacks(const struct key_filter *key_filter, const char *key, size_t len) MUST_CHECK;

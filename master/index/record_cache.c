@@ -10,7 +10,7 @@
  * cycles through the shard's memory. There is no allocation and no fragmentation.
  *
  * Replica locations are interned (intern.h). A 17-byte key with three replicas takes 64 bytes,
- * compared with more than 112 in LevelDB's block cache.
+ * compared with more than 112 in LevelDB's block cache. Metadata adds 17 bytes and its headers.
  *
  * A logical clock advances with each change, and each shard records the time of its last change. A
  * record that was read before that time is not cached. There are many shards, so that one write
@@ -23,9 +23,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/base/md5.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
+#include "common/format/meta.h"
 #include "common/format/name.h"
 #include "master/index/intern.h"
 
@@ -34,7 +36,10 @@ enum {
     UNIT = 8,      /* The alignment of entries. */
     /* The most entries moved for one insertion, which takes about 10 microseconds. */
     MOVES_MAX = 100,
-    BYTES_MIN = 2 * 1024 * 1024
+    BYTES_MIN = 2 * 1024 * 1024,
+    /* Metadata is cached only if the whole entry then takes at most this many bytes, and at most a
+     * quarter of its shard. S3 allows 2 KiB of user metadata. */
+    ENTRY_MAX = 4096
 };
 
 /* Entries are addressed by 32-bit handles, which limits the size of a shard. */
@@ -56,21 +61,31 @@ struct entry {
     uint32_t hash; /* The upper half of the key's hash. */
     uint16_t size; /* The size of the entire entry, in bytes. */
     uint16_t key_len;
-    uint8_t place_count;
+    uint8_t place_count : 7;
+    bool has_meta : 1;
     uint8_t bits;
     unsigned char dirs[2]; /* The result of name_dirs() for the key. */
-    char bytes[]; /* The key, the generation and MD5 if present, and the interned locations. */
+    /* The key, the generation and MD5 if present, and the interned locations. With `has_meta`, the
+     * size, the time and the NUL-terminated headers follow. */
+    char bytes[];
 };
 
-/* A buffer in which an entry is built before it is inserted. Any record fits. */
+/* A buffer in which an entry is built before it is inserted. */
 union draft {
     struct entry entry;
-    char bytes[sizeof(struct entry) + KEY_CAPACITY + sizeof(uint64_t) + MD5_SIZE +
-               RECORD_REPLICAS_MAX * sizeof(uint16_t) + UNIT];
+    char bytes[ENTRY_MAX];
 };
 
-_Static_assert(BYTES_MIN / SHARDS - BYTES_MIN / SHARDS / 8 >= sizeof(union draft),
-               "the smallest shard must have space for the largest entry");
+/* The size of the largest entry without metadata. */
+enum {
+    RECORD_MAX = sizeof(struct entry) + KEY_CAPACITY + sizeof(uint64_t) + MD5_SIZE +
+                 RECORD_REPLICAS_MAX * sizeof(uint16_t) + UNIT
+};
+
+_Static_assert(BYTES_MIN / SHARDS - BYTES_MIN / SHARDS / 8 >= RECORD_MAX &&
+                   sizeof(union draft) >= RECORD_MAX,
+               "the smallest shard and a draft must have space for any record");
+_Static_assert(RECORD_REPLICAS_MAX < 1 << 7, "entry.place_count has seven bits");
 
 struct shard {
     pthread_mutex_t lock; /* Protects all members except next_changing. */
@@ -190,9 +205,23 @@ static void insert(const struct record_cache *cache, const struct lookup *lookup
 
 /* --- Encoding entries --- */
 
+/* Appends the metadata at `at` if the entry can afford it. Returns the end of the entry. */
+static char *write_meta(const struct record_cache *cache, union draft *draft, char *at,
+                        const struct meta *meta)
+{
+    size_t max = cache->shard_bytes / 4 < ENTRY_MAX ? cache->shard_bytes / 4 : ENTRY_MAX;
+    size_t headers = strlen(meta->headers) + 1;
+    if ((size_t)(at - draft->bytes) + sizeof meta->size + sizeof meta->time_ms + headers > max)
+        return at;
+    draft->entry.has_meta = true;
+    at = mempcpy(at, &meta->size, sizeof meta->size);
+    at = mempcpy(at, &meta->time_ms, sizeof meta->time_ms);
+    return mempcpy(at, meta->headers, headers);
+}
+
 /* Builds an entry. Returns false if a location cannot be interned or name_dirs() fails. */
-static bool write_entry(union draft *draft, const struct key *key, const struct record_view *view,
-                        uint64_t stamp, struct intern *places)
+static bool write_entry(const struct record_cache *cache, union draft *draft, const struct key *key,
+                        const struct record_view *view, const struct meta *meta, uint64_t stamp)
 {
     struct entry *entry = &draft->entry;
     *entry = (struct entry){
@@ -200,7 +229,7 @@ static bool write_entry(union draft *draft, const struct key *key, const struct 
         .key_len = (uint16_t)key->len,
         .bits = (uint8_t)((int)view->naming | (view->state == KEY_UNLINKED ? UNLINKED : 0) |
                           (view->md5[0] ? HAS_MD5 : 0) | (view->generation ? HAS_GENERATION : 0)),
-        .place_count = (uint8_t)view->place_count};
+        .place_count = view->place_count & 0x7f};
     if (view->has_dirs)
         memcpy(entry->dirs, view->dirs, sizeof entry->dirs);
     else if (name_dirs(key, entry->dirs))
@@ -211,17 +240,20 @@ static bool write_entry(union draft *draft, const struct key *key, const struct 
     for (const char *hex = view->md5; *hex; hex += 2)
         *at++ = (char)((unsigned)hex_value(hex[0]) << 4 | (unsigned)hex_value(hex[1]));
     for (size_t i = 0; i < view->place_count; i++) {
-        uint16_t number = intern_number(places, view->places[i]);
+        uint16_t number = intern_number(cache->places, view->places[i]);
         if (!number)
             return false;
         at = mempcpy(at, &number, sizeof number);
     }
+    if (meta)
+        at = write_meta(cache, draft, at, meta);
     entry->size = (uint16_t)(((size_t)(at - draft->bytes) + UNIT - 1) / UNIT * UNIT);
     return true;
 }
 
-static void read_entry(const struct entry *entry, const struct intern *places,
-                       struct record_view *view)
+/* Returns the position of the metadata, if there is any. */
+static const char *read_entry(const struct entry *entry, const struct intern *places,
+                              struct record_view *view)
 {
     const char *at = entry->bytes + entry->key_len;
     view->state = entry->bits & UNLINKED ? KEY_UNLINKED : KEY_LIVE;
@@ -244,6 +276,19 @@ static void read_entry(const struct entry *entry, const struct intern *places,
         memcpy(&number, at + i * sizeof number, sizeof number);
         view->places[i] = intern_text(places, number);
     }
+    return entry->has_meta ? at + entry->place_count * sizeof(uint16_t) : NULL;
+}
+
+/* Returns false if memory runs out. */
+static bool read_meta(const char *at, struct buf *text, struct meta *meta)
+{
+    memcpy(&meta->size, at, sizeof meta->size);
+    at += sizeof meta->size;
+    memcpy(&meta->time_ms, at, sizeof meta->time_ms);
+    buf_clear(text);
+    buf_adds(text, at + sizeof meta->time_ms);
+    meta->headers = buf_text(text);
+    return buf_ok(text);
 }
 
 /* --- Lookups and insertions --- */
@@ -253,9 +298,11 @@ uint64_t record_cache_now(const struct record_cache *cache)
     return atomic_load(&cache->clock);
 }
 
-bool record_cache_find(struct record_cache *cache, const struct key *key, struct record_view *view,
-                       struct record_cache_ticket *ticket)
+bool record_cache_find_object(struct record_cache *cache, const struct key *key,
+                              struct record_view *view, struct buf *text, struct meta *meta,
+                              struct record_cache_ticket *ticket)
 {
+    bool has_meta = false;
     *ticket = (struct record_cache_ticket){.time = record_cache_now(cache)};
     struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
     if (*lookup.link) {
@@ -263,29 +310,55 @@ bool record_cache_find(struct record_cache *cache, const struct key *key, struct
         entry->bits |= USED;
         ticket->found = true;
         ticket->stamp = entry->stamp;
-        read_entry(entry, cache->places, view);
+        const char *at = read_entry(entry, cache->places, view);
+        has_meta = meta && at && read_meta(at, text, meta);
         lookup.shard->hits++;
     } else {
         lookup.shard->misses++;
     }
     (void)pthread_mutex_unlock(&lookup.shard->lock);
-    return ticket->found;
+    return has_meta;
+}
+
+bool record_cache_find(struct record_cache *cache, const struct key *key, struct record_view *view,
+                       struct record_cache_ticket *ticket)
+{
+    return record_cache_find_object(cache, key, view, NULL, NULL, ticket) || ticket->found;
+}
+
+bool record_cache_has(struct record_cache *cache, const struct key *key, bool with_meta)
+{
+    struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
+    bool has = *lookup.link && (!with_meta || entry_of(lookup.shard, *lookup.link)->has_meta);
+    (void)pthread_mutex_unlock(&lookup.shard->lock);
+    return has;
+}
+
+void record_cache_put_object(struct record_cache *cache, const struct key *key,
+                             const struct record_view *view, const struct meta *meta,
+                             const struct record_cache_ticket *ticket)
+{
+    union draft draft;
+    if (!write_entry(cache, &draft, key, view, meta, ticket->stamp))
+        return;
+    struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
+    if (!lookup.shard->changing && lookup.shard->changed <= ticket->time) {
+        struct entry *old = *lookup.link ? entry_of(lookup.shard, *lookup.link) : NULL;
+        if (old && (old->has_meta || !draft.entry.has_meta)) {
+            old->stamp = ticket->stamp;
+        } else {
+            if (old)
+                drop(lookup.shard, lookup.link);
+            insert(cache, &lookup, &draft);
+        }
+    }
+    (void)pthread_mutex_unlock(&lookup.shard->lock);
 }
 
 void record_cache_put(struct record_cache *cache, const struct key *key,
                       const struct record_view *view, const struct record_cache_ticket *ticket)
 {
-    union draft draft;
-    if (!write_entry(&draft, key, view, ticket->stamp, cache->places))
-        return;
-    struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
-    if (!lookup.shard->changing && lookup.shard->changed <= ticket->time) {
-        if (*lookup.link)
-            entry_of(lookup.shard, *lookup.link)->stamp = ticket->stamp;
-        else
-            insert(cache, &lookup, &draft);
-    }
-    (void)pthread_mutex_unlock(&lookup.shard->lock);
+    record_cache_put_object(cache, key, view, NULL, ticket);
 }
 
 /* --- Invalidation --- */

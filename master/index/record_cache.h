@@ -1,11 +1,13 @@
 /*
  * The record cache keeps the records of recently read keys in memory, so that a GET need not read
  * LevelDB or parse a record. Its size is fixed. Missing keys are not cached, because the key filter
- * (key_filter.h) handles them.
+ * (key_filter.h) handles them. If an object's metadata has been read too, and is not unusually
+ * long, it is kept with the record.
  *
  * The cache never returns an outdated record, provided that a writer follows these steps:
  *
- * 1. Call record_cache_changing() for each key. This evicts the key and keeps it from being cached.
+ * 1. Call record_cache_changing() for each key whose record or metadata will change. This evicts
+ * the key and keeps it from being cached.
  * 2. Change the index.
  * 3. Call record_cache_changed(), and only then report the change to clients.
  *
@@ -23,6 +25,8 @@
 #include "common/format/key.h"
 #include "common/format/record.h"
 
+struct buf;
+struct meta;
 struct record_cache;
 
 /* State that a reader carries from record_cache_find() to record_cache_put(). */
@@ -44,6 +48,17 @@ void record_cache_free(struct record_cache *record_cache);
 bool record_cache_find(struct record_cache *record_cache, const struct key *key,
                        struct record_view *view, struct record_cache_ticket *ticket) MUST_CHECK;
 
+/* Works like record_cache_find(), but returns true only if it has also filled `meta`, which points
+ * into `text`. ticket->found says whether `view` has been filled. */
+bool record_cache_find_object(struct record_cache *record_cache, const struct key *key,
+                              struct record_view *view, struct buf *text, struct meta *meta,
+                              struct record_cache_ticket *ticket) MUST_CHECK;
+
+/* Returns whether the key's record is cached, and its metadata too if `with_meta` is set. This
+ * counts as neither a hit nor a miss. Thread-safe. */
+bool record_cache_has(struct record_cache *record_cache, const struct key *key,
+                      bool with_meta) MUST_CHECK;
+
 /* Returns the logical time for a ticket. This is for callers that read many records from the index
  * at once. Thread-safe. */
 uint64_t record_cache_now(const struct record_cache *record_cache) MUST_CHECK;
@@ -53,6 +68,11 @@ uint64_t record_cache_now(const struct record_cache *record_cache) MUST_CHECK;
  * that time, or if memory runs out. Thread-safe. */
 void record_cache_put(struct record_cache *record_cache, const struct key *key,
                       const struct record_view *view, const struct record_cache_ticket *ticket);
+
+/* Works like record_cache_put(), but also caches the metadata, unless it is NULL or too long. */
+void record_cache_put_object(struct record_cache *record_cache, const struct key *key,
+                             const struct record_view *view, const struct meta *meta,
+                             const struct record_cache_ticket *ticket);
 
 /* These functions are steps 1 and 3 above. Only one thread at a time may use them.
  * record_cache_changed() ends the changes of all keys that were announced since its last call. */

@@ -1,7 +1,8 @@
 /*
  * The steps that all edits share, before and after the flow does its own work:
  *
- * 1. edit_try() waits until the volumes are ready.
+ * 1. edit_try() waits until the volumes are ready. If the index is slow, a prefetch of the
+ *    key's entries precedes it.
  * 2. edit_lock() locks the key, reads its record, and runs the flow's `check`. Versioning may
  *    replace the flow at this point (history.h).
  * 3. edit_check_conditions() evaluates If-Match and similar conditions, which may need requests to
@@ -30,6 +31,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
+#include "master/index/index_prefetch.h"
 #include "master/index/keylock.h"
 #include "master/index/trust.h"
 #include "master/objects/health.h"
@@ -53,6 +55,20 @@ static void edit_check_conditions(struct edit *edit);
 static void edit_heads_done(void *arg, const struct fanout_response *responses, size_t count);
 static void edit_begin(struct edit *edit, enum status st);
 
+/* Returns true if edit_try() will be called once the key's entries are in the cache. */
+static bool prefetch(struct edit *edit)
+{
+    const struct edit_operation *op = &edit->op;
+    struct index *index = edit->worker->master->index;
+    bool conditional = op->match || op->none_match || op->unmodified || op->seen;
+    const struct index_lookup lookup = {.key = &edit->key,
+                                        .kind = conditional ? INDEX_LOOKUP_CONDITION
+                                                            : INDEX_LOOKUP_EDIT,
+                                        .version = op->version};
+    return index_should_prefetch(index, &lookup) &&
+           index_prefetch(index, &lookup, edit->worker->loop, edit_try, edit);
+}
+
 static enum status edit_new(struct worker *worker, const struct key *key,
                             const struct edit_flow *flow, const struct edit_operation *op,
                             bool eager)
@@ -65,6 +81,8 @@ static enum status edit_new(struct worker *worker, const struct key *key,
     edit->key = *key;
     edit->flow = flow;
     record_init(&edit->rec);
+    if (prefetch(edit))
+        return ST_OK;
     if (eager)
         edit_try(edit);
     else

@@ -8,7 +8,7 @@
 #include "common/format/stored_headers.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
-#include "master/index/record_cache.h"
+#include "master/index/index_object.h"
 #include "master/objects/failed_write.h"
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
@@ -84,8 +84,6 @@ static enum status apply_from_index(const struct master *master, struct stored *
 {
     struct key key;
     struct buf text = BUF_INIT;
-    struct record_view view;
-    struct record_cache_ticket ticket;
     struct record rec;
     struct meta meta;
     /* A sidecar that has not arrived may hold a stricter ACL or a longer retention. */
@@ -98,15 +96,10 @@ static enum status apply_from_index(const struct master *master, struct stored *
         version_sidecar_key(&key, &object->key, object->rec.generation))
         return ST_OK;
     /* Unlike index_get(), this consults the key filter, which rules out most sidecars. */
-    enum status st = index_get_view(master->index, &key, &text, &view, &ticket);
-    if (!st && !(st = index_get(master->index, &key, &rec))) {
-        st = index_get_meta(master->index, &key, &rec, &text, &meta);
-        if (!st)
-            st = override_from_headers(object, &meta);
-        else if (st == ST_NOT_FOUND)
-            st = ST_NO_METADATA;
-        record_free(&rec);
-    }
+    enum status st = index_get_object(master->index, &key, &rec, &text, &meta);
+    if (!st)
+        st = override_from_headers(object, &meta);
+    record_free(&rec);
     buf_free(&text);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }

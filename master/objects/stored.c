@@ -25,6 +25,8 @@
 #include "master/buckets/settings.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/index_object.h"
+#include "master/index/index_prefetch.h"
 #include "master/index/record_cache.h"
 #include "master/index/trust.h"
 #include "master/objects/confirm.h"
@@ -79,18 +81,27 @@ enum status stored_exists(struct worker *worker, const struct key *key)
     return unless_moved(worker->master, key, st || view.state == KEY_LIVE ? st : ST_NOT_FOUND);
 }
 
-/* Reads the record of the wanted version from the object's key or from its version key. */
+static bool has_record(enum status st)
+{
+    return !st || st == ST_NO_METADATA;
+}
+
+/* Reads the record and metadata of the wanted version from the object's key or from its version
+ * key. Returns ST_NO_METADATA if it has found only the record. */
 static enum status read_record_at(struct index *index, struct stored *object, struct version_id id,
                                   bool in_history)
 {
     struct key key;
-    record_free(&object->rec);
+    stored_free(object);
     object->in_history = in_history;
     if (in_history && version_key(&key, &object->key, id))
         return ST_NOT_FOUND;
-    enum status st = index_get(index, in_history ? &key : &object->key, &object->rec);
+    enum status st = index_get_object(index, in_history ? &key : &object->key, &object->rec,
+                                      &object->text, &object->meta);
+    if (!has_record(st))
+        return st;
     bool wanted = !id.kind || version_id_equal(id, stored_version(object));
-    return st || (wanted && object->rec.state == KEY_LIVE) ? st : ST_NOT_FOUND;
+    return wanted && object->rec.state == KEY_LIVE ? st : ST_NOT_FOUND;
 }
 
 /* A record may move between its two possible keys while they are read, so each is read again. To be
@@ -112,9 +123,10 @@ static enum status read_marker(struct index *index, struct stored *object)
     enum status st = index_version_before(index, &object->key, UINT64_MAX, &newest);
     if (!st || st == ST_NOT_FOUND)
         st = read_record_at(index, object, (struct version_id){VERSION_NULL, 0}, true);
-    if (newest.kind && (st == ST_NOT_FOUND || (!st && object->rec.generation < newest.generation)))
+    if (newest.kind &&
+        (st == ST_NOT_FOUND || (has_record(st) && object->rec.generation < newest.generation)))
         st = read_record_at(index, object, newest, true);
-    return st || naming_is_marker(object->rec.naming) ? st : ST_NOT_FOUND;
+    return !has_record(st) || naming_is_marker(object->rec.naming) ? st : ST_NOT_FOUND;
 }
 
 static enum status read_record(const struct master *master, struct stored *object)
@@ -130,22 +142,19 @@ static enum status read_record(const struct master *master, struct stored *objec
 
 enum status stored_read(const struct master *master, struct stored *object)
 {
-    struct key buffer;
     stored_free(object);
     if (!shards_is_here(master->shards, &object->key))
         return ST_WRONG_SHARD;
     enum status st = read_record(master, object);
-    if (st)
-        return unless_moved(master, &object->key, st);
-    st = index_get_meta(master->index, stored_record_key(object, &buffer), &object->rec,
-                        &object->text, &object->meta);
-    if (naming_is_marker(object->rec.naming)) {
+    if (has_record(st) && naming_is_marker(object->rec.naming)) {
         if (st) /* A marker's generation is the time at which it was written. */
             object->meta = (struct meta){.time_ms = object->rec.generation, .headers = ""};
         object->is_marker = true;
         return ST_NOT_FOUND;
     }
-    return unless_moved(master, &object->key, st == ST_NOT_FOUND ? ST_NO_METADATA : st);
+    if (st) /* The ACL and tags of a record that was rejected must not decide about access. */
+        object->meta = (struct meta){.headers = NULL};
+    return unless_moved(master, &object->key, st);
 }
 
 bool stored_may_be_outdated(const struct master *master, const struct stored *object)
@@ -450,8 +459,8 @@ static void confirmed(void *arg, enum status st, uint64_t replicas UNUSED)
         finish(lookup, st);
 }
 
-static void find(struct worker *worker, const struct key *key, struct stored *object,
-                 void (*found)(void *arg, enum status st), void *arg)
+static void find_now(struct worker *worker, const struct key *key, struct stored *object,
+                     void (*found)(void *arg, enum status st), void *arg)
 {
     enum status st = object ? stored_read(worker->master, object) : stored_exists(worker, key);
     struct key buffer;
@@ -474,6 +483,42 @@ static void find(struct worker *worker, const struct key *key, struct stored *ob
     else if (confirm_start(worker, object ? stored_record_key(object, &buffer) : key, confirmed,
                            lookup))
         finish(lookup, ST_NO_MEMORY);
+}
+
+/* A lookup that waits for its entries to be read from a slow disk. */
+struct prefetching {
+    struct worker *worker;
+    struct key key;
+    struct stored *object;
+    void (*found)(void *arg, enum status st);
+    void *arg;
+};
+
+static void prefetched(void *arg)
+{
+    struct prefetching *waiting = arg;
+    find_now(waiting->worker, &waiting->key, waiting->object, waiting->found, waiting->arg);
+    free(waiting);
+}
+
+static void find(struct worker *worker, const struct key *key, struct stored *object,
+                 void (*found)(void *arg, enum status st), void *arg)
+{
+    const struct master *master = worker->master;
+    const struct index_lookup lookup = {.key = key,
+                                        .kind = object ? INDEX_LOOKUP_OBJECT : INDEX_LOOKUP_RECORD,
+                                        .version = object ? object->version
+                                                          : (struct version_id){VERSION_NONE, 0}};
+    bool slow =
+        index_should_prefetch(master->index, &lookup) && shards_is_here(master->shards, key);
+    struct prefetching *waiting = slow ? malloc(sizeof *waiting) : NULL;
+    if (!waiting) {
+        find_now(worker, key, object, found, arg);
+        return;
+    }
+    *waiting = (struct prefetching){worker, *key, object, found, arg};
+    if (!index_prefetch(master->index, &lookup, worker->loop, prefetched, waiting))
+        prefetched(waiting);
 }
 
 void stored_check_eager(struct worker *worker, const struct key *key,

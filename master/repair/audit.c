@@ -7,12 +7,13 @@
  *
  * A pass has these steps:
  *
- * 1. begin_pass() starts a walk over all keys (key_walk.h).
- * 2. For each key, begin_key() sends the requests, and replicas_checked() flags the key if a
+ * 1. begin_pass() starts a walk over all keys (key_walk.h) and the scan for orphans (orphans.h),
+ *    either at their beginning or at the saved position (audit_position.h).
+ * 2. step() runs five times a second. It tells both how much they may do until the next step
+ *    (audit_pace.h), and saves the position once a minute.
+ * 3. For each key, begin_key() sends the requests, and replicas_checked() flags the key if a
  *    replica is bad.
- * 3. start_orphan_scan() searches the volumes for orphans, which are files that the index does not
- *    refer to.
- * 4. end_pass() schedules the next pass.
+ * 4. When both have ended, part_ended() schedules the next pass.
  */
 #include "master/repair/audit.h"
 
@@ -30,6 +31,8 @@
 #include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/index/index.h"
+#include "master/repair/audit_pace.h"
+#include "master/repair/audit_position.h"
 #include "master/repair/census.h"
 #include "master/repair/flag.h"
 #include "master/repair/key_walk.h"
@@ -37,12 +40,11 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    CONCURRENCY = 16, /* Keys checked at a time in a pass that an operator requested. */
-    /* The longest pause after each key or directory in other passes. */
-    PACE_MS = 200,
+    CONCURRENCY = 16,    /* The maximum number of keys that are checked at a time. */
+    SAVE_MS = 60 * 1000, /* How often the position is saved. A crash loses this much progress. */
     DAY_MS = 24 * 3600 * 1000,
     FANOUT_MS = 10000,             /* The timeout for checking the replicas of one key. */
-    FIRST_PASS_MS = 60 * 1000,     /* The delay before the first pass. */
+    FIRST_PASS_MS = 60 * 1000,     /* The delay before the first pass, and before a retry. */
     PASS_INTERVAL_MS = 3600 * 1000 /* The pause between passes. */
 };
 
@@ -55,24 +57,127 @@ struct key_check {
 
 struct audit {
     struct worker *worker;
-    struct loop_timer *timer; /* Starts the next pass. */
-    struct key_walk walk;
-    struct orphans *orphans; /* The orphan scan that is in progress, or NULL. */
+    struct loop_timer *timer; /* Runs step() during a pass, and otherwise begins the next one. */
+    struct audit_position position;
+    bool loaded; /* `position` is at least as new as the saved one. */
     bool stopped;
-    enum status st; /* The result of reading the index in this pass. */
+    bool interrupted;                 /* The walk and the scan have been told to end early. */
+    uint64_t stepped_ms, save_due_ms; /* These times are from loop_now_ms(). */
+
+    struct key_walk walk;
+    struct buf start; /* The entry at which the walk starts. */
+    struct audit_pace key_pace;
+    uint64_t allowance; /* The number of keys that may still be started in this step. */
+
+    struct orphans *orphans;         /* The orphan scan that is in progress, or NULL. */
+    struct orphans_progress scanned; /* The part of its progress that `position` includes. */
+    struct audit_pace scan_pace;
+
+    /* The job loads or saves `stored`, which belongs to it while `storing` is set. */
+    struct pool_job job;
+    struct audit_position stored;
+    bool storing, save_again;
+
     /* `demanded` is true from audit_request() until the requested pass begins, and `running` is
      * true during any pass. begin_pass() sets `running` before it clears `demanded`, so that the
      * two are never both false between the request and the end of that pass. Other threads rely on
      * this. */
     _Atomic bool demanded, running, forced; /* `forced` is true during a requested pass. */
-    _Atomic uint64_t keys, suspects, files, orphan_count; /* Counts for the current or last pass. */
-    _Atomic uint64_t skipped; /* The parts of the volumes or the index that it could not read. */
+    _Atomic bool behind;
+    /* Copies of the counts in `position` for other threads, from the current or last pass. */
+    _Atomic uint64_t keys, suspects, files, orphan_count, skipped;
     /* The number of complete passes, and the wall-clock time at which the last pass ended (or
      * 0). */
     _Atomic uint64_t rounds, finished_ms;
 };
 
+static void begin_pass(struct audit *audit);
+
+/* --- the position --- */
+
+/* Adds the scan's latest progress to the position, and publishes the counts. */
+static void update_counts(struct audit *audit)
+{
+    struct audit_position *position = &audit->position;
+    if (audit->orphans) {
+        struct orphans_progress now = orphans_progress(audit->orphans);
+        position->slice = now.slice;
+        position->files += now.files - audit->scanned.files;
+        position->orphans += now.orphans - audit->scanned.orphans;
+        position->skipped += now.skipped - audit->scanned.skipped;
+        audit->scanned = now;
+    }
+    atomic_store(&audit->keys, position->keys);
+    atomic_store(&audit->suspects, position->suspects);
+    atomic_store(&audit->files, position->files);
+    atomic_store(&audit->orphan_count, position->orphans);
+    atomic_store(&audit->skipped, position->skipped);
+}
+
+static void read_position(void *arg)
+{
+    struct audit *audit = arg;
+    audit_position_load(&audit->stored, audit->worker->master->index);
+}
+
+/* A failure only causes some work to be repeated after a restart. */
+static void write_position(void *arg)
+{
+    struct audit *audit = arg;
+    (void)!audit_position_save(&audit->stored, audit->worker->master->index);
+}
+
+static void start_job(struct audit *audit, void (*run)(void *arg), void (*done)(void *arg))
+{
+    audit->job =
+        (struct pool_job){.run = run, .done = done, .arg = audit, .loop = audit->worker->loop};
+    audit->storing = pool_submit(audit->worker->master->pool, &audit->job);
+}
+
+static void position_read(void *arg)
+{
+    struct audit *audit = arg;
+    audit->storing = false;
+    audit->loaded = true;
+    audit->position = audit->stored;
+    if (!audit->stopped)
+        begin_pass(audit);
+}
+
+static void position_written(void *arg);
+
+static void save_position(struct audit *audit)
+{
+    audit->save_due_ms = loop_now_ms() + SAVE_MS;
+    audit->save_again = audit->storing;
+    if (audit->storing)
+        return;
+    audit->stored = audit->position;
+    start_job(audit, write_position, position_written);
+}
+
+static void position_written(void *arg)
+{
+    struct audit *audit = arg;
+    audit->storing = false;
+    if (audit->save_again)
+        save_position(audit);
+}
+
 /* --- one key --- */
+
+/* Lets the walk have as many keys in progress as it has now, plus the allowance. */
+static void limit_walk(struct audit *audit, size_t in_progress)
+{
+    audit->walk.concurrency =
+        audit->allowance < CONCURRENCY - in_progress ? in_progress + audit->allowance : CONCURRENCY;
+}
+
+static void key_done(struct audit *audit)
+{
+    limit_walk(audit, audit->walk.in_progress - 1);
+    key_walk_done(&audit->walk);
+}
 
 static void key_check_free(struct key_check *check)
 {
@@ -82,8 +187,7 @@ static void key_check_free(struct key_check *check)
 
 static void key_flagged(void *arg, enum status st UNUSED)
 {
-    struct audit *audit = arg; /* If the flag was not written, the next pass finds the key again. */
-    key_walk_done(&audit->walk);
+    key_done(arg); /* If the flag was not written, the next pass finds the key again. */
 }
 
 /* Returns true if the replica is missing or has the wrong MD5. An error or a timeout proves
@@ -103,12 +207,12 @@ static void replicas_checked(void *arg, const struct fanout_response *responses,
     bool bad = false;
     for (size_t i = 0; i < count; i++)
         bad = bad || is_bad(&check->rec, &responses[i]);
-    atomic_fetch_add(&audit->keys, 1);
-    atomic_fetch_add(&audit->suspects, bad);
+    atomic_store(&audit->keys, ++audit->position.keys);
+    atomic_store(&audit->suspects, audit->position.suspects += bad);
     bool flagging = bad && flag_start(audit->worker, &check->key, FLAG_SUSPECT, key_flagged, audit);
     key_check_free(check);
     if (!flagging)
-        key_walk_done(&audit->walk);
+        key_done(audit);
 }
 
 /* Sends a HEAD request for each of the key's replicas that is on a readable volume. */
@@ -122,7 +226,7 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
     if (!check)
         return false;
     check->audit = audit;
-    check->key = *key;
+    check->key = audit->position.after = *key;
     enum status st = index_get(master->index, key, &check->rec);
     const struct record *rec = &check->rec;
     for (size_t i = 0; !st && i < rec->place_count; i++) {
@@ -136,97 +240,203 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
                           replicas_checked, check);
     if (st)
         key_check_free(check);
+    else
+        audit->allowance--;
     return st == ST_OK;
 }
 
 /* --- the pass --- */
 
-/* Schedules a background pass, unless --audit-days 0 has turned them off. */
-static void schedule_pass(struct audit *audit, uint64_t delay_ms)
+static bool in_progress(const struct audit *audit)
 {
-    if (audit->worker->master->config->audit_days)
-        loop_timer_set(audit->timer, delay_ms);
+    return audit->walk.running || audit->orphans;
 }
 
-static void end_pass(struct audit *audit, bool complete)
+static void log_pass(const struct audit *audit, const char *event)
 {
+    const struct audit_position *position = &audit->position;
+    log_event(LOG_INFO, "audit",
+              "event=%s keys=%" PRIu64 " suspects=%" PRIu64 " files=%" PRIu64 " orphans=%" PRIu64,
+              event, position->keys, position->suspects, position->files, position->orphans);
+}
+
+/* Ends the pass if neither the walk nor the scan is left. An interrupted pass can be resumed. */
+static void part_ended(struct audit *audit)
+{
+    struct audit_position *position = &audit->position;
+    if (in_progress(audit))
+        return;
+    update_counts(audit);
+    position->in_pass = audit->interrupted;
+    save_position(audit);
+    if (!audit->interrupted) {
+        atomic_store(&audit->finished_ms, loop_wall_ms());
+        atomic_fetch_add(&audit->rounds, !position->skipped);
+    }
     atomic_store(&audit->running, false);
     atomic_store(&audit->forced, false);
-    atomic_store(&audit->finished_ms, loop_wall_ms());
-    atomic_fetch_add(&audit->rounds, complete);
-    log_event(LOG_INFO, "audit",
-              "event=finished keys=%" PRIu64 " suspects=%" PRIu64 " files=%" PRIu64
-              " orphans=%" PRIu64,
-              atomic_load(&audit->keys), atomic_load(&audit->suspects), atomic_load(&audit->files),
-              atomic_load(&audit->orphan_count));
+    atomic_store(&audit->behind, false);
+    log_pass(audit, audit->interrupted ? "interrupted" : "finished");
     if (audit->stopped)
         return;
     if (atomic_load(&audit->demanded))
         loop_timer_set(audit->timer, 0);
     else
-        schedule_pass(audit, PASS_INTERVAL_MS);
+        loop_timer_set(audit->timer, audit->interrupted ? FIRST_PASS_MS : PASS_INTERVAL_MS);
 }
 
-static void orphans_ended(void *arg, const struct orphans_counts *counts)
+static void walk_ended(void *arg, enum status st)
 {
     struct audit *audit = arg;
-    atomic_store(&audit->files, counts->files);
-    atomic_store(&audit->orphan_count, counts->orphans);
-    atomic_fetch_add(&audit->skipped, counts->skipped);
+    audit->position.skipped += st != ST_OK;
+    audit->position.keys_done = !audit->interrupted;
+    part_ended(audit);
+}
+
+static void scan_ended(void *arg)
+{
+    struct audit *audit = arg;
+    update_counts(audit);
     audit->orphans = NULL; /* The scan frees itself when this callback returns. */
-    end_pass(audit, counts->complete && !audit->stopped && !audit->st);
+    part_ended(audit);
 }
 
-/* Starts the second phase. The orphan scan does not depend on the walk, so it runs even if part of
- * the index could not be read. */
-static void start_orphan_scan(void *arg, enum status st)
+static void interrupt(struct audit *audit)
 {
-    struct audit *audit = arg;
-    audit->st = st;
-    if (!audit->stopped)
-        audit->orphans = orphans_start(audit->worker, &audit->walk.pause_ms, orphans_ended, audit);
-    atomic_store(&audit->skipped, st || !audit->orphans);
-    if (!audit->orphans)
-        end_pass(audit, false);
+    audit->interrupted = true;
+    loop_timer_clear(audit->timer);
+    if (audit->orphans)
+        orphans_stop(audit->orphans);
+    key_walk_stop(&audit->walk);
 }
 
-/* Returns the pause with which the pauses of a pass add up to at most --audit-days. There is one
- * after each key, and one after each directory, of which a key needs at most one per replica. */
-static uint64_t background_pause_ms(const struct master *master)
+/* Returns how many items of one part of the pass may be started in this step, and sets *behind if
+ * that part is behind. */
+static uint64_t allow(const struct audit *audit, struct audit_pace *pace, bool *behind)
+{
+    if (audit->position.forced)
+        return UINT64_MAX;
+    pace->period_ms = (uint64_t)audit->worker->master->config->audit_days * DAY_MS;
+    pace->elapsed_ms = audit->position.elapsed_ms;
+    *behind |= audit_pace_is_behind(pace);
+    return audit_pace_step(pace);
+}
+
+/* The census may still be counting, and keys come and go, so the total is read again each time. */
+static uint64_t allow_keys(struct audit *audit, bool *behind)
 {
     struct census_report census;
-    census_get_report(master->census, &census);
-    uint64_t keys = census.keys + census.count.unlinked + census.internal.keys;
-    uint64_t pauses = (keys + 1) * (1 + master->config->replicas);
-    uint64_t pause_ms = (uint64_t)master->config->audit_days * DAY_MS / pauses;
-    return pause_ms < PACE_MS ? pause_ms : PACE_MS;
+    census_get_report(audit->worker->master->census, &census);
+    uint64_t total = census.keys + census.count.unlinked + census.internal.keys;
+    uint64_t done = audit->position.keys;
+    audit->key_pace.items = total > done ? total : done;
+    audit->key_pace.done = total > done ? (double)done / (double)total : 1;
+    return allow(audit, &audit->key_pace, behind);
 }
 
-/* Switches between full speed and the slow background pace. */
-static void set_pace(struct audit *audit, bool demanded)
+static uint64_t allow_listings(struct audit *audit, bool *behind)
 {
-    audit->walk.concurrency = demanded ? CONCURRENCY : 1;
-    audit->walk.pause_ms = demanded ? 0 : background_pause_ms(audit->worker->master);
+    audit->scan_pace.items = audit->scanned.listings;
+    audit->scan_pace.done = (double)audit->position.slice / ORPHANS_SLICES;
+    return allow(audit, &audit->scan_pace, behind);
 }
 
-static void begin_pass(void *arg)
+/* A requested pass continues on a master that has ceased to be the leader, because an operator may
+ * be waiting for its end. */
+static void step(struct audit *audit)
 {
-    struct audit *audit = arg;
-    /* Only the leader audits, because only its index is known to be up to date. */
-    if (!master_may_write(audit->worker->master)) {
-        schedule_pass(audit, PASS_INTERVAL_MS);
+    uint64_t now = loop_now_ms();
+    bool behind = false;
+    if (!audit->position.forced && !master_may_write(audit->worker->master)) {
+        interrupt(audit);
         return;
     }
+    audit->position.elapsed_ms += now - audit->stepped_ms;
+    audit->position.wall_ms = loop_wall_ms();
+    audit->stepped_ms = now;
+    update_counts(audit);
+    if (now >= audit->save_due_ms)
+        save_position(audit);
+    loop_timer_set(audit->timer, AUDIT_STEP_MS);
+    if (audit->orphans)
+        orphans_allow(audit->orphans, allow_listings(audit, &behind));
+    audit->allowance = audit->walk.running ? allow_keys(audit, &behind) : 0;
+    atomic_store(&audit->behind, behind);
+    limit_walk(audit, audit->walk.in_progress);
+    key_walk_advance(&audit->walk);
+}
+
+/* Starts whichever parts of the pass the position does not show as finished. */
+static void start_parts(struct audit *audit)
+{
+    struct audit_position *position = &audit->position;
+    audit->interrupted = false;
+    audit->stepped_ms = loop_now_ms();
+    audit->save_due_ms = audit->stepped_ms + SAVE_MS;
+    audit->scanned = (struct orphans_progress){0};
+    if (position->slice < ORPHANS_SLICES) {
+        audit->orphans = orphans_start(audit->worker, position->slice, scan_ended, audit);
+        position->skipped += !audit->orphans;
+    }
+    if (!position->keys_done) {
+        buf_clear(&audit->start);
+        if (position->after.len) /* The key with its NUL sorts directly after the key itself. */
+            buf_add(&audit->start, position->after.bytes, position->after.len + 1);
+        key_walk_start(&audit->walk);
+    }
+    if (in_progress(audit))
+        step(audit);
+    else
+        part_ended(audit);
+}
+
+/* The time for which a single master was down counts towards the period. In a cluster, another
+ * master was auditing meanwhile. */
+static void resume_pass(struct audit *audit)
+{
+    struct audit_position *position = &audit->position;
+    uint64_t now = loop_wall_ms();
+    if (!audit->worker->master->cluster && now > position->wall_ms)
+        position->elapsed_ms += now - position->wall_ms;
+    log_pass(audit, "resumed");
+}
+
+/* Only the leader audits, because only its index is known to be up to date. */
+static void begin_pass(struct audit *audit)
+{
+    struct audit_position *position = &audit->position;
+    const struct master *master = audit->worker->master;
+    loop_timer_set(audit->timer, FIRST_PASS_MS);
+    if (!master_may_write(master) || (audit->storing && !audit->loaded))
+        return;
+    bool demanded = atomic_load(&audit->demanded);
+    if (!demanded && !audit->loaded) {
+        start_job(audit, read_position, position_read);
+        return;
+    }
+    if (!demanded && !master->config->audit_days && !(position->in_pass && position->forced)) {
+        loop_timer_clear(audit->timer);
+        return;
+    }
+    if (position->in_pass && !demanded)
+        resume_pass(audit);
+    else
+        *position = (struct audit_position){.in_pass = true, .forced = demanded};
+    audit->loaded = true;
     atomic_store(&audit->running, true);
-    bool demanded = atomic_exchange(&audit->demanded, false);
-    atomic_store(&audit->forced, demanded);
-    atomic_store(&audit->keys, 0);
-    atomic_store(&audit->suspects, 0);
-    atomic_store(&audit->files, 0);
-    atomic_store(&audit->orphan_count, 0);
-    atomic_store(&audit->skipped, 0);
-    set_pace(audit, demanded);
-    key_walk_start(&audit->walk);
+    atomic_store(&audit->forced, position->forced != 0);
+    if (demanded)
+        atomic_store(&audit->demanded, false);
+    start_parts(audit);
+}
+
+static void timer_fired(void *arg)
+{
+    struct audit *audit = arg;
+    if (in_progress(audit))
+        step(audit);
+    else
+        begin_pass(audit);
 }
 
 void audit_request(struct audit *audit)
@@ -234,22 +444,16 @@ void audit_request(struct audit *audit)
     atomic_store(&audit->demanded, true);
 }
 
-/* If a pass is in progress, it finishes at full speed, and then the requested pass begins. */
+/* A requested pass replaces a background pass, because it covers everything. If a requested pass is
+ * in progress, the new one follows it. */
 void audit_tick(struct audit *audit)
 {
-    if (audit->stopped)
+    if (audit->stopped || !atomic_load(&audit->demanded))
         return;
-    if (!atomic_load(&audit->demanded)) {
-        /* The census of a large store is still counting when the first pass begins. */
-        if (atomic_load(&audit->running) && !atomic_load(&audit->forced))
-            set_pace(audit, false);
-        return;
-    }
-    set_pace(audit, true);
-    if (atomic_load(&audit->running))
-        key_walk_advance(&audit->walk);
-    else
+    if (!in_progress(audit))
         loop_timer_set(audit->timer, 0);
+    else if (!audit->position.forced)
+        interrupt(audit);
 }
 
 struct audit *audit_new(struct worker *worker)
@@ -261,29 +465,27 @@ struct audit *audit_new(struct worker *worker)
     audit->walk = (struct key_walk){.worker = worker,
                                     .prefix = "/",
                                     .begin = begin_key,
-                                    .ended = start_orphan_scan,
+                                    .start = &audit->start,
+                                    .ended = walk_ended,
                                     .arg = audit};
-    audit->timer = loop_timer_new(worker->loop, begin_pass, audit);
+    audit->timer = loop_timer_new(worker->loop, timer_fired, audit);
     if (!key_walk_init(&audit->walk) || !audit->timer) {
         audit_free(audit);
         return NULL;
     }
-    schedule_pass(audit, FIRST_PASS_MS);
+    loop_timer_set(audit->timer, FIRST_PASS_MS);
     return audit;
 }
 
 void audit_stop(struct audit *audit)
 {
     audit->stopped = true;
-    loop_timer_clear(audit->timer);
-    key_walk_stop(&audit->walk);
-    if (audit->orphans)
-        orphans_stop(audit->orphans);
+    interrupt(audit);
 }
 
 bool audit_idle(const struct audit *audit)
 {
-    return !audit->walk.running && !audit->orphans;
+    return !in_progress(audit) && !audit->storing;
 }
 
 void audit_free(struct audit *audit)
@@ -292,6 +494,7 @@ void audit_free(struct audit *audit)
         return;
     loop_timer_free(audit->timer);
     key_walk_free(&audit->walk);
+    buf_free(&audit->start);
     free(audit);
 }
 
@@ -308,6 +511,15 @@ void audit_json(struct audit *audit, struct buf *out)
     json_put_uint(out, "rounds", atomic_load(&audit->rounds));
     json_put_uint(out, "finished", atomic_load(&audit->finished_ms));
     json_put_uint(out, "skipped", atomic_load(&audit->skipped));
+    json_put_bool(out, "behind", atomic_load(&audit->behind));
     json_close_object(out);
     json_break(out);
+}
+
+void audit_metrics(struct audit *audit, struct buf *out)
+{
+    buf_addf(out,
+             "# HELP larder_audit_behind 1 if the audit may not finish within --audit-days.\n"
+             "# TYPE larder_audit_behind gauge\nlarder_audit_behind %d\n",
+             atomic_load(&audit->behind));
 }

@@ -1,7 +1,7 @@
 /*
- * The audit compares the index with the files on the volumes. It repeats slowly in the background,
- * and runs at full speed when an operator requests it with `larder scrub`. Each pass has two
- * phases:
+ * The audit compares the index with the files on the volumes. It repeats in the background, at a
+ * pace that finishes each pass within --audit-days, and runs at full speed when an operator
+ * requests it with `larder scrub`. A pass resumes after a restart. It does two things at once:
  *
  * 1. It sends a HEAD request for every replica. If a replica is missing or has the wrong MD5, it
  *    flags the key as suspect, and the janitor repairs the key.
@@ -21,8 +21,8 @@ struct audit;
 struct buf;
 struct worker;
 
-/* Creates the audit. The first pass begins a minute later, unless --audit-days is 0. Returns NULL
- * if out of memory. */
+/* Creates the audit. A minute later, it resumes the saved pass or begins a new one. If --audit-days
+ * is 0, it only resumes a pass that an operator requested. Returns NULL if out of memory. */
 struct audit *audit_new(struct worker *worker) MUST_CHECK;
 /* Requests a pass at full speed, which the next audit_tick() acts on. May be called from any
  * thread. */
@@ -35,5 +35,7 @@ bool audit_idle(const struct audit *audit);
 void audit_free(struct audit *audit);
 /* Appends the JSON member "audit". May be called from any thread. */
 void audit_json(struct audit *audit, struct buf *out);
+/* Appends the audit's metrics. May be called from any thread. */
+void audit_metrics(struct audit *audit, struct buf *out);
 
 #endif

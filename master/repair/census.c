@@ -4,9 +4,13 @@
  * census_tick() decides when to count, and begin_count() starts a walk over all keys (key_walk.h).
  * The walk calls count_key() for each key, and count_finished() publishes the result.
  *
- * After each page of the index, the walk pauses for many times as long as the page took, so that
- * clients are not slowed down. An index that has not changed is not counted again. If a volume or
- * shard appears or disappears, the count is out of date and starts over.
+ * Until there is a complete count, the walk runs at full speed. After that, it pauses after each
+ * page for many times as long as the page took, so that clients are not slowed down. An index that
+ * has not changed is not counted again.
+ *
+ * If a volume fails or returns, both the last count and the one in progress are updated from their
+ * sets of replica locations (replica_sets.h). The census starts over only if that is not possible,
+ * if a count lacks under-replicated keys that were written since, or if a shard joins or leaves.
  */
 #include "master/repair/census.h"
 
@@ -23,23 +27,26 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/repair/folder_totals.h"
 #include "master/repair/key_walk.h"
-#include "master/repair/replica_counts.h"
+#include "master/repair/replica_sets.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
 enum {
     /* The pause after a page, as a multiple of its reading time. This uses 2% of a core. */
     PAUSE_FACTOR = 49,
-    /* The factor to use instead after a change to the shard list, census_invalidate() or
-     * census_hurry(). */
+    /* The factor to use instead while the last count is known to be out of date. */
     PAUSE_FACTOR_FAST = 4,
     CHECK_MS = 1000, /* The interval of census_tick(). */
     /* The interval while some replicas are bad, so that repairs show up promptly. */
     CHECK_SOON_MS = 250,
     /* The minimum pause between counts. The pause is also at least as long as the last count
      * took. */
-    INTERVAL_MIN_MS = 2000
+    INTERVAL_MIN_MS = 2000,
+    /* An index with fewer records than this can be counted in a fraction of a second. */
+    SMALL_INDEX = 100000,
+    SETS_BYTES = 16 << 20 /* This is enough for 599,000 sets of three replicas. */
 };
 
 /* The parts of the shard map that affect the census. `given` is the number of keys that this shard
@@ -50,98 +57,57 @@ struct sharding {
     uint64_t given;
 };
 
+/* The counts of one walk, with what is needed to keep them up to date. While a job on the thread
+ * pool works on a tally, the event loop must not use it. */
+struct tally {
+    struct census_count counts[KEY_KINDS];
+    struct replica_sets *sets; /* NULL if there is no tally. */
+    uint64_t reach;            /* The volumes_version() to which the counts apply. */
+    uint64_t state;            /* The index_version() when the walk began. */
+    bool lost;                 /* The counts could not be updated. */
+};
+
+/* The circumstances in which a count began. */
+struct count_start {
+    uint64_t ms;       /* From loop_now_ms(). */
+    uint64_t state;    /* index_version() */
+    uint64_t list;     /* sharding.list */
+    uint64_t findings; /* The number of calls to census_invalidate(). */
+};
+
 struct census {
     struct worker *worker;
     struct loop_timer *timer;
+    uint64_t next_ms;          /* The earliest time for the next count, from loop_now_ms(). */
+    uint64_t volumes_ms;       /* When a change to the volumes was last noticed. */
+    bool failed;               /* The last count ended with an error. */
+    _Atomic bool hurried;      /* Set by census_hurry(). */
+    _Atomic uint64_t findings; /* The number of calls to census_invalidate(). */
+
+    /* The count in progress. */
     struct key_walk walk;
+    struct tally tally;
+    struct folder_totals *new_totals;
     bool rechecked; /* This count has called index_recheck_suspects(). */
     /* A cursor over the metadata entries. It follows the walk, and is open while the walk runs. */
     struct index_cursor metas;
     struct index_cursor work; /* A cursor over the work entries, used like `metas`. */
     struct buf seek_key;      /* A scratch buffer for seek_entry(). */
-    _Atomic bool hurried;     /* Set by census_hurry(). */
-    uint64_t reach;           /* volumes_version() when the latest count began. */
-    uint64_t state;           /* index_version() when the latest count began. */
-    /* When the latest count began, and the earliest time for the next one, from loop_now_ms(). */
-    uint64_t began_ms, next_ms;
-    pthread_mutex_t lock; /* Held to change `reach`, `list`, the counts and the report. */
-    uint64_t list;        /* sharding.list when the latest count began. */
-    struct census_count now, internal_now;
-    struct census_report report;      /* The last complete count. Its `age_ms` is not used. */
-    uint64_t report_ms, report_state; /* `began_ms` and `state` of the count in `report`. */
-    _Atomic uint64_t findings;        /* The number of calls to census_invalidate(). */
-    /* The value of `findings` at the start of the latest count, and of the count in `report`. */
-    uint64_t findings_now, findings_reported;
+
+    /* The tally of the last complete count. It moves to `updating` while `update` runs. */
+    struct tally last, updating;
+    struct pool_job update;
+
+    /* The lock is held to change the remaining members, and to read them on other threads. */
+    pthread_mutex_t lock;
+    struct count_start latest;               /* The start of the latest count. */
+    struct census_count progress[KEY_KINDS]; /* Its counts, as of the last page. */
+    bool progress_lost;                      /* Its tally is lost. */
+    struct count_start reported;             /* The start of the last complete count. */
+    struct census_report report;             /* Its result. `age_ms` is not used. */
+    uint64_t report_reach;                   /* The volumes_version() to which that applies. */
+    struct folder_totals *totals;            /* Its totals, or NULL. */
 };
-
-/* Moves `cursor` to the entry under `prefix` that belongs to the same key as `entry`. Returns false
- * if there is no such entry. */
-static bool seek_entry(struct census *census, struct index_cursor *cursor, const char *prefix,
-                       const struct index_cursor *entry)
-{
-    struct buf *key = &census->seek_key;
-    buf_clear(key);
-    buf_adds(key, prefix);
-    buf_add(key, entry->key, entry->key_len);
-    return buf_ok(key) && index_cursor_seek(cursor, key) && cursor->key_len == key->len &&
-           memcmp(cursor->key, key->data, key->len) == 0;
-}
-
-/* Adds a live key to `count`. */
-static void count_live(struct census *census, struct census_count *count,
-                       const struct index_cursor *entry, const struct record_view *view)
-{
-    struct volumes *volumes = census->worker->master->volumes;
-    struct record work = {0};
-    struct meta meta;
-    if (seek_entry(census, &census->work, INDEX_WORK, entry))
-        (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
-    struct replica_counts replicas =
-        count_replicas(volumes, view->places, view->place_count, &work);
-    struct redundancy found =
-        redundancy_of_replicas(volumes, view->places, view->place_count, &replicas);
-    bool crowded = volumes_lack_zones(volumes, view->places, view->place_count,
-                                      census->worker->master->config->replicas);
-    bool queued = work.suspect || work.under_replicated;
-    bool sized = seek_entry(census, &census->metas, INDEX_META, entry) &&
-                 meta_decode(&meta, census->metas.value, view->generation, view->md5);
-    (void)pthread_mutex_lock(&census->lock);
-    count->weakest = count->keys ? redundancy_min(count->weakest, found) : found;
-    count->keys++;
-    count->crowded += crowded;
-    count->doubtful += replicas.intact < replicas.reachable;
-    /* A bad replica is not being repaired if its key is not queued for the janitor. The janitor
-     * also cannot replace a corrupt replica of an object that has no MD5. */
-    count->reported += (record_bad_bits(&work) && !queued) || (work.bad.corrupt && !view->md5[0]);
-    count->sized += sized;
-    count->bytes += sized ? meta.size : 0;
-    count->replicas[replicas.intact < CENSUS_REPLICAS ? replicas.intact : CENSUS_REPLICAS]++;
-    (void)pthread_mutex_unlock(&census->lock);
-    record_free(&work);
-}
-
-/* Adds one key to the count. Runs on the thread pool. */
-static unsigned count_key(void *arg, const struct index_cursor *entry)
-{
-    struct census *census = arg;
-    struct record_view view;
-    /* This call blocks, so it is made here on the thread pool, once per count. */
-    if (!census->rechecked)
-        index_recheck_suspects(census->worker->master->index);
-    census->rechecked = true;
-    if (record_view_decode(&view, entry->value, entry->value_len))
-        return KEY_WALK_CORRUPT;
-    struct census_count *count =
-        key_is_internal(entry->key, entry->key_len) ? &census->internal_now : &census->now;
-    if (view.state == KEY_LIVE) {
-        count_live(census, count, entry, &view);
-    } else {
-        (void)pthread_mutex_lock(&census->lock);
-        count->unlinked++;
-        (void)pthread_mutex_unlock(&census->lock);
-    }
-    return KEY_WALK_SKIP;
-}
 
 /* Returns a number that changes whenever the index does. It is the sum of two counters. The
  * sequence number increases before a commit becomes visible, and the number of changes increases
@@ -170,28 +136,124 @@ static struct sharding sharding_of(struct shards *shards)
     return now;
 }
 
-static void begin_count(struct census *census, uint64_t reach, uint64_t list)
+static void tally_free(struct tally *tally)
 {
-    struct index *index = census->worker->master->index;
-    bool moved = reach != census->reach || list != census->list;
-    census->walk.pause_factor =
-        list != census->list && census->began_ms ? PAUSE_FACTOR_FAST : PAUSE_FACTOR;
-    census->began_ms = loop_now_ms();
-    census->rechecked = false;
-    census->findings_now = atomic_load(&census->findings);
-    census->state = index_version(index);
-    (void)pthread_mutex_lock(&census->lock);
-    census->reach = reach;
-    census->list = list;
-    census->now = census->internal_now = (struct census_count){0};
-    census->report.complete = census->report.complete && !moved;
-    if (!census->report.complete)
-        census->report_ms = census->began_ms;
-    (void)pthread_mutex_unlock(&census->lock);
-    index_cursor_begin(&census->metas, index, INDEX_META, strlen(INDEX_META), NULL);
-    index_cursor_begin(&census->work, index, INDEX_WORK, strlen(INDEX_WORK), NULL);
-    key_walk_start(&census->walk);
+    replica_sets_free(tally->sets);
+    *tally = (struct tally){0};
 }
+
+/* --- on the thread pool --- */
+
+/* Moves `cursor` to the entry under `prefix` that belongs to the same key as `entry`. Returns false
+ * if there is no such entry. */
+static bool seek_entry(struct census *census, struct index_cursor *cursor, const char *prefix,
+                       const struct index_cursor *entry)
+{
+    struct buf *key = &census->seek_key;
+    buf_clear(key);
+    buf_adds(key, prefix);
+    buf_add(key, entry->key, entry->key_len);
+    return buf_ok(key) && index_cursor_seek(cursor, key) && cursor->key_len == key->len &&
+           memcmp(cursor->key, key->data, key->len) == 0;
+}
+
+static void count_live(struct census *census, enum key_kind kind, const struct index_cursor *entry,
+                       const struct record_view *view)
+{
+    struct census_count *count = &census->tally.counts[kind];
+    struct record work = {0};
+    struct meta meta;
+    if (seek_entry(census, &census->work, INDEX_WORK, entry))
+        (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
+    replica_sets_add(census->tally.sets, view, &work, kind, census->tally.counts);
+    bool queued = work.suspect || work.under_replicated;
+    bool sized = seek_entry(census, &census->metas, INDEX_META, entry) &&
+                 meta_decode(&meta, census->metas.value, view->generation, view->md5);
+    /* A bad replica is not being repaired if its key is not queued for the janitor. The janitor
+     * also cannot replace a corrupt replica of an object that has no MD5. */
+    count->reported += (record_bad_bits(&work) && !queued) || (work.bad.corrupt && !view->md5[0]);
+    count->sized += sized;
+    count->bytes += sized ? meta.size : 0;
+    folder_totals_add(census->new_totals, entry->key, entry->key_len, view, sized ? &meta : NULL);
+    record_free(&work);
+}
+
+static unsigned count_key(void *arg, const struct index_cursor *entry)
+{
+    struct census *census = arg;
+    struct record_view view;
+    /* This call blocks, so it is made here on the thread pool, once per count. */
+    if (!census->rechecked)
+        index_recheck_suspects(census->worker->master->index);
+    census->rechecked = true;
+    if (record_view_decode(&view, entry->value, entry->value_len))
+        return KEY_WALK_CORRUPT;
+    enum key_kind kind =
+        key_is_internal(entry->key, entry->key_len) ? KEYS_INTERNAL : KEYS_OF_CLIENTS;
+    if (view.state == KEY_LIVE)
+        count_live(census, kind, entry, &view);
+    else
+        census->tally.counts[kind].unlinked++;
+    return KEY_WALK_SKIP;
+}
+
+/* Returns the fewest available replicas that any key in the tally has, but at most `wanted`. */
+static unsigned fewest_replicas(const struct tally *tally, unsigned wanted)
+{
+    unsigned fewest = 0;
+    while (fewest < wanted && !tally->counts[KEYS_OF_CLIENTS].replicas[fewest] &&
+           !tally->counts[KEYS_INTERNAL].replicas[fewest])
+        fewest++;
+    return fewest;
+}
+
+/* Returns true if a key that waits for repair may have fewer replicas than any key in the tally.
+ * Keys that were written while a volume was down do not regain a replica when it returns. */
+static bool lacks_weaker_keys(const struct tally *tally, const struct master *master)
+{
+    unsigned fewest = fewest_replicas(tally, master->config->replicas);
+    struct index_cursor cursor;
+    bool found = false;
+    if (tally->state == index_version(master->index))
+        return false;
+    index_cursor_begin(&cursor, master->index, INDEX_WORK "/", strlen(INDEX_WORK "/"), NULL);
+    while (!found && index_cursor_next(&cursor)) {
+        struct record work = {0};
+        found = record_decode(&work, NULL, 0, cursor.value, cursor.value_len) == ST_OK &&
+                work.under_replicated && work.replicas_left < fewest;
+        record_free(&work);
+    }
+    return index_cursor_end(&cursor) != ST_OK || found;
+}
+
+static void update_tally(struct tally *tally, const struct master *master)
+{
+    uint64_t reach = volumes_version(master->volumes);
+    if (reach != tally->reach && !tally->lost)
+        tally->lost =
+            !replica_sets_update(tally->sets, tally->counts) || lacks_weaker_keys(tally, master);
+    tally->reach = reach;
+}
+
+static void page_counted(void *arg)
+{
+    struct census *census = arg;
+    update_tally(&census->tally, census->worker->master);
+    if (census->walk.last)
+        folder_totals_finish(census->new_totals);
+    (void)pthread_mutex_lock(&census->lock);
+    memcpy(census->progress, census->tally.counts, sizeof census->progress);
+    census->progress_lost = census->tally.lost;
+    (void)pthread_mutex_unlock(&census->lock);
+}
+
+static void update_last(void *arg)
+{
+    struct census *census = arg;
+    update_tally(&census->updating, census->worker->master);
+}
+
+/* --- on the event loop --- */
 
 static void copy_totals(struct census_report *report)
 {
@@ -201,35 +263,145 @@ static void copy_totals(struct census_report *report)
     report->exact = report->complete && report->sized == report->keys;
 }
 
+/* Makes `tally` the last complete count, and empties it. The caller must hold the lock. */
+static void report_tally(struct census *census, struct tally *tally)
+{
+    census->last = *tally;
+    *tally = (struct tally){0};
+    census->report.count = census->last.counts[KEYS_OF_CLIENTS];
+    census->report.internal = census->last.counts[KEYS_INTERNAL];
+    census->report.complete = true;
+    census->report_reach = census->last.reach;
+    copy_totals(&census->report);
+}
+
+/* Gives up the last count, so that the next tick begins a new one unless one is running. */
+static void withdraw_report(struct census *census)
+{
+    tally_free(&census->last);
+    census->next_ms = 0;
+    (void)pthread_mutex_lock(&census->lock);
+    census->report.complete = false;
+    (void)pthread_mutex_unlock(&census->lock);
+}
+
+static void begin_count(struct census *census, uint64_t reach, uint64_t list)
+{
+    const struct master *master = census->worker->master;
+    census->tally = (struct tally){
+        .sets = replica_sets_new(master->volumes, master->config->replicas, SETS_BYTES),
+        .reach = reach,
+        .state = index_version(master->index)};
+    census->new_totals = census->tally.sets ? folder_totals_new() : NULL;
+    if (!census->new_totals) { /* The next tick tries again. */
+        tally_free(&census->tally);
+        return;
+    }
+    census->rechecked = false;
+    (void)pthread_mutex_lock(&census->lock);
+    census->latest = (struct count_start){.ms = loop_now_ms(),
+                                          .state = census->tally.state,
+                                          .list = list,
+                                          .findings = atomic_load(&census->findings)};
+    memset(census->progress, 0, sizeof census->progress);
+    census->progress_lost = false;
+    (void)pthread_mutex_unlock(&census->lock);
+    index_cursor_begin(&census->metas, master->index, INDEX_META, strlen(INDEX_META), NULL);
+    index_cursor_begin(&census->work, master->index, INDEX_WORK, strlen(INDEX_WORK), NULL);
+    key_walk_start(&census->walk);
+}
+
+/* Afterwards, `new_totals` holds the previous totals. */
+static void publish_count(struct census *census)
+{
+    const struct master *master = census->worker->master;
+    struct folder_totals *previous = census->totals;
+    uint64_t given = sharding_of(master->shards).given;
+    uint64_t below = census_below(&census->tally.counts[KEYS_OF_CLIENTS], master->config->replicas);
+    if (!below || below == census_below(&census->report.count, master->config->replicas))
+        atomic_store(&census->hurried, false);
+    tally_free(&census->last);
+    (void)pthread_mutex_lock(&census->lock);
+    report_tally(census, &census->tally);
+    census->report.moved = given;
+    census->reported = census->latest;
+    census->totals = census->new_totals;
+    (void)pthread_mutex_unlock(&census->lock);
+    census->new_totals = previous;
+}
+
 /* Publishes the count. If some records could not be read, or memory ran out for the work entries,
  * keeps the previous report instead. A later tick then counts again. */
 static void count_finished(void *arg, enum status st)
 {
     struct census *census = arg;
     uint64_t now = loop_now_ms();
-    uint64_t took = now - census->began_ms;
+    uint64_t took = now - census->latest.ms;
     (void)!index_cursor_end(&census->metas); /* On error, the affected sizes count as unknown. */
     enum status work = index_cursor_end(&census->work);
-    if (census->walk.stopped)
+    if (!census->walk.stopped && !census->tally.lost) {
+        census->next_ms = now + (took > INTERVAL_MIN_MS ? took : INTERVAL_MIN_MS);
+        census->failed = st || work == ST_NO_MEMORY;
+        if (!census->failed)
+            publish_count(census);
+    }
+    tally_free(&census->tally);
+    folder_totals_free(census->new_totals);
+    census->new_totals = NULL;
+}
+
+/* The result is not needed if a newer count has finished, or the report was withdrawn. */
+static void last_updated(void *arg)
+{
+    struct census *census = arg;
+    bool needed = census->report.complete && !census->last.sets;
+    if (needed && census->updating.lost) {
+        withdraw_report(census);
+    } else if (needed) {
+        (void)pthread_mutex_lock(&census->lock);
+        report_tally(census, &census->updating);
+        (void)pthread_mutex_unlock(&census->lock);
+    }
+    tally_free(&census->updating);
+}
+
+static uint64_t records_in(const struct census_report *report)
+{
+    return report->count.keys + report->count.unlinked + report->internal.keys;
+}
+
+/* Applies a change of the volumes to the last count. That count lacks the keys that were written
+ * since, so a small index that has `changed` is counted again instead. */
+static void follow_volumes(struct census *census, bool changed)
+{
+    census->volumes_ms = loop_now_ms();
+    if (changed && records_in(&census->report) < SMALL_INDEX) {
+        withdraw_report(census);
         return;
-    census->next_ms = now + (took > INTERVAL_MIN_MS ? took : INTERVAL_MIN_MS);
-    if (st || work == ST_NO_MEMORY)
-        return;
-    uint64_t given = sharding_of(census->worker->master->shards).given;
+    }
+    census->updating = census->last;
+    census->update = (struct pool_job){
+        .run = update_last, .done = last_updated, .arg = census, .loop = census->worker->loop};
+    if (pool_submit(census->worker->master->pool, &census->update))
+        census->last = (struct tally){0};
+    else
+        census->updating = (struct tally){0};
+}
+
+static bool must_start_over(struct census *census, uint64_t list)
+{
     (void)pthread_mutex_lock(&census->lock);
-    unsigned wanted = census->worker->master->config->replicas;
-    uint64_t below = census_below(&census->now, wanted);
-    if (!below || below == census_below(&census->report.count, wanted))
-        atomic_store(&census->hurried, false);
-    census->report.moved = given;
-    census->report.count = census->now;
-    census->report.internal = census->internal_now;
-    census->report.complete = true;
-    copy_totals(&census->report);
-    census->report_ms = census->began_ms;
-    census->report_state = census->state;
-    census->findings_reported = census->findings_now;
+    bool must = census->progress_lost || list != census->latest.list;
     (void)pthread_mutex_unlock(&census->lock);
+    return must;
+}
+
+/* A count of an empty index says nothing about the checkpoint that a follower fetches next. */
+static unsigned choose_pause(struct census *census, bool outdated)
+{
+    if (!census->failed && (!census->report.complete || !records_in(&census->report)))
+        return 0;
+    return outdated || atomic_load(&census->hurried) ? PAUSE_FACTOR_FAST : PAUSE_FACTOR;
 }
 
 static void census_tick(void *arg)
@@ -238,16 +410,22 @@ static void census_tick(void *arg)
     const struct master *master = census->worker->master;
     uint64_t reach = volumes_version(master->volumes);
     uint64_t list = sharding_of(master->shards).list;
-    bool moved = reach != census->reach || list != census->list;
-    bool changed = !census->report.complete || census->report_state != index_version(master->index);
-    bool outdated = census->findings_reported != atomic_load(&census->findings);
-    if (moved)
+    bool changed = census->reported.state != index_version(master->index);
+    if (census->report.complete && list != census->reported.list)
+        withdraw_report(census);
+    if (census->last.sets && census->last.reach != reach && !census->updating.sets)
+        follow_volumes(census, changed);
+    if (census->walk.running && must_start_over(census, list))
         key_walk_stop(&census->walk);
-    if (!census->walk.running && !index_warming(master->index) &&
-        (moved || outdated || (changed && loop_now_ms() >= census->next_ms)))
+    /* Keys that were written around the time of a failure are the likeliest to lack a replica. */
+    bool outdated = census->reported.findings != atomic_load(&census->findings) ||
+                    (changed && !census->failed && census->reported.ms < census->volumes_ms);
+    bool due = (changed || !census->report.complete) && loop_now_ms() >= census->next_ms;
+    census->walk.pause_factor = choose_pause(census, outdated);
+    if (!census->walk.running && (outdated || due) && !index_warming(master->index))
         begin_count(census, reach, list);
-    if (outdated || atomic_load(&census->hurried))
-        census->walk.pause_factor = PAUSE_FACTOR_FAST;
+    else if (!census->walk.pause_factor)
+        key_walk_advance(&census->walk);
     loop_timer_set(census->timer, census->report.count.doubtful ? CHECK_SOON_MS : CHECK_MS);
 }
 
@@ -260,9 +438,9 @@ struct census *census_new(struct worker *worker)
     census->walk = (struct key_walk){.worker = worker,
                                      .prefix = "/",
                                      .select = count_key,
+                                     .page_ended = page_counted,
                                      .ended = count_finished,
-                                     .arg = census,
-                                     .pause_factor = PAUSE_FACTOR};
+                                     .arg = census};
     census->timer = loop_timer_new(worker->loop, census_tick, census);
     (void)pthread_mutex_init(&census->lock, NULL);
     if (!key_walk_init(&census->walk) || !census->timer) {
@@ -283,7 +461,7 @@ void census_stop(void *job)
 bool census_idle(const void *job)
 {
     const struct census *census = job;
-    return !census->walk.running;
+    return !census->walk.running && !census->updating.sets;
 }
 
 void census_free(void *job)
@@ -296,6 +474,11 @@ void census_free(void *job)
         (void)!index_cursor_end(&census->metas);
         (void)!index_cursor_end(&census->work);
     }
+    tally_free(&census->tally);
+    tally_free(&census->last);
+    tally_free(&census->updating);
+    folder_totals_free(census->new_totals);
+    folder_totals_free(census->totals);
     buf_free(&census->seek_key);
     key_walk_free(&census->walk);
     (void)pthread_mutex_destroy(&census->lock);
@@ -315,7 +498,7 @@ void census_hurry(struct census *census)
     atomic_store(&census->hurried, true);
 }
 
-/* If there is no complete, current count, reports the keys that have been counted so far. */
+/* If there is no complete count, reports the keys that have been counted so far. */
 void census_get_report(struct census *census, struct census_report *report)
 {
     uint64_t state = index_version(census->worker->master->index);
@@ -323,16 +506,31 @@ void census_get_report(struct census *census, struct census_report *report)
     uint64_t reach = volumes_version(census->worker->master->volumes);
     (void)pthread_mutex_lock(&census->lock);
     *report = census->report;
-    report->complete &= list == census->list && reach == census->reach;
+    report->complete &= list == census->reported.list;
+    uint64_t began_ms = report->complete ? census->reported.ms : census->latest.ms;
     if (!report->complete) {
-        report->count = census->now;
-        report->internal = census->internal_now;
+        report->count = census->progress[KEYS_OF_CLIENTS];
+        report->internal = census->progress[KEYS_INTERNAL];
     }
     if (report->keys < report->count.keys)
         copy_totals(report);
-    report->complete &= census->findings_reported == atomic_load(&census->findings);
-    bool same = report->complete && state == census->report_state;
-    report->age_ms = same || !census->report_ms ? 0 : loop_now_ms() - census->report_ms;
+    report->complete &= reach == census->report_reach &&
+                        census->reported.findings == atomic_load(&census->findings);
+    bool same = report->complete && state == census->reported.state;
+    report->age_ms = same || !began_ms ? 0 : loop_now_ms() - began_ms;
+    (void)pthread_mutex_unlock(&census->lock);
+}
+
+void census_get_totals(struct census *census, struct totals_page *page)
+{
+    uint64_t state = index_version(census->worker->master->index);
+    uint64_t list = sharding_of(census->worker->master->shards).list;
+    (void)pthread_mutex_lock(&census->lock);
+    if (census->totals && list == census->reported.list) {
+        folder_totals_read(census->totals, page);
+        page->current = page->complete && state == census->reported.state;
+        page->age_ms = state == census->reported.state ? 0 : loop_now_ms() - census->reported.ms;
+    }
     (void)pthread_mutex_unlock(&census->lock);
 }
 

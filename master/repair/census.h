@@ -1,7 +1,7 @@
 /*
  * The census counts the keys, their total size, and how many replicas of each are available. It
- * counts repeatedly in the background, using a small share of one core, so that a caller can get
- * the latest result without waiting.
+ * also adds up each bucket. It counts repeatedly in the background, so that a caller can get the
+ * latest result without waiting. Once it has a result, it uses only a small share of one core.
  */
 #ifndef LARDER_MASTER_CENSUS_H
 #define LARDER_MASTER_CENSUS_H
@@ -14,6 +14,7 @@
 
 struct buf;
 struct census;
+struct totals_page;
 struct worker;
 
 /* Keys with this many replicas or more are counted together. It is the highest --replicas. */
@@ -36,10 +37,12 @@ struct census_report {
     struct census_count count;    /* The counts for clients' keys. */
     struct census_count internal; /* The counts for internal keys; see key_is_internal(). */
     /*
-     * True if the counts cover all keys and are current. It is false in two cases:
+     * True if the counts cover all keys and are current. It is false in three cases:
      *
-     * - The master has started, or the volumes or shards have changed, and no count has finished
-     *   since. The counts then cover only the keys counted so far.
+     * - The master has started or the shards have changed, and no count has finished since. The
+     *   counts then cover only the keys counted so far.
+     * - The volumes have changed. The counts are usually updated within a second. If they cannot be
+     *   (see census.c), the first case applies.
      * - census_invalidate() was called, and the keys have not been counted again yet.
      */
     bool complete;
@@ -75,6 +78,9 @@ void census_invalidate(struct census *census);
 
 /* Copies the latest counts to `report`. May be called from any thread. */
 void census_get_report(struct census *census, struct census_report *report);
+/* Fills in `page` (folder_totals.h) from the last complete count. Leaves it unchanged if there is
+ * none. May be called from any thread. */
+void census_get_totals(struct census *census, struct totals_page *page);
 /* Returns the number of keys that have fewer than `wanted` available replicas. */
 uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
 

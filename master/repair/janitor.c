@@ -11,7 +11,11 @@
  *
  * A round with repairs makes several passes over the queue, so that the most urgent keys come
  * first. The first pass handles keys with at most one replica left, the next pass those with two,
- * and so on. The last pass handles all remaining keys.
+ * and so on. The last pass handles all remaining keys. repair_pace.h sets the pace of such a round.
+ *
+ * Repairing a large disk takes days. watch_long_round() therefore lets sweeps and audits start
+ * during a round, keeps the length of the queue up to date, and replaces the round once a sweep has
+ * flagged the keys of another loss.
  */
 #include "master/repair/janitor.h"
 
@@ -32,16 +36,20 @@
 #include "master/repair/audit.h"
 #include "master/repair/key_walk.h"
 #include "master/repair/late_md5.h"
+#include "master/repair/queue_count.h"
 #include "master/repair/repair_key.h"
+#include "master/repair/repair_pace.h"
 #include "master/repair/sweep.h"
 #include "master/volumes/volumes.h"
 
 enum {
     CONCURRENCY = 32,      /* Keys in progress at a time, per event loop. */
     CONCURRENCY_MAX = 128, /* The limit on keys in progress for all loops together. */
-    CONCURRENCY_BUSY = 4,  /* The limit while clients are busy, since they need the same disks. */
-    SMALL_MAX = 1024,      /* This many repairs of small objects use up the whole limit. */
-    BUSY_RATE = 40,        /* Clients count as busy at this many requests per second. */
+    CONCURRENCY_BUSY = 4,  /* The limit for removing garbage while clients are busy. */
+    PER_VOLUME = 8,        /* Each volume justifies this many repairs, even above the limit. */
+    /* This many repairs of small objects use up the whole limit. */
+    SMALL_MAX = REPAIR_PACE_WINDOW_MAX,
+    BUSY_RATE = 40, /* Clients count as busy at this many requests per second. */
 
     PAUSE_MS = 500,        /* The normal pause between rounds. */
     PAUSE_MAX_MS = 4000,   /* The limit to which the pause grows while rounds make no progress. */
@@ -51,7 +59,8 @@ enum {
     /* The pause after a round that did nothing, as a multiple of its reading time. */
     IDLE_SCAN_FACTOR = 19,
 
-    WATCH_MS = 250, /* The interval of watch_tick(). */
+    LONG_ROUND_MS = 5000, /* Sweeps and audits wait at most this long for a round to end. */
+    WATCH_MS = 250,       /* The interval of watch_tick(). */
     /* Garbage can be removed this long after a volume comes back; see volumes_settled(). */
     SETTLED_MS = 3100,
     NEW_LEADER_MS = 10000, /* How long a new leader waits before its first round. */
@@ -76,6 +85,9 @@ struct round {
     uint64_t settled;                  /* Keys that have no work left. */
     struct outcomes cleared, repaired; /* The results for CLEAR keys and for REPAIR keys. */
     bool repairs;                      /* If false, this round only removes garbage. */
+    bool repairing;                    /* The round has started a repair. */
+    uint64_t swept;                    /* sweep_loss_count_done() when the round began. */
+    bool outdated; /* The round is being cut short, because more urgent keys may be waiting. */
     bool repairs_reported; /* Also repair the replicas that `larder verify` has reported. */
     uint64_t unrepairable; /* Keys for which place_copies_is_hopeless() was true. */
     uint64_t wall_ms;      /* The wall-clock time that decides which garbage is due. */
@@ -86,6 +98,13 @@ struct round {
     uint64_t to_repair; /* Keys that need repair. */
     uint64_t reported;  /* Keys that need repair only because of `repairs_reported`. */
     uint64_t oldest_ms; /* The earliest time at which any of the keys came to need repair, or 0. */
+};
+
+/* A repair that is in progress. */
+struct timed_repair {
+    struct janitor *janitor;
+    uint64_t began_ms;
+    bool small;
 };
 
 struct janitor {
@@ -105,11 +124,14 @@ struct janitor {
     uint64_t repair_pause_ms; /* The delay before failed repairs are retried. */
     uint64_t repair_due_ms;
     size_t next_worker;
-    size_t small_repairs;      /* The repairs of small objects that are in progress. */
+    size_t small_repairs; /* The repairs of small objects that are in progress. */
+    struct repair_pace pace;
+    struct queue_count count;
     struct index_change probe; /* An empty change that tests whether the index is writable again. */
     bool probing;
     struct sweep *sweep;
     struct audit *audit;
+    uint64_t tick_ms;         /* The time of the last watch_tick(). */
     uint64_t requests;        /* master_requests() at the last watch_tick(). */
     uint64_t quiet_ticks;     /* The number of ticks since `requests` last changed. */
     uint64_t loss_count;      /* volumes_loss_count() at the last watch_tick(). */
@@ -117,7 +139,7 @@ struct janitor {
     uint64_t settled_at_ms;   /* When to run an extra round after the volumes changed, or 0. */
     uint64_t leader_since_ms; /* When this master was first seen to be the leader, or 0. */
     /* Statistics that any thread may read. They are not updated together. */
-    _Atomic uint64_t waiting, settled, repairs, unrepairable, oldest_ms, rounds;
+    _Atomic uint64_t waiting, settled, repairs, repaired, unrepairable, oldest_ms, rounds;
     _Atomic bool repairs_reported; /* The next round repairs reported replicas. */
 };
 
@@ -180,14 +202,24 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
 
 /* --- working on keys, on the event loop --- */
 
+static size_t loop_slots(const struct janitor *janitor)
+{
+    return MIN(CONCURRENCY * janitor->worker->master->worker_count, CONCURRENCY_MAX);
+}
+
 /* The requests for small objects are batched, and get cheaper the more of them are in progress.
- * Large objects must not be started at that rate, because each needs buffers and a thread.
- * CONCURRENCY_BUSY is chosen to leave clients about four fifths of their throughput. */
+ * Large objects must not be started at that rate, because each needs buffers and a thread. */
 static void set_concurrency(struct janitor *janitor)
 {
-    size_t slots = MIN(CONCURRENCY * janitor->worker->master->worker_count, CONCURRENCY_MAX);
+    size_t slots = loop_slots(janitor);
+    if (!janitor->round.repairing) {
+        janitor->walk.concurrency = janitor->busy ? CONCURRENCY_BUSY : slots;
+        return;
+    }
+    slots = MAX(slots, MIN(PER_VOLUME * janitor->writable, SMALL_MAX / 2));
     size_t discount = janitor->small_repairs * (SMALL_MAX - slots) / SMALL_MAX;
-    janitor->walk.concurrency = janitor->busy ? CONCURRENCY_BUSY : slots + discount;
+    size_t limit = repair_pace_limit(&janitor->pace);
+    janitor->walk.concurrency = MIN(limit, slots + discount);
 }
 
 static bool is_small(struct index *index, const struct key *key)
@@ -225,17 +257,34 @@ static void key_cleared(void *arg, enum repair_key_result end)
 
 static void key_repaired(void *arg, enum repair_key_result end)
 {
-    struct janitor *janitor = arg;
+    struct timed_repair *repair = arg;
+    struct janitor *janitor = repair->janitor;
+    bool progressed = end == REPAIR_KEY_DONE || end == REPAIR_KEY_MORE;
+    repair_pace_end(&janitor->pace, loop_now_ms() - repair->began_ms, repair->small, progressed);
+    atomic_fetch_add(&janitor->repaired, progressed);
+    janitor->small_repairs -= repair->small;
+    free(repair);
+    set_concurrency(janitor);
     janitor->round.unrepairable += end == REPAIR_KEY_UNREPAIRABLE;
     count_outcome(janitor, &janitor->round.repaired, end);
 }
 
-static void small_key_repaired(void *arg, enum repair_key_result end)
+static bool begin_repair(struct janitor *janitor, struct worker *worker, const struct key *key)
 {
-    struct janitor *janitor = arg;
-    janitor->small_repairs--;
+    struct timed_repair *repair = malloc(sizeof *repair);
+    if (!repair)
+        return false;
+    bool small = is_small(worker->master->index, key);
+    *repair = (struct timed_repair){janitor, loop_now_ms(), small};
+    if (!repair_key_start(worker, janitor->worker->loop, key, true, key_repaired, repair)) {
+        free(repair);
+        return false;
+    }
+    repair_pace_begin(&janitor->pace);
+    janitor->small_repairs += small;
+    janitor->round.repairing = true;
     set_concurrency(janitor);
-    key_repaired(janitor, end);
+    return true;
 }
 
 /* Starts the work for a key. Keys are assigned to the event loops in rotation. */
@@ -249,16 +298,9 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
      * new replicas can be verified with the MD5. If there can be no MD5 now, the work goes on. */
     if (reason >= HASH && late_md5_schedule(master->late_md5, key, repair))
         return false;
-    bool small = repair && !janitor->busy && is_small(master->index, key);
-    bool begun = repair_key_start(worker, janitor->worker->loop, key, repair,
-                                  small    ? small_key_repaired
-                                  : repair ? key_repaired
-                                           : key_cleared,
-                                  janitor);
-    if (begun && small) {
-        janitor->small_repairs++;
-        set_concurrency(janitor);
-    }
+    bool begun =
+        repair ? begin_repair(janitor, worker, key)
+               : repair_key_start(worker, janitor->worker->loop, key, false, key_cleared, janitor);
     janitor->round.cleared.failed += !begun;
     return begun;
 }
@@ -325,16 +367,18 @@ static void begin_round(void *arg)
     }
     uint64_t now = loop_now_ms();
     bool repairs = now >= janitor->repair_due_ms;
-    bool by_urgency = repairs && round->to_repair;
+    bool by_urgency = repairs && (round->to_repair || round->outdated);
     *round = (struct round){.began_ms = now, .wall_ms = loop_wall_ms(), .repairs = repairs};
     /* Ticks are counted because the clock also advances while the master is starting or stalled,
      * when it cannot see the clients' requests. */
     round->quiet = janitor->quiet_ticks >= MD5_QUIET_MS / WATCH_MS;
     round->repairs_reported = atomic_exchange(&janitor->repairs_reported, false);
+    round->swept = sweep_loss_count_done(janitor->sweep);
     round->first = round->pass = by_urgency ? 1 : master->config->replicas;
     janitor->pausing = janitor->round_requested = false;
     sweep_tick(janitor->sweep);
     audit_tick(janitor->audit);
+    set_concurrency(janitor);
     key_walk_start(&janitor->walk);
 }
 
@@ -396,17 +440,33 @@ static void shorten_pause(struct janitor *janitor)
     loop_timer_set(janitor->timer, janitor->soonest_ms > now ? janitor->soonest_ms - now : 0);
 }
 
+/* An outdated round has not seen the whole queue, so it does not count in the statistics. */
+static void replace_round(struct janitor *janitor)
+{
+    if (janitor->round.repairs_reported)
+        atomic_store(&janitor->repairs_reported, true);
+    janitor->pausing = true;
+    loop_timer_set(janitor->timer, 0);
+}
+
 /* Starts the next pass, or ends the round if this pass was the last. */
 static void end_pass(void *arg, enum status st UNUSED)
 {
     struct janitor *janitor = arg;
     struct round *round = &janitor->round;
     round->reading_ms += janitor->walk.reading_ms;
+    if (!janitor->stopped && round->outdated) {
+        replace_round(janitor);
+        return;
+    }
     if (!janitor->stopped && round->pass < janitor->worker->master->config->replicas) {
         round->pass++;
         key_walk_start(&janitor->walk);
         return;
     }
+    key_walk_stop(&janitor->count.walk);
+    if (!round->repairing)
+        repair_pace_reset_window(&janitor->pace);
     atomic_store(&janitor->waiting, round->keys - round->settled);
     atomic_store(&janitor->repairs, round->to_repair);
     if (round->repairs)
@@ -448,6 +508,32 @@ void janitor_wake(struct janitor *janitor)
         loop_post(janitor->worker->loop, &janitor->wakeup);
 }
 
+static void queue_counted(void *arg, uint64_t keys, uint64_t oldest_ms)
+{
+    struct janitor *janitor = arg;
+    /* Only the end of a round may declare the queue empty, because the count leaves out the keys
+     * that are repaired because of `repairs_reported`. */
+    if (!keys)
+        return;
+    atomic_store(&janitor->repairs, keys);
+    atomic_store(&janitor->oldest_ms, oldest_ms);
+}
+
+static void watch_long_round(struct janitor *janitor)
+{
+    struct round *round = &janitor->round;
+    if (!is_settled_leader(janitor) || !trust_may_maintain(janitor->worker->master))
+        return;
+    sweep_tick(janitor->sweep);
+    audit_tick(janitor->audit);
+    if (round->repairing)
+        queue_count_tick(&janitor->count);
+    if (!round->outdated && round->swept != sweep_loss_count_done(janitor->sweep)) {
+        round->outdated = true;
+        key_walk_stop(&janitor->walk);
+    }
+}
+
 static void watch_tick(void *arg)
 {
     struct janitor *janitor = arg;
@@ -467,10 +553,19 @@ static void watch_tick(void *arg)
     uint64_t requests = master_requests(master);
     master->client_rate = (requests - janitor->requests) * 1000 / WATCH_MS;
     janitor->quiet_ticks = requests == janitor->requests ? janitor->quiet_ticks + 1 : 0;
+    const struct repair_pace_tick tick = {.wall_ms = loop_wall_ms(),
+                                          .elapsed_ms = now - janitor->tick_ms,
+                                          .requests = requests - janitor->requests,
+                                          .min_alone = MAX(loop_slots(janitor), 2 * writable),
+                                          .min_with_clients = MAX(CONCURRENCY_BUSY, 2 * writable)};
+    repair_pace_tick(&janitor->pace, &tick);
+    janitor->tick_ms = now;
     janitor->requests = requests;
     janitor->busy = master->client_rate >= BUSY_RATE;
     set_concurrency(janitor);
     key_walk_advance(&janitor->walk);
+    if (!janitor->pausing && now >= janitor->round.began_ms + LONG_ROUND_MS)
+        watch_long_round(janitor);
     loop_timer_set(janitor->watch, WATCH_MS);
 }
 
@@ -490,7 +585,8 @@ struct janitor *janitor_new(struct worker *worker)
                                       .ended = end_pass,
                                       .arg = janitor,
                                       .concurrency = CONCURRENCY};
-    bool walks = key_walk_init(&janitor->walk);
+    janitor->count = (struct queue_count){.counted = queue_counted, .arg = janitor};
+    bool walks = key_walk_init(&janitor->walk) && queue_count_init(&janitor->count, worker);
     janitor->timer = loop_timer_new(worker->loop, begin_round, janitor);
     janitor->watch = loop_timer_new(worker->loop, watch_tick, janitor);
     janitor->sweep = sweep_new(worker);
@@ -499,6 +595,8 @@ struct janitor *janitor_new(struct worker *worker)
         janitor_free(janitor);
         return NULL;
     }
+    janitor->pace.share = worker->master->config->repair_share;
+    janitor->tick_ms = loop_now_ms();
     janitor->pausing = true;
     janitor->pause_ms = PAUSE_MS;
     loop_timer_set(janitor->timer, PAUSE_MS);
@@ -513,6 +611,7 @@ void janitor_stop(void *job)
     loop_timer_clear(janitor->timer);
     loop_timer_clear(janitor->watch);
     key_walk_stop(&janitor->walk);
+    key_walk_stop(&janitor->count.walk);
     sweep_stop(janitor->sweep);
     audit_stop(janitor->audit);
 }
@@ -520,8 +619,8 @@ void janitor_stop(void *job)
 bool janitor_idle(const void *job)
 {
     const struct janitor *janitor = job;
-    return !janitor->walk.running && !janitor->probing && sweep_idle(janitor->sweep) &&
-           audit_idle(janitor->audit);
+    return !janitor->walk.running && !janitor->count.walk.running && !janitor->probing &&
+           sweep_idle(janitor->sweep) && audit_idle(janitor->audit);
 }
 
 void janitor_free(void *job)
@@ -534,6 +633,7 @@ void janitor_free(void *job)
     loop_timer_free(janitor->timer);
     loop_timer_free(janitor->watch);
     key_walk_free(&janitor->walk);
+    key_walk_free(&janitor->count.walk);
     /* Messages that are still queued on the event loops may call janitor_wake(), which does nothing
      * once this pointer is NULL. */
     janitor->worker->master->janitor = NULL;
@@ -571,9 +671,9 @@ static uint64_t oldest_seconds(const struct janitor *janitor)
     return since && now > since ? (now - since) / 1000 : 0;
 }
 
-/* "queue" comes from the last completed round. A client that has added work must wait for "rounds"
- * to increase by two before relying on "queue", because the round in progress may have missed that
- * work. */
+/* "queue" comes from the last completed round, or from a later count. A client that has added work
+ * must wait for "rounds" to increase by two before relying on "queue", because the round in
+ * progress may have missed that work. */
 void janitor_json(struct janitor *janitor, struct buf *out)
 {
     json_open_object(out, "repair");
@@ -594,6 +694,9 @@ void janitor_metrics(struct janitor *janitor, struct buf *out)
              "# TYPE larder_repair_queue gauge\nlarder_repair_queue %" PRIu64 "\n"
              "# HELP larder_repair_oldest_seconds Longest wait of a key in the repair queue.\n"
              "# TYPE larder_repair_oldest_seconds gauge\nlarder_repair_oldest_seconds %" PRIu64
-             "\n",
-             atomic_load(&janitor->repairs), oldest_seconds(janitor));
+             "\n# HELP larder_repairs_total Repairs of a key that made progress.\n"
+             "# TYPE larder_repairs_total counter\nlarder_repairs_total %" PRIu64 "\n",
+             atomic_load(&janitor->repairs), oldest_seconds(janitor),
+             atomic_load(&janitor->repaired));
+    audit_metrics(janitor->audit, out);
 }

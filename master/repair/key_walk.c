@@ -73,6 +73,8 @@ static void read_page(void *arg)
         if (!walk->last)
             select_key(walk);
     }
+    if (walk->page_ended)
+        walk->page_ended(walk->arg);
     walk->page_ms = loop_now_ms() - began;
 }
 
@@ -123,7 +125,7 @@ void key_walk_advance(void *arg)
 void key_walk_start(struct key_walk *walk)
 {
     index_cursor_begin(&walk->cursor, walk->worker->master->index, walk->prefix,
-                       strlen(walk->prefix), NULL);
+                       strlen(walk->prefix), walk->start);
     walk->running = true;
     walk->last = walk->stopped = false;
     walk->reading_ms = 0;
@@ -133,10 +135,7 @@ void key_walk_start(struct key_walk *walk)
 void key_walk_done(struct key_walk *walk)
 {
     walk->in_progress--;
-    if (walk->pause_ms && !walk->stopped)
-        loop_timer_set(walk->timer, walk->pause_ms);
-    else
-        key_walk_advance(walk);
+    key_walk_advance(walk);
 }
 
 void key_walk_stop(struct key_walk *walk)

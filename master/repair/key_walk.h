@@ -34,11 +34,15 @@ enum {
 struct key_walk {
     /* The caller sets the following members before key_walk_init(). */
     struct worker *worker;
-    const char *prefix; /* "/" to walk over all keys, or INDEX_WORK "/" for those with work. */
+    const char *prefix;      /* "/" to walk over all keys, or INDEX_WORK "/" for those with work. */
+    const struct buf *start; /* The entry at which a walk starts. NULL or empty means the first. */
     /* Decides what to do with the entry at the cursor. It runs on the thread pool, for one entry at
      * a time, possibly while the loop works on earlier keys. If it is NULL, all keys are
      * selected. */
     unsigned (*select)(void *arg, const struct index_cursor *at);
+    /* If not NULL, this is called on the thread pool after each page has been read. `last` is then
+     * true if no page follows. */
+    void (*page_ended)(void *arg);
     /* Starts work on a key, and returns false if that is not possible. If it returns true,
      * key_walk_done() must be called later, when the work has ended. */
     bool (*begin)(void *arg, const struct key *key, unsigned reason);
@@ -48,7 +52,6 @@ struct key_walk {
     void *arg;
     /* The caller may change the following members at any time. */
     size_t concurrency;    /* The maximum number of keys in progress. */
-    uint64_t pause_ms;     /* The pause after each key. */
     unsigned pause_factor; /* The pause after each page, as a multiple of its reading time. */
 
     /* The caller may read the remaining members, but must not change them. */
@@ -67,7 +70,7 @@ struct key_walk {
 bool key_walk_init(struct key_walk *walk) MUST_CHECK;
 void key_walk_free(struct key_walk *walk);
 
-/* Starts a walk at the first key. No walk may be in progress. */
+/* Starts a walk. No walk may be in progress. */
 void key_walk_start(struct key_walk *walk);
 void key_walk_done(struct key_walk *walk);
 /* Starts as many keys as the limit allows, without waiting for the current pause to end. `arg` is

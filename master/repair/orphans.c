@@ -1,10 +1,14 @@
 /*
  * Implements the orphan scan. See orphans.h.
  *
- * The scan is a depth-first traversal of each volume, with a stack of the directories that remain
- * to be listed. next_directory() requests one listing, and next_entry() goes through its entries. A
- * listing is held in memory in full; it has up to 65,536 subdirectories or a few hundred files.
- * Only the deepest directories contain replicas.
+ * A branch is one of the directories 00/ to ff/ of a disk. The scan first lists the top directories
+ * of the volumes and their disks, to find the branches. It then hands these out in the order of
+ * their slices to the listers, of which there is one for each volume, up to LISTERS_MAX. A lister
+ * traverses its branch depth-first, with a stack of the directories that remain to be listed.
+ *
+ * A listing is held in memory in full; it has up to 256 subdirectories or a few hundred files. Only
+ * one listing is checked at a time. The listers reach the replicas of a key at about the same time,
+ * and would otherwise compete for its lock.
  */
 #include "master/repair/orphans.h"
 
@@ -17,6 +21,7 @@
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/table.h"
 #include "common/format/key.h"
 #include "common/format/name.h"
 #include "common/format/record.h"
@@ -35,40 +40,58 @@ enum {
     /* The maximum size of a listing in bytes. A longer one counts as failed. */
     LISTING_MAX = 64 * 1024 * 1024,
     LISTING_MS = 60000,
-    DELETE_MS = 10000,
+    FILE_MS = 10000, /* The timeout of a HEAD or DELETE. */
+    LISTERS_MAX = 16,
+    BRANCH_LISTINGS = 1 + 256,
     /* No replica lies deeper. In minikeyvalue's naming (name.h), every second character of a key's
      * base64 can end a directory. */
     DEPTH_MAX = KEY_CAPACITY
 };
 
+struct branch {
+    const char *volume;
+    char disk[sizeof "/svXX"]; /* This is empty for the volume's top directory. */
+    unsigned char slice;
+};
+
+enum lister_state { LISTER_IDLE, LISTER_WAITING, LISTER_LISTED };
+
+struct lister {
+    struct orphans *orphans;
+    enum lister_state state;
+    struct branch branch; /* While the branches are being found, only its `volume` is set. */
+    struct buf stack;     /* The directories that remain to be listed, as NUL-terminated paths. */
+    struct buf path;      /* The current directory. */
+    struct buf text;      /* The listing of the current directory, as it was received. */
+    struct json *listing;
+    size_t next; /* The index of the next entry in `listing`. */
+};
+
 /* One scan of all volumes. It runs on the worker's event loop, and frees itself when it ends. */
 struct orphans {
     struct worker *worker;
-    /* The pause between directories. The caller owns it and may change it. */
-    const uint64_t *pause_ms;
-    struct loop_timer *timer;
-    bool stopped;     /* No further requests are started. */
-    bool pausing;     /* The scan is waiting only for `timer`. */
-    size_t volume;    /* The index of the next volume to scan. */
-    const char *name; /* The name of the current volume. */
-    struct buf stack; /* The directories that remain to be listed, as NUL-terminated paths. */
-    struct buf path;  /* The current directory. */
-    struct buf text;  /* The listing of the current directory, as it was received. */
-    struct json *listing;
-    size_t next; /* The index of the next entry in `listing`. */
+    struct loop_timer *timer; /* Runs advance(). */
+    bool stopped;             /* No further requests are started. */
+    uint64_t allowance;       /* The number of listings that may still be started. */
+    size_t volume;            /* The index of the next volume whose branches are to be found. */
+    bool has_branches;        /* All branches have been found, and are sorted. */
+    struct branch *branches;
+    size_t branch_count, branch_capacity, next_branch;
+    struct lister listers[LISTERS_MAX];
+    size_t lister_count;
+    bool checking; /* A request for the current file is in progress. */
     /* The next five members describe the current file. */
     struct locked_record file;
     struct locked_record version; /* The file's version key, which may have the record instead. */
     uint64_t generation;
     enum naming naming;
     char place[VOLUME_NAME_MAX + 16];
-    struct orphans_counts counts;
-    void (*ended)(void *arg, const struct orphans_counts *counts);
+    struct orphans_progress counts; /* Its `slice` is the one at which the scan started. */
+    void (*ended)(void *arg);
     void *arg;
 };
 
-static void next_directory(void *arg);
-static void next_entry(struct orphans *orphans);
+static void check_listings(struct orphans *orphans);
 
 /* --- files --- */
 
@@ -80,10 +103,11 @@ static size_t disk_length(const char *path)
 
 /* Parses the path of a file in the current directory, such as "/sv01/aa/bb/NAME", into its replica
  * location, key, generation and naming. Returns false if the file is not a replica. */
-static bool find_key(struct orphans *orphans, const char *file)
+static bool find_key(const struct lister *lister, const char *file)
 {
+    struct orphans *orphans = lister->orphans;
     struct buf path = BUF_INIT;
-    buf_addf(&path, "%s%s", buf_text(&orphans->path), file);
+    buf_addf(&path, "%s%s", buf_text(&lister->path), file);
     const char *below = buf_text(&path);
     size_t sub = disk_length(below);
     enum status st = ST_NO_MEMORY;
@@ -91,7 +115,8 @@ static bool find_key(struct orphans *orphans, const char *file)
         st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->generation,
                         &orphans->naming);
     orphans->counts.skipped += st && st != ST_NOT_FOUND;
-    (void)snprintf(orphans->place, sizeof orphans->place, "%s%.*s", orphans->name, (int)sub, below);
+    (void)snprintf(orphans->place, sizeof orphans->place, "%s%.*s", lister->branch.volume, (int)sub,
+                   below);
     buf_free(&path);
     return st == ST_OK;
 }
@@ -121,17 +146,24 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
            created + master->config->orphan_after_ms <= clock_earliest_ms(master);
 }
 
-/* Returns true if the key is under-replicated or suspect, or has no readable replica. A file that
- * is not in the record may then be the last good replica, for example on a lost volume that has
- * returned under a different name. */
+/* Returns true if the key is under-replicated or suspect, has a replica that is known to be bad, or
+ * has no readable replica. A file that is not in the record may then be the last good replica, for
+ * example on a lost volume that has returned under a different name. */
 static bool lacks_replicas(struct volumes *volumes, const struct record *rec)
 {
-    if (rec->under_replicated || rec->suspect)
+    if (rec->under_replicated || rec->suspect || record_bad_bits(rec))
         return true;
     for (size_t i = 0; i < rec->place_count; i++)
         if (volume_readable(volumes_state(volumes, rec->places[i])))
             return false;
     return true;
+}
+
+/* Returns true if the current file has the version that the record describes. */
+static bool is_version_of(const struct orphans *orphans, const struct record *rec)
+{
+    return (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) &&
+           rec->generation == orphans->generation;
 }
 
 /*
@@ -143,10 +175,8 @@ static bool lacks_replicas(struct volumes *volumes, const struct record *rec)
  */
 static bool must_keep(const struct orphans *orphans, const struct record *rec)
 {
-    bool visible = rec->state == KEY_LIVE || rec->state == KEY_UNLINKED;
-    if (visible && rec->generation == orphans->generation &&
-        (record_has_place(rec, orphans->place) ||
-         lacks_replicas(orphans->worker->master->volumes, rec)))
+    if (is_version_of(orphans, rec) && (record_has_place(rec, orphans->place) ||
+                                        lacks_replicas(orphans->worker->master->volumes, rec)))
         return true;
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (rec->garbage.list[i].generation == orphans->generation &&
@@ -182,110 +212,182 @@ static void unlock_file(struct orphans *orphans)
     locked_record_close(&orphans->file);
 }
 
-/* Ignores the response. If the file still exists, the next scan finds it again. */
-static void removed(void *arg, const struct fanout_response *responses UNUSED, size_t count UNUSED)
+/* Continues with the next file after a request. The response to a DELETE is ignored, because the
+ * next scan finds the file again if it still exists. */
+static void file_done(void *arg, const struct fanout_response *responses UNUSED,
+                      size_t count UNUSED)
 {
     struct orphans *orphans = arg;
     unlock_file(orphans);
-    next_entry(orphans);
+    orphans->checking = false;
+    check_listings(orphans);
 }
 
-/* Deletes the current file unless its record needs it. Returns true if a DELETE was started, in
- * which case removed() unlocks the key later. */
-static bool remove_orphan(struct orphans *orphans)
+/* Returns true if a DELETE of the current file was started. */
+static bool start_delete(struct orphans *orphans)
 {
     const struct fanout_item item = {
         .place = orphans->place, .generation = orphans->generation, .naming = orphans->naming};
+    if (fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1, FILE_MS,
+                     file_done, orphans))
+        return false;
+    orphans->counts.orphans++;
+    log_event(LOG_WARN, "audit", "event=orphan place=%s generation=%" PRIu64, orphans->place,
+              orphans->generation);
+    return true;
+}
+
+/* Returns the locked record of which the current file is a surplus replica, or NULL. */
+static const struct record *surplus_of(const struct orphans *orphans)
+{
+    if (is_version_of(orphans, &orphans->file.rec))
+        return &orphans->file.rec;
+    return is_version_of(orphans, &orphans->version.rec) ? &orphans->version.rec : NULL;
+}
+
+static void replicas_confirmed(void *arg, const struct fanout_response *responses, size_t count)
+{
+    struct orphans *orphans = arg;
+    const struct record *rec = surplus_of(orphans);
+    bool intact = rec && count > 0;
+    for (size_t i = 0; i < count; i++)
+        intact = intact && !responses[i].st && responses[i].http == 200 &&
+                 (!rec->md5[0] || !responses[i].md5[0] || strcmp(rec->md5, responses[i].md5) == 0);
+    if (!intact || orphans->stopped || !start_delete(orphans))
+        file_done(orphans, NULL, 0);
+}
+
+/* Checks the replicas in the record before a surplus one is deleted. They may be gone without
+ * anything having noticed yet. Returns true if the requests were started. */
+static bool confirm_replicas(struct orphans *orphans, const struct record *rec)
+{
+    struct fanout_item items[RECORD_REPLICAS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < rec->place_count; i++)
+        if (volume_readable(volumes_state(orphans->worker->master->volumes, rec->places[i])))
+            items[count++] = (struct fanout_item){
+                .place = rec->places[i], .generation = rec->generation, .naming = rec->naming};
+    return fanout_start(orphans->worker, "audit", "HEAD", &orphans->file.key, items, count, FILE_MS,
+                        replicas_confirmed, orphans) == ST_OK;
+}
+
+/* Deletes the current file unless its record needs it. Returns true if a request was started, in
+ * which case file_done() unlocks the key later. */
+static bool remove_orphan(struct orphans *orphans)
+{
     /* A scan takes hours, so the volume may have been replaced or removed since it was listed. */
     if (!volume_erasable(volumes_state(orphans->worker->master->volumes, orphans->place)))
         return false;
-    bool removing =
-        lock_orphan(orphans) && fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key,
-                                             &item, 1, DELETE_MS, removed, orphans) == ST_OK;
-    if (removing) {
-        orphans->counts.orphans++;
-        log_event(LOG_WARN, "audit", "event=orphan place=%s generation=%" PRIu64, orphans->place,
-                  orphans->generation);
-    } else {
-        unlock_file(orphans);
+    if (lock_orphan(orphans)) {
+        const struct record *rec = surplus_of(orphans);
+        if (rec ? confirm_replicas(orphans, rec) : start_delete(orphans))
+            return true;
     }
-    return removing;
+    unlock_file(orphans);
+    return false;
 }
 
 /* --- directories --- */
 
-/* Schedules next_directory(). This is needed even after a stop, because that function is the one
- * that ends the scan. */
-static void pause_walk(struct orphans *orphans)
+/* Records that a directory was skipped. The scan continues, but does not count as complete. */
+static void log_skipped(const struct lister *lister, const char *why)
 {
-    orphans->pausing = true;
-    loop_timer_set(orphans->timer, orphans->stopped ? 0 : *orphans->pause_ms);
+    struct buf path = BUF_INIT;
+    key_encode(&path, buf_text(&lister->path), lister->path.len);
+    lister->orphans->counts.skipped++;
+    log_event(LOG_WARN, "audit", "event=skipped volume=%s directory=%s error=\"%s\"",
+              lister->branch.volume, buf_text(&path), why);
+    buf_free(&path);
 }
 
-/* Adds a subdirectory of the current directory to the stack. Paths are stored without URL encoding,
- * and end in '/' so that a name can be appended. */
-static void push_directory(struct orphans *orphans, const char *directory)
+/* Adds a branch of the disk whose top directory has been listed, unless its slice is finished. */
+static void add_branch(const struct lister *lister, unsigned long slice)
 {
-    const char *path = buf_text(&orphans->path);
+    struct orphans *orphans = lister->orphans;
+    if (slice < orphans->counts.slice)
+        return;
+    struct branch *branches = grow_list(orphans->branches, orphans->branch_count,
+                                        &orphans->branch_capacity, sizeof *branches);
+    if (!branches) {
+        log_skipped(lister, "out of memory");
+        return;
+    }
+    orphans->branches = branches;
+    struct branch *branch = &branches[orphans->branch_count++];
+    *branch = (struct branch){.volume = lister->branch.volume, .slice = (unsigned char)slice};
+    (void)snprintf(branch->disk, sizeof branch->disk, "%.*s", (int)lister->path.len - 1,
+                   buf_text(&lister->path));
+}
+
+/* Notes a subdirectory of the current directory. Paths are stored without URL encoding, and end in
+ * '/' so that a name can be appended. Of the top directories, only disks and branches matter.
+ * Others, such as lost+found, hold no replicas. */
+static void add_directory(struct lister *lister, const char *directory)
+{
+    const char *path = buf_text(&lister->path);
     size_t depth = 0;
     for (const char *at = path; *at; at++)
         depth += *at == '/';
-    /* Other directories at the top of a disk, such as lost+found, hold no replicas. */
-    bool wanted = orphans->path.len > disk_length(path) + 1 || strlen(directory) == 2 ||
-                  (depth == 1 && strncmp(directory, "sv", 2) == 0);
-    if (wanted && depth < DEPTH_MAX)
-        buf_addf(&orphans->stack, "%s%s/%c", path, directory, 0);
+    bool is_disk =
+        depth == 1 && strncmp(directory, "sv", 2) == 0 && strlen(directory) == strlen("svXX");
+    if (lister->orphans->has_branches ? depth < DEPTH_MAX : is_disk)
+        buf_addf(&lister->stack, "%s%s/%c", path, directory, 0);
+    else if (!lister->orphans->has_branches && strlen(directory) == 2 &&
+             strspn(directory, "0123456789abcdef") == 2)
+        add_branch(lister, strtoul(directory, NULL, 16));
 }
 
-/* Handles one entry of a listing. Returns true if a DELETE was started. */
-static bool visit_entry(struct orphans *orphans, const struct json *entry)
+/* Handles one entry of a listing. Returns true if a request was started. */
+static bool visit_entry(struct lister *lister, const struct json *entry)
 {
+    struct orphans *orphans = lister->orphans;
     const char *name = json_text(json_member(entry, "name"));
     const char *type = json_text(json_member(entry, "type"));
     if (!name || !type || strchr(name, '/'))
         return false;
     if (strcmp(type, "directory") == 0) {
-        push_directory(orphans, name);
+        add_directory(lister, name);
         return false;
     }
-    if (!find_key(orphans, name) ||
+    if (!find_key(lister, name) ||
         !shards_is_here(orphans->worker->master->shards, &orphans->file.key))
         return false;
     orphans->counts.files++;
     return may_be_orphan(orphans, entry) && remove_orphan(orphans);
 }
 
-/* Goes through the rest of the listing. Orphans are rare, so they are deleted one at a time, and
- * removed() calls this function again after each. */
-static void next_entry(struct orphans *orphans)
+/* Goes through the listings that have arrived. Orphans are rare, so they are deleted one at a time,
+ * and file_done() calls this function again after each. */
+static void check_listings(struct orphans *orphans)
 {
-    while (!orphans->stopped && orphans->next < json_count(orphans->listing))
-        if (visit_entry(orphans, json_item(orphans->listing, orphans->next++)))
+    loop_timer_set(orphans->timer, 0);
+    for (size_t i = 0; i < orphans->lister_count && !orphans->checking; i++) {
+        struct lister *lister = &orphans->listers[i];
+        if (lister->state != LISTER_LISTED || orphans->stopped)
+            continue;
+        while (!orphans->checking && lister->next < json_count(lister->listing))
+            orphans->checking = visit_entry(lister, json_item(lister->listing, lister->next++));
+        if (orphans->checking)
             return;
-    json_free(orphans->listing);
-    orphans->listing = NULL;
-    pause_walk(orphans);
-}
-
-/* Records that a directory was skipped. The scan continues, but does not count as complete. */
-static void log_skipped(struct orphans *orphans, const char *why)
-{
-    struct buf path = BUF_INIT;
-    key_encode(&path, buf_text(&orphans->path), orphans->path.len);
-    orphans->counts.skipped++;
-    log_event(LOG_WARN, "audit", "event=skipped volume=%s directory=%s error=\"%s\"", orphans->name,
-              buf_text(&path), why);
-    buf_free(&path);
+        json_free(lister->listing);
+        lister->listing = NULL;
+        lister->state = LISTER_IDLE;
+        if (!buf_ok(&lister->stack)) {
+            log_skipped(lister, "out of memory"); /* The rest of this branch is skipped. */
+            buf_clear(&lister->stack);
+        }
+    }
 }
 
 /* Returns false if the current directory is on a WebDAV volume, which need not support listings, or
  * on a disk that is known to be offline. */
-static bool should_be_listable(const struct orphans *orphans)
+static bool should_be_listable(const struct lister *lister)
 {
-    struct volumes *volumes = orphans->worker->master->volumes;
-    const char *path = buf_text(&orphans->path);
-    char place[sizeof orphans->place];
-    (void)snprintf(place, sizeof place, "%s%.*s", orphans->name, (int)disk_length(path), path);
+    struct volumes *volumes = lister->orphans->worker->master->volumes;
+    const char *path = buf_text(&lister->path);
+    char place[sizeof lister->orphans->place];
+    (void)snprintf(place, sizeof place, "%s%.*s", lister->branch.volume, (int)disk_length(path),
+                   path);
     return volumes_kind(volumes, place) == VOLUME_LARDER &&
            volume_readable(volumes_state(volumes, place));
 }
@@ -293,127 +395,217 @@ static bool should_be_listable(const struct orphans *orphans)
 /* A 404 means that the directory has disappeared, so nothing was missed. */
 static void listing_arrived(void *arg, struct http_call *call, enum status st)
 {
-    struct orphans *orphans = arg;
+    struct lister *lister = arg;
     int status = st ? 0 : http_call_status(call);
     if (status == 200)
-        orphans->listing = json_parse_names(buf_text(&orphans->text), orphans->text.len, NULL);
-    if (!buf_ok(&orphans->text))
-        log_skipped(orphans, "out of memory");
-    else if (!orphans->listing && status != 404 && should_be_listable(orphans))
-        log_skipped(orphans, status ? "the volume could not list it; see the volume's log"
-                                    : "its listing did not arrive, or is too long");
-    orphans->next = 0;
-    next_entry(orphans);
+        lister->listing = json_parse_names(buf_text(&lister->text), lister->text.len, NULL);
+    if (!buf_ok(&lister->text))
+        log_skipped(lister, "out of memory");
+    else if (!lister->listing && status != 404 && should_be_listable(lister))
+        log_skipped(lister, status ? "the volume could not list it; see the volume's log"
+                                   : "its listing did not arrive, or is too long");
+    lister->next = 0;
+    lister->state = LISTER_LISTED;
+    check_listings(lister->orphans);
 }
 
 /* Returns false to abort the request if the listing is too long, so that it cannot exhaust
  * memory. */
 static bool listing_data(void *arg, const char *data, size_t len)
 {
-    struct orphans *orphans = arg;
-    if (orphans->text.len + len > LISTING_MAX)
+    struct lister *lister = arg;
+    if (lister->text.len + len > LISTING_MAX)
         return false;
-    buf_add(&orphans->text, data, len);
-    return buf_ok(&orphans->text);
+    buf_add(&lister->text, data, len);
+    return buf_ok(&lister->text);
 }
 
 /* Requests the listing of the current directory. "?meta" adds the creation time of each file. */
-static bool list_directory(struct orphans *orphans)
+static void list_directory(struct lister *lister)
 {
     static const char *const headers[] = {"Larder-Internal: 1", NULL};
+    struct orphans *orphans = lister->orphans;
     struct worker *worker = orphans->worker;
     struct buf url = BUF_INIT;
     buf_adds(&url, url_scheme());
-    volumes_add_address(worker->master->volumes, orphans->name, &url);
-    key_encode(&url, buf_text(&orphans->path), orphans->path.len);
-    buf_adds(&url, "?meta");
-    buf_clear(&orphans->text);
+    volumes_add_address(worker->master->volumes, lister->branch.volume, &url);
+    key_encode(&url, buf_text(&lister->path), lister->path.len);
+    buf_adds(&url, "?meta&unsorted");
+    buf_clear(&lister->text);
     const struct http_call_spec spec = {
         .method = "GET",
         .url = buf_text(&url),
         .headers = headers,
         .write = listing_data,
         .done = listing_arrived,
-        .arg = orphans,
+        .arg = lister,
         .timeout_ms = LISTING_MS,
     };
-    bool started = buf_ok(&url) && buf_ok(&orphans->path) && http_call_start(worker->client, &spec);
+    orphans->allowance--;
+    if (buf_ok(&url) && buf_ok(&lister->path) && http_call_start(worker->client, &spec)) {
+        lister->state = LISTER_WAITING;
+    } else {
+        log_skipped(lister, "out of memory");
+        loop_timer_set(orphans->timer, 0);
+    }
     buf_free(&url);
-    return started;
 }
 
-/* Sets `path` to the next directory of this volume, or else to the root of the next available
- * volume. Returns false if none is left. */
-static bool pop_directory(struct orphans *orphans)
+/* Lists the directory at the top of the lister's stack. */
+static void continue_branch(struct lister *lister)
 {
-    struct volumes *volumes = orphans->worker->master->volumes;
-    struct buf *stack = &orphans->stack;
-    buf_clear(&orphans->path);
-    if (!buf_ok(stack)) {
-        log_skipped(orphans, "out of memory"); /* The rest of this volume is skipped. */
-        buf_clear(stack);
-    }
-    if (stack->len) {
-        const char *end = memrchr(stack->data, 0, stack->len - 1);
-        size_t at = end ? (size_t)(end + 1 - stack->data) : 0;
-        buf_adds(&orphans->path, stack->data + at);
-        buf_truncate(stack, at);
-        return true;
-    }
-    while (orphans->volume < volumes_count(volumes)) {
-        orphans->name = volumes_name(volumes, orphans->volume++);
-        if (volumes_state(volumes, orphans->name) <= VOLUME_FULL) {
-            buf_adds(&orphans->path, "/");
-            return true;
-        }
-    }
-    return false;
+    struct buf *stack = &lister->stack;
+    const char *end = memrchr(stack->data, 0, stack->len - 1);
+    size_t at = end ? (size_t)(end + 1 - stack->data) : 0;
+    buf_clear(&lister->path);
+    buf_adds(&lister->path, stack->data + at);
+    buf_truncate(stack, at);
+    list_directory(lister);
 }
 
-/* --- starting and stopping --- */
+/* Lists the next branch, or the top of the next volume if the branches are still being found. It is
+ * skipped if its volume is not available. */
+static void begin_branch(struct lister *lister)
+{
+    struct orphans *orphans = lister->orphans;
+    struct volumes *volumes = orphans->worker->master->volumes;
+    buf_clear(&lister->path);
+    if (orphans->has_branches) {
+        lister->branch = orphans->branches[orphans->next_branch++];
+        buf_addf(&lister->path, "%s/%02x/", lister->branch.disk, lister->branch.slice);
+    } else {
+        lister->branch.volume = volumes_name(volumes, orphans->volume++);
+        buf_adds(&lister->path, "/");
+    }
+    if (volumes_state(volumes, lister->branch.volume) <= VOLUME_FULL)
+        list_directory(lister);
+}
 
-/* Lists the next directory, or ends the scan. It always runs from the timer, so the call stack does
- * not grow with the number of directories. */
-static void next_directory(void *arg)
+/* --- the scan --- */
+
+static bool is_free(const struct lister *lister)
+{
+    return lister->state == LISTER_IDLE && !lister->stack.len;
+}
+
+static bool has_more_branches(const struct orphans *orphans)
+{
+    return orphans->has_branches
+               ? orphans->next_branch < orphans->branch_count
+               : orphans->volume < volumes_count(orphans->worker->master->volumes);
+}
+
+/* Branches that follow each other are on different volumes if possible. */
+static int compare_branches(const void *a, const void *b)
+{
+    const struct branch *x = a, *y = b;
+    int order = x->slice != y->slice ? x->slice - y->slice : strcmp(x->disk, y->disk);
+    return order ? order : strcmp(x->volume, y->volume);
+}
+
+static void sort_branches(struct orphans *orphans)
+{
+    orphans->has_branches = true;
+    if (!orphans->branch_count)
+        return;
+    qsort(orphans->branches, orphans->branch_count, sizeof *orphans->branches, compare_branches);
+    orphans->lister_count = orphans->volume < LISTERS_MAX ? orphans->volume : LISTERS_MAX;
+    orphans->counts.listings = orphans->branch_count * BRANCH_LISTINGS * ORPHANS_SLICES /
+                               (ORPHANS_SLICES - orphans->counts.slice);
+}
+
+/* Starts as many listings as are allowed. Branches that have been begun come first. */
+static void start_listings(struct orphans *orphans)
+{
+    struct lister *listers = orphans->listers;
+    for (size_t i = 0; i < orphans->lister_count; i++)
+        if (orphans->allowance && listers[i].state == LISTER_IDLE && listers[i].stack.len)
+            continue_branch(&listers[i]);
+    for (size_t i = 0; i < orphans->lister_count; i++)
+        while (orphans->allowance && is_free(&listers[i]) && has_more_branches(orphans))
+            begin_branch(&listers[i]);
+}
+
+static bool has_work(const struct orphans *orphans)
+{
+    for (size_t i = 0; i < orphans->lister_count; i++) {
+        const struct lister *lister = &orphans->listers[i];
+        if (orphans->stopped ? lister->state == LISTER_WAITING : !is_free(lister))
+            return true;
+    }
+    return orphans->stopped ? orphans->checking : has_more_branches(orphans);
+}
+
+static void end_scan(struct orphans *orphans)
+{
+    orphans->ended(orphans->arg);
+    for (size_t i = 0; i < LISTERS_MAX; i++) {
+        buf_free(&orphans->listers[i].stack);
+        buf_free(&orphans->listers[i].path);
+        buf_free(&orphans->listers[i].text);
+        json_free(orphans->listers[i].listing);
+    }
+    loop_timer_free(orphans->timer);
+    free(orphans->branches);
+    free(orphans);
+}
+
+/* Starts listings, or ends the scan. It always runs from the timer, so the call stack does not grow
+ * with the number of directories. */
+static void advance(void *arg)
 {
     struct orphans *orphans = arg;
-    orphans->pausing = false;
-    if (orphans->stopped || !pop_directory(orphans)) {
-        orphans->counts.complete = !orphans->counts.skipped && !orphans->stopped;
-        orphans->ended(orphans->arg, &orphans->counts);
-        buf_free(&orphans->stack);
-        buf_free(&orphans->path);
-        buf_free(&orphans->text);
-        loop_timer_free(orphans->timer);
-        free(orphans);
-    } else if (!list_directory(orphans)) {
-        log_skipped(orphans, "out of memory");
-        pause_walk(orphans);
+    if (!orphans->stopped) {
+        start_listings(orphans);
+        if (!orphans->has_branches && !has_work(orphans)) {
+            sort_branches(orphans);
+            start_listings(orphans);
+        }
     }
+    if (!has_work(orphans))
+        end_scan(orphans);
 }
 
-struct orphans *orphans_start(struct worker *worker, const uint64_t *pause_ms,
-                              void (*ended)(void *arg, const struct orphans_counts *counts),
+struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ended)(void *arg),
                               void *arg)
 {
     struct orphans *orphans = calloc(1, sizeof *orphans);
-    if (!orphans || !(orphans->timer = loop_timer_new(worker->loop, next_directory, orphans))) {
+    if (!orphans || !(orphans->timer = loop_timer_new(worker->loop, advance, orphans))) {
         free(orphans);
         return NULL;
     }
     orphans->worker = orphans->file.worker = orphans->version.worker = worker;
-    orphans->pause_ms = pause_ms;
+    for (size_t i = 0; i < LISTERS_MAX; i++)
+        orphans->listers[i].orphans = orphans;
+    orphans->lister_count = 1;
+    orphans->counts.slice = slice;
     orphans->ended = ended;
     orphans->arg = arg;
-    pause_walk(orphans);
     return orphans;
 }
 
-/* A request in progress is not cancelled. The scan ends when that request completes or times
- * out. */
+void orphans_allow(struct orphans *orphans, uint64_t listings)
+{
+    orphans->allowance = listings;
+    loop_timer_set(orphans->timer, 0);
+}
+
+struct orphans_progress orphans_progress(const struct orphans *orphans)
+{
+    struct orphans_progress progress = orphans->counts;
+    if (!orphans->has_branches)
+        return progress;
+    progress.slice =
+        has_more_branches(orphans) ? orphans->branches[orphans->next_branch].slice : ORPHANS_SLICES;
+    for (size_t i = 0; i < orphans->lister_count; i++)
+        if (!is_free(&orphans->listers[i]) && orphans->listers[i].branch.slice < progress.slice)
+            progress.slice = orphans->listers[i].branch.slice;
+    return progress;
+}
+
+/* A request in progress is not cancelled. The scan ends when it completes or times out. */
 void orphans_stop(struct orphans *orphans)
 {
     orphans->stopped = true;
-    if (orphans->pausing)
-        loop_timer_set(orphans->timer, 0);
+    loop_timer_set(orphans->timer, 0);
 }

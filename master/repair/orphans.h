@@ -5,6 +5,9 @@
  *
  * The scan keeps files that are younger than --orphan-after, files whose names do not belong to any
  * key, and files of objects that are short of replicas.
+ *
+ * The scan has ORPHANS_SLICES slices. Slice 0 consists of the directory 00/ of every disk, slice 1
+ * of 01/, and so on. One number is therefore enough to resume it.
  */
 #ifndef LARDER_MASTER_ORPHANS_H
 #define LARDER_MASTER_ORPHANS_H
@@ -17,18 +20,25 @@
 struct orphans;
 struct worker;
 
-struct orphans_counts {
+enum { ORPHANS_SLICES = 256 };
+
+struct orphans_progress {
+    uint64_t slice; /* The first slice that is not finished, or ORPHANS_SLICES at the end. */
     uint64_t files, orphans;
-    bool complete;    /* False if the scan was stopped, or has skipped anything. */
     uint64_t skipped; /* The directories and files that could not be checked. */
+    /* The number of listings that all slices need if they have every possible directory. It is 0
+     * until the disks are known. */
+    uint64_t listings;
 };
 
-/* Starts a scan, which pauses for `*pause_ms` between listings. The caller may change that value at
- * any time. `ended` is called once, and the scan is freed afterwards. Returns NULL if out of
- * memory. */
-struct orphans *orphans_start(struct worker *worker, const uint64_t *pause_ms,
-                              void (*ended)(void *arg, const struct orphans_counts *counts),
+/* Starts a scan at `slice`, which lists nothing until orphans_allow() is called. `ended` is called
+ * once, and the scan is freed afterwards. Returns NULL if out of memory. */
+struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ended)(void *arg),
                               void *arg) MUST_CHECK;
+/* Lets the scan list this many more directories, in place of what remains from earlier calls. */
+void orphans_allow(struct orphans *orphans, uint64_t listings);
+/* Reports the progress since orphans_start(). It may also be called from `ended`. */
+struct orphans_progress orphans_progress(const struct orphans *orphans) MUST_CHECK;
 /* Ends the scan early. `ended` is called as soon as no request is in progress. */
 void orphans_stop(struct orphans *orphans);
 

@@ -295,6 +295,11 @@ void sweep_request(struct sweep *sweep)
     atomic_store(&sweep->demanded, true);
 }
 
+uint64_t sweep_loss_count_done(const struct sweep *sweep)
+{
+    return sweep->loss_count_done;
+}
+
 struct sweep *sweep_new(struct worker *worker)
 {
     struct sweep *sweep = calloc(1, sizeof *sweep);

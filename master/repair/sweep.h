@@ -14,6 +14,7 @@
 #define LARDER_MASTER_SWEEP_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 
@@ -32,6 +33,8 @@ void sweep_invalidate(struct sweep *sweep);
 /* Requests a sweep at the next tick, or after the one in progress. May be called from any
  * thread. */
 void sweep_request(struct sweep *sweep);
+/* Returns the loss count (volumes_loss_count()) for which the last successful sweep ran. */
+uint64_t sweep_loss_count_done(const struct sweep *sweep);
 /* Stops starting new work. sweep_idle() returns true once the work in progress has ended. */
 void sweep_stop(struct sweep *sweep);
 bool sweep_idle(const struct sweep *sweep);

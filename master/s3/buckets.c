@@ -17,6 +17,7 @@
 #include "common/format/xml.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
+#include "master/index/index_prefetch.h"
 #include "master/index/trust.h"
 #include "master/objects/catalog.h"
 #include "master/objects/put.h"
@@ -167,12 +168,10 @@ static void marker_checked(void *arg, enum status st)
                   search->page.local ? witness_searched : searched, search);
 }
 
-void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
-                          void (*found)(struct s3 *s3, enum status st))
+static void find_bucket(struct s3 *s3, const struct key *key, const struct key *marker,
+                        bool will_mark, void (*found)(struct s3 *s3, enum status st))
 {
-    struct key marker;
-    names_bucket_marker(&marker, key);
-    enum status st = stored_exists(s3->worker, &marker);
+    enum status st = stored_exists(s3->worker, marker);
     /* A cached witness replaces the lookup of the marker on another shard. The exception is a
      * change that is addressed to the bucket itself, such as CreateBucket, which must make sure
      * that the marker exists. */
@@ -185,9 +184,42 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
     }
     struct search *search = search_new(s3, key, will_mark, found);
     if (search && st == ST_WRONG_SHARD)
-        stored_check_eager(s3->worker, &marker, marker_checked, search);
+        stored_check_eager(s3->worker, marker, marker_checked, search);
     else if (search)
         marker_checked(search, st);
+}
+
+/* A request that waits for its bucket's marker to be read from a slow disk. */
+struct prefetching {
+    struct s3 *s3;
+    struct key key, marker;
+    bool will_mark;
+    void (*found)(struct s3 *s3, enum status st);
+};
+
+static void marker_prefetched(void *arg)
+{
+    struct prefetching *waiting = arg;
+    find_bucket(waiting->s3, &waiting->key, &waiting->marker, waiting->will_mark, waiting->found);
+    free(waiting);
+}
+
+void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
+                          void (*found)(struct s3 *s3, enum status st))
+{
+    struct index *index = s3->worker->master->index;
+    struct key marker;
+    names_bucket_marker(&marker, key);
+    const struct index_lookup lookup = {.key = &marker, .kind = INDEX_LOOKUP_RECORD};
+    struct prefetching *waiting =
+        index_should_prefetch(index, &lookup) ? malloc(sizeof *waiting) : NULL;
+    if (!waiting) {
+        find_bucket(s3, key, &marker, will_mark, found);
+        return;
+    }
+    *waiting = (struct prefetching){s3, *key, marker, will_mark, found};
+    if (!index_prefetch(index, &lookup, s3->worker->loop, marker_prefetched, waiting))
+        marker_prefetched(waiting);
 }
 
 static void refuse_missing(struct s3 *s3, enum status st)

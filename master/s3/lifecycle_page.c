@@ -1,7 +1,7 @@
 /*
- * Applies lifecycle rules to a page of the catalog. A few keys are processed at a time. The
- * versions of one key are processed in order, newest first, because the fate of each depends on the
- * newer ones:
+ * Applies lifecycle rules to a page of the catalog. All its keys are processed at once, so that
+ * they share index commits, batches and syncs. The versions of one key are processed in order,
+ * newest first, because the fate of each depends on the newer ones:
  *
  * 1. examine() decides whether a version has expired. It always uses the bucket's present rules.
  * 2. If the decision needs tags, or metadata that the listing lacks, the version is looked up, and
@@ -28,7 +28,7 @@
 #include "master/s3/names.h"
 #include "master/shards/map/shards.h"
 
-enum { KEYS_AT_ONCE = 8, FAILURES_LOGGED = 5 };
+enum { FAILURES_LOGGED = 5 };
 
 /* The work on the page's entries for one key. */
 struct walk {
@@ -309,7 +309,7 @@ static void listed(void *arg, enum status st)
     }
     page->keys = (struct window){.worker = page->worker,
                                  .count = st ? 0 : catalog->count,
-                                 .width = KEYS_AT_ONCE,
+                                 .width = LIFECYCLE_PAGE,
                                  .start = begin_walk,
                                  .done = walks_done,
                                  .arg = page};
@@ -318,9 +318,6 @@ static void listed(void *arg, enum status st)
 
 void lifecycle_page_start(struct lifecycle_page *page)
 {
-    page->before = page->after;
-    if (!page->catalog.start.len)
-        page->before.key.len = 0;
     page->after.key.len = 0;
     page->catalog.names_only = !page->catalog.versions;
     catalog_start(&page->catalog, page->worker, listed, page);

@@ -5,6 +5,8 @@
 #include "master/buckets/lifecycle.h"
 #include "master/objects/catalog.h"
 
+enum { LIFECYCLE_PAGE = 256 }; /* The number of entries in a page. */
+
 struct lifecycle_counts {
     uint64_t buckets, checked;
     uint64_t removed[LIFECYCLE_ROLES];
@@ -28,14 +30,14 @@ struct lifecycle_page {
     char bucket[KEY_BUCKET_MAX + 1];
     struct catalog catalog; /* Lists upload markers, unless its `versions` is set. */
     size_t name_offset;     /* Where the object's name begins in the listed keys. */
-    bool stopped;           /* No further edit is started. */
+    /* The `after` of the listing's previous page. On the first page, its key is empty. */
+    struct lifecycle_history before;
+    bool stopped; /* No further edit is started. */
     void (*done)(void *arg);
     void *arg;
     struct lifecycle_counts counts;
-    /* The remaining members are private. */
-    struct window keys;
-    /* The states at the end of the previous page and of this one. */
-    struct lifecycle_history before, after;
+    struct lifecycle_history after; /* The state at the end of this page. */
+    struct window keys;             /* This member is private. */
 };
 
 /* Returns whether this master may act on lifecycle rules now. */

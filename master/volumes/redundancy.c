@@ -7,6 +7,7 @@
 
 #include "common/base/table.h"
 #include "common/format/record.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
 
@@ -259,4 +260,67 @@ uint64_t redundancy_stamp(struct volumes *volumes)
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     return stamp;
+}
+
+uint64_t redundancy_sweep_stamp(struct volumes *volumes)
+{
+    uint64_t stamp = 0;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++)
+        for (size_t n = 0; n < VOLUME_DISKS; n++)
+            stamp += volumes->list[i]->facts.local.disks[n].swept_ms;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return stamp;
+}
+
+/* --- Locations --- */
+
+/* Returns true if a volume other than `volume` has a disk on the file system `device`. */
+static bool is_shared(const struct volumes *volumes, const struct volume *volume, uint64_t device)
+{
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *other = volumes->list[i];
+        for (size_t n = 0; other != volume && n < other->subvolume_count; n++)
+            if (other->subvolumes[n].device == device)
+                return true;
+    }
+    return false;
+}
+
+/* Returns a number that changes with the zones, and with which volumes may keep replicas. */
+static uint64_t zones_stamp(const struct volumes *volumes)
+{
+    uint64_t stamp = 2U * all_have_zones(volumes) + volumes->zoned;
+    for (size_t i = 0; volumes->zoned && i < volumes->count; i++) {
+        const size_t zone[] = {volumes->list[i]->zone,
+                               volumes_keeps_replicas(volumes->list[i], NULL)};
+        stamp = hash_bytes(stamp, (const char *)zone, sizeof zone);
+    }
+    return stamp;
+}
+
+struct location_condition redundancy_condition(struct volumes *volumes, const char *place)
+{
+    struct location_condition condition = {0};
+    const char *disk;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_place(volumes, place, &disk);
+    if (volume) {
+        uint64_t device = position_of(volume, disk, false).device;
+        /* It does not matter which file system a replica is on if no other volume uses it. */
+        const uint64_t facts[] = {zones_stamp(volumes),
+                                  volume->zone,
+                                  volume_readable(volumes_state_of(volume, disk)),
+                                  volumes_keeps_replicas(volume, disk),
+                                  disks_is_in_doubt(volume, disk),
+                                  device != 0,
+                                  is_shared(volumes, volume, device) ? device : 0};
+        uint64_t name = hash_bytes(0, volume->name, volume->name_len);
+        condition = (struct location_condition){
+            volume, hash_bytes(name, (const char *)facts, sizeof facts), device};
+    } else {
+        condition.stamp = hash_bytes(0, place, strlen(place));
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return condition;
 }

@@ -45,5 +45,19 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
 
 /* Returns a number that changes if a volume's zone or file systems do. */
 uint64_t redundancy_stamp(struct volumes *volumes);
+/* Returns a number that changes when the sweep after a disk's replacement ends (disks.h). */
+uint64_t redundancy_sweep_stamp(struct volumes *volumes);
+
+/* Everything about a replica location that decides whether a replica there is available, and what
+ * it adds to an object's redundancy. The members can only be compared. */
+struct location_condition {
+    const void *volume; /* NULL if the volume is not in the table. */
+    /* If two locations have the same stamp, they are on the same volume, and either can stand for
+     * the other in an object that has no second replica on that volume. */
+    uint64_t stamp;
+    uint64_t device;
+};
+
+struct location_condition redundancy_condition(struct volumes *volumes, const char *place);
 
 #endif

@@ -110,6 +110,7 @@ static struct volume *add_volume(struct volumes *volumes, const char *name)
     memcpy(volume->name, name, volume->name_len + 1);
     memcpy(volume->facts.address, name, volume->name_len + 1);
     more[volumes->count++] = volume;
+    volumes_add_name(volumes, volume);
     volumes_apply_zoning(volumes);
     return volume;
 }
@@ -134,6 +135,7 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
         volume->lost = false;
         volume->missed_checks = 0;
     }
+    volumes_update_digest(volumes, volume);
     volumes_zoning_changed(volumes, volume, &before.zoning);
     if (before.removed != facts->removed)
         volumes_apply_zoning(volumes);

@@ -13,12 +13,7 @@
 /* A health check normally takes about a millisecond, and a volume is lagging if its check has taken
  * LAG_MS. If the master's machine is so overloaded that all checks take that long, no volume is
  * preferred, which is harmless. */
-enum {
-    LAG_MS = 250,
-    /* The `*stamp` of volumes_lookup() needs one bit per volume. Two of its 64 bits hold the result
-     * and a leading 1. */
-    STAMP_VOLUMES_MAX = 62
-};
+enum { LAG_MS = 250 };
 
 static bool is_lagging(const struct volume *volume)
 {
@@ -40,25 +35,11 @@ static void describe_replica(const struct volumes *volumes, const char *place, s
     replica->lagging = volume && is_lagging(volume);
 }
 
-/* Returns one bit per volume, in table order, which is set if the volume keeps replicas. A leading
- * 1 bit makes the result nonzero. Returns 0 if there are too many volumes. The caller holds the
- * lock. */
-static uint64_t keeping_bits(const struct volumes *volumes)
-{
-    uint64_t bits = 1;
-    if (volumes->count > STAMP_VOLUMES_MAX)
-        return 0;
-    for (size_t i = 0; i < volumes->count; i++)
-        bits = bits << 1 | volumes_keeps_replicas(volumes->list[i], NULL);
-    return bits;
-}
-
-/* Returns a number of at most 63 bits that changes with keeping_bits() and with any zone or weight,
- * or 0 if there are too many volumes. The caller holds the lock. */
+/* Returns a nonzero number of 63 bits that changes with the set of volumes that keep replicas, and
+ * with any zone or weight. The caller holds the lock. */
 static uint64_t placement_inputs(const struct volumes *volumes)
 {
-    uint64_t bits = keeping_bits(volumes);
-    return bits ? bits ^ volumes->zoning_changes * 0x9e3779b97f4a7c15ULL >> 1 : 0;
+    return (volumes->keeping_digest ^ volumes->zoning_changes * 0x9e3779b97f4a7c15ULL) >> 1 | 1;
 }
 
 /* Returns true if `places` are the key's wanted locations. `*stamp` caches the result in its lowest
@@ -68,7 +49,7 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
                         const char *const *places, size_t count, uint64_t *stamp)
 {
     uint64_t now = placement_inputs(volumes);
-    if (now && *stamp >> 1 == now)
+    if (*stamp >> 1 == now)
         return *stamp & 1;
     struct placement_best best = {.limit = wanted, .count = 0};
     assert(wanted <= PLACEMENT_BEST_MAX);
@@ -86,7 +67,7 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
     bool balanced = best.count == count;
     for (size_t i = 0; i < count && balanced; i++)
         balanced = placement_matches(&best, i, volumes->subvolumes, places[i]);
-    *stamp = now ? now << 1 | balanced : 0;
+    *stamp = now << 1 | balanced;
     return balanced;
 }
 

@@ -15,7 +15,7 @@ struct layout_warning {
     const char *advice;
 };
 
-enum { LAYOUT_WARNINGS = 2 };
+enum { LAYOUT_WARNINGS = 2, VOLUME_SLOTS = 1024 };
 
 /* What this master has seen of a disk; see disks.h. */
 struct disk_memory {
@@ -29,9 +29,11 @@ struct disk_memory {
 struct volume {
     char name[VOLUME_NAME_MAX + 1];
     size_t name_len;
-    struct volume_facts facts; /* `facts.address` is never "" here. */
-    size_t zone;               /* The number of the volume's zone; see struct ranked. */
-    uint64_t effective_weight; /* See shares.h. It is not valid if the volume was removed. */
+    struct volume *next_in_slot; /* The next volume in the same slot of `by_name`. */
+    bool in_digest;              /* The volume is part of `keeping_digest`. */
+    struct volume_facts facts;   /* `facts.address` is never "" here. */
+    size_t zone;                 /* The number of the volume's zone; see struct ranked. */
+    uint64_t effective_weight;   /* See shares.h. It is not valid if the volume was removed. */
     /* In the first volume of a zone: how widely the zone accepted replicas at the last call of
      * volumes_zone_opened(). */
     size_t zone_openness;
@@ -74,6 +76,10 @@ struct volumes {
     uint64_t swept_loss_count; /* See volumes_swept(). */
     struct volume **list;      /* The list never shrinks, and a volume never moves in memory. */
     size_t count;
+    struct volume *by_name[VOLUME_SLOTS]; /* A hash table of the volumes in `list`. */
+    bool has_paths;                       /* The name of some volume contains a '/'. */
+    /* The XOR of the hashed names of the volumes that keep replicas. */
+    uint64_t keeping_digest;
     struct share *shares; /* Working memory for shares_compute(), with `count` entries. */
     bool zoned;    /* There are several zones, and at least one of them has several volumes. */
     bool weighted; /* The effective weights are not all equal. */
@@ -90,6 +96,11 @@ const struct volume *volumes_by_id(const struct volumes *volumes, const char *id
  * "svXX"). If one volume's name is a path below another's, the longer match wins. */
 struct volume *volumes_by_place(const struct volumes *volumes, const char *place,
                                 const char **rest);
+/* Lets the two functions above find a new volume. This requires the write lock. */
+void volumes_add_name(struct volumes *volumes, struct volume *volume);
+/* Updates `keeping_digest`. Call this before releasing the write lock if volumes_keeps_replicas()
+ * may have changed for the volume as a whole. */
+void volumes_update_digest(struct volumes *volumes, struct volume *volume);
 /* Sets the volume's state, and logs it if it changed. This requires the write lock. */
 void volumes_set_state(struct volume *volume, enum volume_state state, const char *why);
 

@@ -19,6 +19,7 @@
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/table.h"
 #include "common/http/http_signing.h"
 #include "common/http/http_tls.h"
 #include "master/volumes/disks.h"
@@ -78,29 +79,39 @@ void volumes_free(struct volumes *volumes)
     free(volumes);
 }
 
+void volumes_add_name(struct volumes *volumes, struct volume *volume)
+{
+    struct volume **slot =
+        &volumes->by_name[hash_bytes(0, volume->name, volume->name_len) % VOLUME_SLOTS];
+    volume->next_in_slot = *slot;
+    *slot = volume;
+    volumes->has_paths |= strchr(volume->name, '/') != NULL;
+}
+
+static struct volume *find_name(const struct volumes *volumes, const char *name, size_t len)
+{
+    struct volume *volume = volumes->by_name[hash_bytes(0, name, len) % VOLUME_SLOTS];
+    while (volume && (volume->name_len != len || memcmp(volume->name, name, len) != 0))
+        volume = volume->next_in_slot;
+    return volume;
+}
+
 struct volume *volumes_by_name(const struct volumes *volumes, const char *name)
 {
-    for (size_t i = 0; i < volumes->count; i++)
-        if (strcmp(volumes->list[i]->name, name) == 0)
-            return volumes->list[i];
-    return NULL;
+    return find_name(volumes, name, strlen(name));
 }
 
 struct volume *volumes_by_place(const struct volumes *volumes, const char *place, const char **rest)
 {
-    struct volume *best = NULL;
-    for (size_t i = 0; i < volumes->count; i++) {
-        struct volume *volume = volumes->list[i];
-        if (strncmp(place, volume->name, volume->name_len) != 0 ||
-            (best && best->name_len > volume->name_len))
-            continue;
-        const char *after = place + volume->name_len;
-        if (*after && *after != '/')
-            continue;
-        best = volume;
-        *rest = *after ? after + 1 : after;
+    const char *end = strchrnul(place, volumes->has_paths ? '\0' : '/');
+    for (; end; end = memrchr(place, '/', (size_t)(end - place))) {
+        struct volume *volume = find_name(volumes, place, (size_t)(end - place));
+        if (volume) {
+            *rest = *end ? end + 1 : end;
+            return volume;
+        }
     }
-    return best;
+    return NULL;
 }
 
 size_t volumes_count(struct volumes *volumes)
@@ -164,6 +175,14 @@ bool volumes_keeps_replicas(const struct volume *volume, const char *subvolume)
             return false;
     return !volume->lost && !volume->facts.draining && !volume->facts.removed &&
            volume->state != VOLUME_FOREIGN;
+}
+
+void volumes_update_digest(struct volumes *volumes, struct volume *volume)
+{
+    if (volume->in_digest == volumes_keeps_replicas(volume, NULL))
+        return;
+    volume->in_digest = !volume->in_digest;
+    volumes->keeping_digest ^= hash_bytes(0, volume->name, volume->name_len);
 }
 
 /* --- Queries about a replica location --- */
@@ -386,6 +405,7 @@ uint64_t volumes_loss_count(struct volumes *volumes)
         }
         volume->lost =
             volume->lost || becomes_lost(volumes, volume, "", volume->down_since_ms, now);
+        volumes_update_digest(volumes, volume);
     }
     volumes->loss_count += volumes_zone_opened(volumes);
     uint64_t loss_count = volumes->loss_count;
@@ -608,6 +628,7 @@ bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *re
         else
             check_failed(volume, report->why);
         volume->checked = true;
+        volumes_update_digest(volumes, volume);
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     return first;

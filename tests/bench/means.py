@@ -14,6 +14,7 @@ from harness import BIN, ROOT, Server, fetch, free_port, poll  # noqa: E402, F40
 
 TOOLS = os.environ.get("BENCH_TOOLS") or os.path.join(ROOT, "build/release/tests/bench")
 MIB = 1024 * 1024
+KEYS_PER_SECOND = 20_000  # The timeouts for writing and scanning an index allow for this rate.
 
 
 class Failed(Exception):
@@ -63,6 +64,7 @@ class Store:
         self.dir, self.sync, self.subvolumes, self.programs = folder, sync, subvolumes, programs
         os.makedirs(folder)
         self.db = os.path.join(folder, "index")
+        self.filled = 0
         self.volumes = [self._volume(i) for i in range(volumes)]
         self.port = free_port()
         self.master = Server("master", [
@@ -82,10 +84,21 @@ class Store:
         server.dir = home
         return server
 
-    def fill(self, keys):
-        """An index of so many keys, whose values are nowhere; before the start."""
-        run([TOOLS + "/tool_fill", "index", self.db, str(keys), str(self.subvolumes),
-             *[v.address for v in self.volumes]], 600)
+    def fill(self, keys, varied=False):
+        """Writes an index of keys whose objects do not exist. Call it before start(). With `varied`,
+        each object has its own MD5, so the index compresses no better than a real one."""
+        self.filled = keys
+        run([TOOLS + "/tool_fill", "varied" if varied else "index", self.db, str(keys), str(self.subvolumes),
+             *[v.address for v in self.volumes]], 600 + keys // KEYS_PER_SECOND)
+
+    def wait_for_scans(self):
+        """Waits for the scans that follow a start. They run at full speed, and would disturb a row."""
+        wanted = [b"\nlarder_index_warming 0"] + [b"\nlarder_census_whole 1"] * (self.programs == BIN)
+
+        def finished():
+            metrics = fetch("GET", self.url + "/admin/metrics").body
+            return all(line in metrics for line in wanted)
+        poll("the master has read its index", 120 + self.filled // KEYS_PER_SECOND, finished)
 
     def start(self):
         for volume in self.volumes:
@@ -93,8 +106,7 @@ class Store:
         self.master.start()
         poll("the master can write", 60,
              lambda: fetch("GET", self.url + "/admin/ready").status == 200)
-        poll("the master has read its index", 120,
-             lambda: b"\nlarder_index_warming 0" in fetch("GET", self.url + "/admin/metrics").body)
+        self.wait_for_scans()
         return self
 
     def memory(self):

@@ -6,22 +6,31 @@ import ctypes
 import json
 import math
 import os
+import re
 import shutil
 import tempfile
 import time
-from typing import NamedTuple, Optional
+from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 
 import means
 from means import MIB, Failed, fetch, load, poll
 from rows import Row
 from rows_s3 import SIGNED, ask, enable_s3
 
-SIZES = {"1K": 1024, "1M": MIB, "64M": 64 * MIB}
-READ_KEYS = {"1K": 100, "1M": 16, "64M": 1}  # The read rows cycle through this many objects.
+SIZES = {"1K": 1024, "4K": 4096, "1M": MIB, "64M": 64 * MIB}
+# The read rows cycle through this many objects.
+READ_KEYS = {"1K": 100, "4K": 10000, "1M": 16, "64M": 1}
 # A volume server may verify a copy's MD5 on the first read, and a GET can go to any of the three
 # copies. The warm-up reads each object this many times so that it almost certainly reaches them all.
 WARM_UP_READS = 20
-TITLES = {"put": "PUT", "delete": "DELETE", "s3-get": "S3 GET", "redirect": "GET → 302"}
+TITLES = {"put": "PUT", "delete": "DELETE", "s3-get": "S3 GET", "redirect": "GET → 302",
+          "signed-head": "signed S3 HEAD", "signed-get": "signed S3 GET"}
+# The clients of the signed- rows are divided among these accounts.
+ACCOUNTS = [{"LARDER_ACCESS_KEY": f"user{n}", "LARDER_SECRET_KEY": f"the-secret-of-user-{n}"}
+            for n in range(4)]
+# Against any other build than those with limits of their own, a row may be this much worse.
+TOLERANCE = 1.05
 TMPFS = "/dev/shm"
 
 # A store is idle if it uses less than this share of one core during one window. Health checks alone
@@ -35,31 +44,42 @@ class Workload(NamedTuple):
     size: str
     clients: int
     count: int  # This is the number of operations per turn with BENCH_SECONDS=1.
-    limit: Optional[float]
+    limits: dict  # The limits against particular commits. None means that there is no limit.
     sync: str = "none"
 
 
 # Client counts have two digits so that no row name is a prefix of another.
 WORKLOADS = [
-    Workload("put-1K-c01", "put", "1K", 1, 500, 1.3),
-    Workload("put-1K-c16", "put", "1K", 16, 1200, 0.9),
-    Workload("put-1K-c64", "put", "1K", 64, 1200, 0.9),
-    Workload("delete-c01", "delete", "1K", 1, 500, None),
-    Workload("delete-c16", "delete", "1K", 16, 1200, 1.1),
-    Workload("delete-c64", "delete", "1K", 64, 1200, 1.1),
-    Workload("get-1K-c01", "s3-get", "1K", 1, 1500, None),
-    Workload("get-1K-c16", "s3-get", "1K", 16, 4000, 1.1),
-    Workload("get-1K-c64", "s3-get", "1K", 64, 4000, 1.1),
-    Workload("large-put-1M", "put", "1M", 16, 48, 1.1),
-    Workload("large-get-1M", "s3-get", "1M", 16, 320, 1.1),
-    Workload("large-put-64M", "put", "64M", 1, 1, 1.1),
-    Workload("large-get-64M", "s3-get", "64M", 1, 4, 1.1),
-    Workload("redirect", "redirect", "1K", 64, 30000, 1.05),
+    Workload("put-1K-c01", "put", "1K", 1, 500, {"d0d497b": 1.3}),
+    Workload("put-1K-c16", "put", "1K", 16, 1200, {"d0d497b": 0.9}),
+    Workload("put-1K-c64", "put", "1K", 64, 1200, {"d0d497b": 0.9}),
+    Workload("delete-c01", "delete", "1K", 1, 500, {"d0d497b": None}),
+    Workload("delete-c16", "delete", "1K", 16, 1200, {"d0d497b": 1.1}),
+    Workload("delete-c64", "delete", "1K", 64, 1200, {"d0d497b": 1.1}),
+    Workload("get-1K-c01", "s3-get", "1K", 1, 1500, {"d0d497b": None}),
+    Workload("get-1K-c16", "s3-get", "1K", 16, 4000, {"d0d497b": 1.1}),
+    Workload("get-1K-c64", "s3-get", "1K", 64, 4000, {"d0d497b": 1.1}),
+    Workload("large-put-1M", "put", "1M", 16, 48, {"d0d497b": 1.1}),
+    Workload("large-get-1M", "s3-get", "1M", 16, 320, {"d0d497b": 1.1}),
+    Workload("large-put-64M", "put", "64M", 1, 1, {"d0d497b": 1.1}),
+    Workload("large-get-64M", "s3-get", "64M", 1, 4, {"d0d497b": 1.1}),
+    Workload("redirect", "redirect", "1K", 64, 30000, {"d0d497b": 1.05}),
+    Workload("signed-head", "signed-head", "4K", 32, 40000, {"d0d497b": None, "d51e1cb": 0.7}),
+    Workload("signed-get", "signed-get", "4K", 32, 20000, {"d0d497b": None, "d51e1cb": 0.8}),
 ]
 SYNCED_WORKLOADS = [
-    Workload("synced-put-c16", "put", "1K", 16, 400, None, "full"),
-    Workload("synced-put-c64", "put", "1K", 64, 400, None, "full"),
+    Workload("synced-put-c16", "put", "1K", 16, 400, {"d0d497b": None}, "full"),
+    Workload("synced-put-c64", "put", "1K", 64, 400, {"d0d497b": None}, "full"),
 ]
+
+
+def limit_for(b, limits, default=TOLERANCE):
+    """Chooses the limit for the earlier build. tools/build-commit.sh names a directory in its path
+    after the commit."""
+    for commit, limit in limits.items():
+        if re.search(f"/{commit}[0-9a-f]*(/|$)", b.base):
+            return limit
+    return default
 
 
 class CpuRow(Row):
@@ -172,6 +192,47 @@ class MeasuredStore:
         return 1e6 * used / count
 
 
+class SignedStore(MeasuredStore):
+    """Reads many objects in random order through S3, with several access keys at once."""
+
+    def __init__(self, store, workload, count, turns):
+        super().__init__(store, workload, count, turns)
+        self.counts[0] = 4 * READ_KEYS[workload.size]  # This reaches 98% of the objects.
+
+    def fill(self):
+        enable_s3(self.store)
+        with open(os.path.join(self.store.dir, "credentials"), "a") as file:
+            file.writelines(" ".join(account.values()) + " read\n" for account in ACCOUNTS)
+        self.store.start()
+        ask("PUT", self.store.s3 + "/bench")
+        self.filled = READ_KEYS[self.workload.size]
+        load(self.store.s3, "put", 32, env=SIGNED, count=self.filled, size=self.workload.size,
+             prefix=self.prefix(0))
+
+    def measure(self):
+        op, size = self.workload.op.removeprefix("signed-"), self.workload.size
+        count = math.ceil(self.counts[self.runs] / len(ACCOUNTS))
+        self.runs += 1
+
+        def read(number):
+            return load(self.store.s3, op, self.workload.clients // len(ACCOUNTS), env=ACCOUNTS[number],
+                        count=count, keys=self.filled, size=size, prefix=self.prefix(0), order="random")
+
+        self.wait_until_idle()
+        began = self.cpu_seconds()
+        with ThreadPoolExecutor(len(ACCOUNTS)) as pool:
+            results = list(pool.map(read, range(len(ACCOUNTS))))
+        used = self.wait_until_idle() - began
+        expected = (count, count * SIZES[size] if op == "get" else 0)
+        for result in results:
+            if (result["operations"], result["bytes"]) != expected:
+                raise Failed(f"expected {expected[0]} operations and {expected[1]} bytes, but there were "
+                             f"{result['operations']} operations and {result['bytes']} bytes")
+        self.check_volumes()
+        self.last_result = results[0]
+        return 1e6 * used / (count * len(ACCOUNTS))
+
+
 def needed_gib(b):
     return math.ceil(2 * max(1, b.seconds) * max(1, b.turns / 9))
 
@@ -198,12 +259,13 @@ def cpu_row(b, name, workload, volumes, limit):
     row = CpuRow(name, describe(workload, volumes, parent), limit)
     count = math.ceil(workload.count * b.seconds)
     folder = tempfile.mkdtemp(prefix=f"larder-{name}.", dir=parent)
+    kind = SignedStore if workload.op.startswith("signed-") else MeasuredStore
     sides = []
 
     def set_up():
         for build, programs in (("this", means.BIN), ("base", b.base)):
             store = means.Store(os.path.join(folder, build), workload.sync, volumes, programs=programs)
-            sides.append(MeasuredStore(store, workload, count, b.turns))
+            sides.append(kind(store, workload, count, b.turns))
             sides[-1].fill()
         for side in sides:
             side.wait_for_background_work()
@@ -235,6 +297,6 @@ def cpu_row(b, name, workload, volumes, limit):
 
 def all_rows(b):
     for workload in WORKLOADS + SYNCED_WORKLOADS:
-        cpu_row(b, "cpu-" + workload.name, workload, 3, workload.limit)
+        cpu_row(b, "cpu-" + workload.name, workload, 3, limit_for(b, workload.limits))
     for workload in WORKLOADS:
-        cpu_row(b, "cpu12-" + workload.name, workload, 12, None)
+        cpu_row(b, "cpu12-" + workload.name, workload, 12, limit_for(b, {"d0d497b": None}))

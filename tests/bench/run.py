@@ -15,13 +15,19 @@ import time
 import means
 import report
 import rows
+import rows_background
 import rows_base
 import rows_cluster_cost
 import rows_cpu
+import rows_downloads
+import rows_index
 import rows_masters
 import rows_reads
+import rows_repair
 import rows_s3
 import rows_shards
+import rows_small_puts
+import rows_status
 import rows_tool
 
 QUICK_LIMIT, FULL_LIMIT = 210, 40 * 60  # seconds, that the rows share
@@ -86,6 +92,8 @@ def main(wanted):
             rows_base.all_rows(bench)
             rows_cpu.all_rows(bench)
             rows_reads.all_rows(bench)
+            rows_small_puts.all_rows(bench)
+            rows_background.rebuild_row(bench)
         else:
             if means.nginx_path():
                 bench.nginx = means.Nginx(os.path.join(root, "nginx")).start()
@@ -96,6 +104,11 @@ def main(wanted):
             rows_s3.all_rows(bench)
             rows_tool.all_rows(bench)
             rows.last_rows(bench)
+            # These take long to set up, so each gets the whole time limit.
+            for module in (rows_small_puts, rows_downloads, rows_status, rows_index, rows_background,
+                           rows_repair):
+                bench.start_clock()
+                module.all_rows(bench)
     except KeyboardInterrupt:
         interrupted = True
         print("interrupted: what there is, is written")

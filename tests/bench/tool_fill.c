@@ -8,6 +8,9 @@
  *        tool_fill volume DIR KEYS                       files of a volume without subvolumes, as
  *                                                        thick in its directories as those of a
  *                                                        million keys are: sixteen in each
+ *
+ * With `--buckets N` as the first arguments, an index's keys are divided evenly among N buckets, as
+ * /bucket-00000/0000000000 and so on. Object number I has a size of I * 7919 % 5000000 bytes.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -22,6 +25,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/md5.h"
+#include "common/format/index_keys.h"
 #include "common/format/key.h"
 #include "common/format/ldb.h"
 #include "common/format/meta.h"
@@ -30,92 +34,130 @@
 #include "common/format/record.h"
 #include "tools/larder/recovery/newindex.h"
 
-enum { COPIES = 3, VOLUMES_MAX = 16, FILES_EACH = 16 };
+enum { COPIES = 3, VOLUMES_MAX = 1000, BUCKETS_MAX = 100000, FILES_EACH = 16, BATCH_KEYS = 2000 };
 
 static const char byte_md5[] = "9dd4e461268c8034f5c8564e155c67a6"; /* of "x" */
 
+static uint64_t buckets, all_keys; /* Without --buckets, `buckets` is 0. */
+
+/* Keys sort in the order of their numbers. */
 static bool make_key(struct key *key, uint64_t number)
 {
     char text[64];
-    int len = snprintf(text, sizeof text, "/bench/%010llu", (unsigned long long)number);
+    int len = buckets ? snprintf(text, sizeof text, "/bucket-%05llu/%010llu",
+                                 (unsigned long long)(number * buckets / all_keys),
+                                 (unsigned long long)number)
+                      : snprintf(text, sizeof text, "/bench/%010llu", (unsigned long long)number);
     return key_from_bytes(key, text, (size_t)len) == ST_OK;
 }
 
 /* --- an index --- */
 
-static bool varied;
+struct filling {
+    bool varied;
+    unsigned subvolumes;
+    const char *const *volumes;
+    size_t volume_count;
+};
 
-static const char *md5_of(uint64_t number, char hex[MD5_HEX + 1])
+static uint64_t scramble(uint64_t x)
 {
-    unsigned char digest[MD5_SIZE];
-    if (!varied || md5_pair(&number, sizeof number, NULL, 0, digest))
+    for (int round = 0; round < 3; round++)
+        x = (x ^ x >> 29) * 0x9e3779b97f4a7c15 + 1;
+    return x ^ x >> 32;
+}
+
+/* A varied MD5 only has to be as incompressible as a real one. */
+static const char *md5_of(const struct filling *filling, uint64_t number, char hex[MD5_HEX + 1])
+{
+    const uint64_t digest[] = {scramble(2 * number), scramble(2 * number + 1)};
+    if (!filling->varied)
         return memcpy(hex, byte_md5, sizeof byte_md5);
-    md5_hex(digest, hex);
+    md5_hex((const unsigned char *)digest, hex);
     return hex;
 }
 
-static enum status add_key(struct newindex *index, uint64_t number, const char *const *volumes,
-                           size_t count, unsigned subvolumes)
+typedef enum status encoder(const struct filling *filling, const struct key *key, uint64_t number,
+                            struct buf *value);
+
+static enum status encode_record(const struct filling *filling, const struct key *key,
+                                 uint64_t number, struct buf *value)
 {
-    struct key key;
+    static struct place places[VOLUMES_MAX];
     struct record record;
-    struct place places[VOLUMES_MAX];
-    if (!make_key(&key, number))
-        return ST_INTERNAL;
     record_init(&record);
     record.state = KEY_LIVE;
-    (void)md5_of(number, record.md5);
-    enum status st = placement_rank(&key, volumes, count, subvolumes, places);
-    for (size_t i = 0; !st && i < count && i < COPIES; i++)
+    (void)md5_of(filling, number, record.md5);
+    enum status st =
+        placement_rank(key, filling->volumes, filling->volume_count, filling->subvolumes, places);
+    for (size_t i = 0; !st && i < filling->volume_count && i < COPIES; i++)
         st = record_add_place(&record, places[i].name);
-    if (!st)
-        st = newindex_add(index, &key, &record);
+    if (!st && !record_encode(&record, key, value))
+        st = ST_INTERNAL;
     record_free(&record);
     return st;
 }
 
 /* As rclone leaves it: a type, and a time of its own. */
-static enum status add_metadata(const char *dir, uint64_t keys)
+static enum status encode_metadata(const struct filling *filling, const struct key *key UNUSED,
+                                   uint64_t number, struct buf *value)
 {
-    struct ldb *db = NULL;
+    char md5[MD5_HEX + 1];
+    const struct meta meta = {number * 7919 % 5000000, 1700000000000 + number * 1009,
+                              "Content-Type: image/jpeg\nx-amz-meta-mtime: 1700000000.123456789\n"};
+    meta_encode(value, &meta, 0, md5_of(filling, number, md5));
+    return ST_OK;
+}
+
+/* Writes one entry for each key. They are written in order, so LevelDB has no tables to merge. */
+static enum status add_entries(struct ldb *db, const struct filling *filling, const char *prefix,
+                               encoder *encode)
+{
     struct ldb_batch *batch = ldb_batch_new();
-    struct buf text = BUF_INIT;
-    char *error = NULL;
-    enum status st = batch ? ldb_open(&db, dir, &(struct ldb_options){0}, &error) : ST_NO_MEMORY;
-    for (uint64_t i = 0; !st && i < keys; i++) {
-        char key[64], md5[MD5_HEX + 1];
-        const struct meta meta = {
-            i * 7919 % 5000000, 1700000000000 + i * 1009,
-            "Content-Type: image/jpeg\nx-amz-meta-mtime: 1700000000.123456789\n"};
-        int len = snprintf(key, sizeof key, "!i/bench/%010llu", (unsigned long long)i);
-        buf_clear(&text);
-        meta_encode(&text, &meta, 0, md5_of(i, md5));
-        ldb_batch_put(batch, key, (size_t)len, text.data, text.len);
-        if (i % 1000 == 0 || i + 1 == keys) {
-            st = ldb_write(db, batch, false, &error);
+    struct buf entry = BUF_INIT, value = BUF_INIT;
+    enum status st = batch ? ST_OK : ST_NO_MEMORY;
+    for (uint64_t i = 0; !st && i < all_keys; i++) {
+        struct key key;
+        buf_truncate(&entry, 0);
+        buf_truncate(&value, 0);
+        st = make_key(&key, i) ? encode(filling, &key, i, &value) : ST_INTERNAL;
+        if (st)
+            break;
+        buf_adds(&entry, prefix);
+        buf_add(&entry, key.bytes, key.len);
+        ldb_batch_put(batch, entry.data, entry.len, value.data, value.len);
+        if (!buf_ok(&entry) || !buf_ok(&value)) {
+            st = ST_NO_MEMORY;
+        } else if (i % BATCH_KEYS == 0 || i + 1 == all_keys) {
+            st = ldb_write(db, batch, false, NULL);
             ldb_batch_clear(batch);
         }
     }
+    ldb_flush(db);
     ldb_batch_free(batch);
-    ldb_close(db);
-    buf_free(&text);
-    free(error);
+    buf_free(&entry);
+    buf_free(&value);
     return st;
 }
 
-static int fill_index(const char *dir, uint64_t keys, unsigned subvolumes,
-                      const char *const *volumes, size_t count)
+static int fill_index(const char *dir, const struct filling *filling)
 {
+    /* This size gives tables of about 2 MiB, as LevelDB's own compactions do. */
+    const struct ldb_options options = {.buffer_bytes = 8 << 20};
     struct newindex *index = NULL;
+    struct ldb *db = NULL;
     char *old = NULL;
     enum status st = newindex_begin(&index, dir);
-    for (uint64_t i = 0; !st && i < keys; i++)
-        st = add_key(index, i, volumes, count, subvolumes);
     if (!st)
         st = newindex_finish(index, &old);
     newindex_free(index);
     if (!st)
-        st = add_metadata(dir, keys);
+        st = ldb_open(&db, dir, &options, NULL);
+    if (!st)
+        st = add_entries(db, filling, INDEX_META, encode_metadata);
+    if (!st)
+        st = add_entries(db, filling, "", encode_record);
+    ldb_close(db);
     if (st)
         (void)fprintf(stderr, "tool_fill: filling the index %s: %s\n", dir, status_text(st));
     free(old);
@@ -187,16 +229,23 @@ static int fill_volume(const char *dir, uint64_t keys)
 
 int main(int argc, char **argv)
 {
-    uint64_t keys = argc > 3 ? strtoull(argv[3], NULL, 10) : 0;
+    if (argc > 2 && strcmp(argv[1], "--buckets") == 0) {
+        buckets = strtoull(argv[2], NULL, 10);
+        argc -= 2;
+        argv += 2;
+    }
+    all_keys = argc > 3 ? strtoull(argv[3], NULL, 10) : 0;
     unsigned long subvolumes = argc > 4 ? strtoul(argv[4], NULL, 10) : 0;
-    if (argc == 4 && strcmp(argv[1], "volume") == 0 && keys)
-        return fill_volume(argv[2], keys);
-    varied = argc > 1 && strcmp(argv[1], "varied") == 0;
+    if (argc == 4 && strcmp(argv[1], "volume") == 0 && all_keys && !buckets)
+        return fill_volume(argv[2], all_keys);
+    bool varied = argc > 1 && strcmp(argv[1], "varied") == 0;
     if (argc > 5 && argc - 5 <= VOLUMES_MAX && (varied || strcmp(argv[1], "index") == 0) &&
-        subvolumes)
-        return fill_index(argv[2], keys, (unsigned)subvolumes, (const char *const *)argv + 5,
-                          (size_t)argc - 5);
-    (void)fprintf(stderr, "Usage: tool_fill index|varied DIR KEYS SUBVOLUMES VOLUME...\n"
-                          "       tool_fill volume DIR KEYS\n");
+        subvolumes && buckets <= BUCKETS_MAX)
+        return fill_index(argv[2],
+                          &(struct filling){varied, (unsigned)subvolumes,
+                                            (const char *const *)argv + 5, (size_t)argc - 5});
+    (void)fprintf(stderr,
+                  "Usage: tool_fill [--buckets N] index|varied DIR KEYS SUBVOLUMES VOLUME...\n"
+                  "       tool_fill volume DIR KEYS\n");
     return 2;
 }

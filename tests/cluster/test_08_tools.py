@@ -1,6 +1,7 @@
 """The command-line tool: everyday commands, rebuild, rebalance, verify."""
 import json
 import os
+import resource
 import signal
 import socket
 import subprocess
@@ -119,6 +120,21 @@ class RebuildTest(ToolTest):
         self.assertEqual(self.records(c), before)
         self.assertEqual(len(c.list("/", "unlinked")["keys"]), 3)
         self.assertTrue(self.verify(c)["ok"])
+
+    def test_many_disks_and_few_descriptors(self):
+        """The default number of threads grows with the number of disks, but only within the limit on open files."""
+        c = self.new_cluster(volumes=1, subvolumes=128)
+        self.expect(c.put("/a", b"value"), 201)
+        c.master.stop()
+        for n in range(128):
+            os.makedirs("%s/sv%02X" % (c.volumes[0].dir, n), exist_ok=True)
+        done = subprocess.run(
+            [BIN + "/larder", "rebuild", "--db", c.path("index"), "--volumes", c.names()[0], "--replicas", "1",
+             "--subvolumes", "128"], capture_output=True, timeout=120 * SLOW,
+            preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (512, 512)))
+        self.assertEqual(done.returncode, 0, done)
+        c.start_master()
+        self.check_values(c, {b"/a": b"value"})
 
     def test_index_that_is_lost(self):
         c = self.new_cluster(volumes=3, master_options=["--overwrite", "--grace", "0s"])

@@ -223,6 +223,17 @@ class DenialTest(S3Test):
         self.deny("PutObject", Condition={"StringEquals": {"s3:x-amz-acl": "public-read"}})
         self.check("canned ACL", CANNED)
 
+    def test_a_missing_object_has_no_tags(self):
+        """The tags of another version, or of an unlinked object, do not decide about the request."""
+        self.deny("GetObject", "GetObjectVersion",
+                  Condition={"StringEquals": {"s3:ExistingObjectTag/old": "1"}})
+        ann = Sender(self, ANN, self.b + "/k")
+        self.ok(self.s3.put(ann.key, b"v", {"x-amz-tagging": "old=1"}))
+        self.expect(ann.copy_out(), 403)
+        self.refused(Sender(self, ANN, ann.key, "1v").copy_out(), 404, "NoSuchVersion")
+        self.expect(Sender(self, BOB, ann.key).native("UNLINK"), 204)
+        self.refused(ann.copy_out(), 404, "NoSuchKey")
+
     def test_requests_without_the_effect_still_work(self):
         self.deny("PutObjectTagging", "DeleteObject")
         ann = Sender(self, ANN, self.b + "/k")

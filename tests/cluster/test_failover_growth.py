@@ -45,9 +45,10 @@ class Growth(FailoverTest):
 
     def test_options_belong_to_the_store(self):
         first, second, third = self.new_hosts(3)
-        first.more["master"] = ["--protect", "--cors=https://app.example"]
+        first.more["master"] = ["--protect", "--cors=https://app.example", "--repair-share=50"]
         self.start_cluster(first, second, third)
-        self.assertEqual(roster(third)["options"], {"protect": "true", "cors": "https://app.example"})
+        self.assertEqual(roster(third)["options"],
+                         {"protect": "true", "cors": "https://app.example", "repair-share": "50"})
 
         # Leaving an option out changes nothing, and a mistake stays on its machine.
         first.more["master"] = []
@@ -61,7 +62,8 @@ class Growth(FailoverTest):
         for machine in (first, second, third):
             machine.until("the master has the new options", lambda m=machine: status(m).get("replicas") == 2)
         self.await_cluster(first, second, third)
-        self.assertEqual(roster(first)["options"], {"protect": "true", "cors": "", "name": "store.example"})
+        self.assertEqual(roster(first)["options"],
+                         {"protect": "true", "cors": "", "name": "store.example", "repair-share": "50"})
         self.expect(second.request("DELETE", "/photos/0"), 403)
         curl = f"curl -s --cacert {first.home}/security/ca.pem https://store.example:3000/admin/health"
         for machine in (first, second, third):

@@ -109,6 +109,14 @@ class KeyCommandTest(unittest.TestCase):
         self.file.write_text("root hush admin\napp hush\n")
         self.refused(1, "line 2", "add", "new")
 
+    def test_a_large_file(self):
+        self.file.write_text("".join("user%d %s read,write /bucket-%d/\n" % (i, "s" * 40, i)
+                                     for i in range(30000)))
+        self.key("add", "last")
+        self.assertEqual(len(json.loads(self.key("list", "--json")[0])), 30001)
+        self.file.write_text("root hush admin\n#" + "x" * (16 << 20))
+        self.refused(1, "larger than 16 MiB", "add", "new")
+
     def test_the_last_admin_and_the_last_account(self):
         self.file.write_text("root hush admin\npartial hush admin /a/\n")
         self.refused(1, "--force", "remove", "root")

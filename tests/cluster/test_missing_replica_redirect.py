@@ -28,6 +28,19 @@ class HoleTest(ClusterTest):
                          "%s/k?avoid=%s" % (c.url, place.replace(":", "%3A")))
         self.assertEqual(fetch("GET", url).body, b"value")
 
+    def test_a_disk_that_has_just_gone(self):
+        """The master has not noticed yet, so it may still send readers there."""
+        c = self.new_cluster(volumes=2)
+        self.expect(c.put("/k", "value"), 201)
+        volume = c.volumes[0]
+        poll("the volume knows its master", 20 * SLOW, lambda: c.admin("/admin/health", volume).get("master"))
+        (path,) = c.files(volume)
+        disk = path.partition("/")[0]
+        os.rename(os.path.join(volume.dir, disk), c.path("unmounted"))
+        poll("the volume misses the disk", 20 * SLOW,
+             lambda: c.admin("/admin/health", volume)["subvolumes"][disk]["state"] == "missing")
+        self.assertEqual(self.expect(fetch("GET", volume.url + "/" + path), 200).body, b"value")
+
 
 class MasterTest(MastersTest):
     def test_the_first_master_is_frozen(self):

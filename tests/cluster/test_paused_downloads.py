@@ -1,13 +1,16 @@
-"""A download that its client does not read costs the master neither CPU time nor memory.
+"""A download that its client does not read costs the servers neither CPU time nor memory.
 
 Versions of libcurl differ in how they pause. To try another one, set LD_LIBRARY_PATH.
 """
+import contextlib
 import hashlib
 import random
+import re
 import unittest
 from pathlib import Path
 
-from harness import SANITIZED, SLOW, Raw, poll
+from certificates import Authority
+from harness import SANITIZED, SLOW, ClusterTest, Raw, file_path, poll
 from s3 import S3Test
 
 MIB = 1024 * 1024
@@ -17,6 +20,48 @@ def is_running(server):
     """Returns whether a thread has a CPU or is waiting for one. That is always true of one that spins."""
     return any((task / "stat").read_text().rpartition(")")[2].split()[0] == "R"
                for task in Path("/proc/%d/task" % server.pid).iterdir())
+
+
+def held_memory(server):
+    """Returns the server's private resident memory, plus the bytes that its sockets have yet to send."""
+    resident = re.search(r"RssAnon:\s*(\d+)", Path("/proc/%d/status" % server.pid).read_text())
+    sockets = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
+    return 1024 * int(resident[1]) + sum(int(fields[4].partition(":")[0], 16) for fields in sockets
+                                         if fields[1].endswith(":%04X" % server.port))
+
+
+class StalledVolumeDownloadTest(ClusterTest):
+    def test_buffers_are_released_and_the_downloads_continue(self):
+        """This uses TLS, which must repeat the record that was interrupted by the stall."""
+        volume = self.new_cluster(volumes=1, volume_options=Authority().options(), start=False).volumes[0]
+        volume.start()
+        data = random.Random(1).randbytes(6 * MIB)
+        objects = {file_path("/%d" % number).encode(): data[:size]
+                   for number, size in enumerate([MIB] * 12 + [len(data)] * 4)}
+        with Raw(volume.port, 60, tls=True) as upload:
+            for path, body in objects.items():
+                upload.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % (path, len(body)))
+                upload.send(body)
+                self.expect(upload.answer(), 201)
+        volume.stop()
+        volume.start()  # A new process has no freed memory to reuse, and has verified nothing.
+        before = held_memory(volume)
+        with contextlib.ExitStack() as stack:
+            downloads = [stack.enter_context(Raw(volume.port, 60, rcvbuf=64 * 1024, tls=True))
+                         for _ in objects]
+            for download, path in zip(downloads, objects):
+                download.send(b"GET %s HTTP/1.1\r\nHost: x\r\nRange: bytes=77-\r\n\r\n" % path)
+                self.assertEqual(download.head()[0], 206)
+            if not SANITIZED:
+                poll("the buffers are released", 10 * SLOW,
+                     lambda: held_memory(volume) - before < len(objects) * MIB)
+            for download, body in zip(downloads, objects.values()):
+                received = bytearray(download.buffer)
+                while len(received) < len(body) - 77:
+                    piece = download.sock.recv(MIB)
+                    self.assertTrue(piece)
+                    received += piece
+                self.assertTrue(received == body[77:])
 
 
 class PausedDownloadTest(S3Test):

@@ -1,12 +1,14 @@
 """Checks that the data and command lines of earlier releases still work. They are built from git."""
+import os
 import subprocess
 import unittest
+import zlib
 
 from batches import Objects
 from harness import BIN, SLOW, build_release, free_port, from_release, poll, start_together
 from histories import HistoryTest
 from masters import have_etcd
-from s3 import door_of, joined_etag, text, with_door
+from s3 import b64, door_of, files_of, joined_etag, text, with_door
 from shards import Groups, Shards, ShardsTest
 
 VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
@@ -228,6 +230,44 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
         "legal-hold": b"<LegalHold><Status>ON</Status></LegalHold>",
         "retention": b"<Retention><Mode>COMPLIANCE</Mode>"
                      b"<RetainUntilDate>2140-01-01T00:00:00Z</RetainUntilDate></Retention>"}
+
+    def test_checksums_in_both_forms_of_the_compact_attribute(self):
+        """Each release serves the other's replicas, and takes none of them for corrupt."""
+        store = self.new_store(**with_door(volumes=1, replicas=1, start=False))
+        s3, objects = door_of(store.master), {}
+
+        def put(key):
+            crc = b64(zlib.crc32(key.encode()).to_bytes(4, "big"))
+            self.ok(s3.put(key, key.encode(), {"x-amz-checksum-crc32": crc, "content-type": "text/odd"}))
+            objects[key] = {"x-amz-checksum-crc32": crc, "content-type": "text/odd"}
+            return sorted(os.listxattr(*files_of(store, key)))
+
+        def assert_served():
+            self.tool(store, "scrub", "--wait")
+            self.tool(store, "verify", "--deep")
+            for key, headers in objects.items():
+                response = self.ok(s3.get(key, {"x-amz-checksum-mode": "ENABLED"}))
+                self.assertEqual(response.body, key.encode())
+                self.assertLessEqual(headers.items(), response.headers.items())
+
+        self.start(store, self.earlier)
+        store.settle()
+        self.ok(s3.put("/bucket"))
+        self.assertEqual(put("/bucket/text"), ["user.larder." + name for name in ("fields", "info", "type")])
+        self.start(store, BIN)
+        store.settle()
+        self.assertEqual(put("/bucket/packed"), ["user.larder.info"])
+        store.lose_index(store.master)
+        self.tool(store, "rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
+                  "--replicas", "1", "--subvolumes", "2")
+        store.start_master()
+        assert_served()
+        volume = store.volumes[0]
+        volume.stop()
+        volume.argv = from_release(self.earlier, volume.argv)
+        volume.start()
+        store.settle()
+        assert_served()
 
     def test_versions_locks_and_settings(self):
         store = self.new_store(**with_door(volumes=2, subvolumes=2, start=False))

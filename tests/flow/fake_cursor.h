@@ -14,6 +14,7 @@ static struct {
     const char *other;
     enum status fails; /* … at the key fails_at, which is the last then */
     size_t fails_at;
+    const char *work;     /* If not NULL, it is the only work entry, or "" if there is none. */
     unsigned begun, open; /* cursors */
     size_t read;          /* keys, by all of them */
 } fake_cursor;
@@ -28,8 +29,9 @@ static inline void keys_are(size_t count, const char *value)
 void index_cursor_begin(struct index_cursor *cursor, struct index *index UNUSED, const char *prefix,
                         size_t prefix_len, const struct buf *start)
 {
-    ck_assert_ptr_null(start);
     *cursor = (struct index_cursor){.at = 0};
+    if (start && start->len > prefix_len + 1) /* It is one of the keys, or one with a NUL. */
+        cursor->at = strtoul(start->data + prefix_len + 1, NULL, 10) + !start->data[start->len - 1];
     buf_add(&cursor->prefix, prefix, prefix_len);
     fake_cursor.begun++;
     fake_cursor.open++;
@@ -42,6 +44,11 @@ bool index_cursor_next(struct index_cursor *cursor)
     size_t i = cursor->at++;
     cursor->st = fake_cursor.fails && i == fake_cursor.fails_at ? fake_cursor.fails : cursor->st;
     cursor->st = buf_ok(&cursor->prefix) ? cursor->st : ST_NO_MEMORY;
+    if (fake_cursor.work && strcmp(buf_text(&cursor->prefix), INDEX_WORK "/") == 0) {
+        cursor->value = value;
+        cursor->value_len = (size_t)snprintf(value, sizeof value, "%s", fake_cursor.work);
+        return i == 0 && cursor->value_len;
+    }
     if (i >= fake_cursor.count || cursor->st)
         return false;
     bool other = fake_cursor.every && i % fake_cursor.every == 0;

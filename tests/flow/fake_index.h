@@ -10,6 +10,7 @@
 #include "master/index/index.h"
 #include "master/index/record_cache.h"
 #include "tests/flow/fake_base.h"
+#include "tests/flow/fake_prefetch.h"
 
 struct index {
     char unused;

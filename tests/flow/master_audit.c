@@ -1,8 +1,10 @@
 /* The index is compared with what the volumes hold, over fakes. */
 #include "common/base/buf.h"
+#include "common/base/pool.h"
 #include "common/format/record.h"
 #include "master/index/index.h"
 #include "master/repair/audit.h"
+#include "master/repair/audit_position.h"
 #include "master/repair/census.h"
 #include "master/repair/flag.h"
 #include "master/repair/orphans.h"
@@ -10,7 +12,6 @@
 #include "tests/flow/fake_heads.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
-#include "tests/flow/fake_pool.h"
 #include "tests/flow/fake_volumes.h"
 
 #define OTHER "fedcba9876543210fedcba9876543210"
@@ -21,6 +22,46 @@ enum status index_get_all(struct index *index UNUSED, const struct key *key UNUS
                           struct record *rec UNUSED)
 {
     return ST_CORRUPT;
+}
+
+/* --- a pool for the walk and the position, and the saved position --- */
+
+static struct {
+    struct pool_job *jobs[2];
+    size_t count;
+    bool full;
+} pool;
+
+bool pool_submit(struct pool *unused UNUSED, struct pool_job *job)
+{
+    ck_assert_uint_lt(pool.count, 2);
+    if (!pool.full)
+        pool.jobs[pool.count++] = job;
+    return !pool.full;
+}
+
+static void pool_runs(void)
+{
+    while (pool.count) {
+        struct pool_job *job = pool.jobs[--pool.count];
+        job->run(job->arg);
+        job->done(job->arg);
+    }
+}
+
+static struct audit_position saved;
+static unsigned saves;
+
+void audit_position_load(struct audit_position *position, struct index *index UNUSED)
+{
+    *position = saved;
+}
+
+enum status audit_position_save(const struct audit_position *position, struct index *index UNUSED)
+{
+    saved = *position;
+    saves++;
+    return ST_OK;
 }
 
 /* --- an index whose keys have copies at v1:1, v2:1 and v3:1 --- */
@@ -78,22 +119,33 @@ static void flag_is_set(void)
 
 static struct {
     bool under_way, cannot_start, stopped;
-    const uint64_t *pause_ms;
-    void (*ended)(void *arg, const struct orphans_counts *counts);
+    uint64_t allowed;
+    struct orphans_progress progress;
+    void (*ended)(void *arg);
     void *arg;
 } walk;
 
-struct orphans *orphans_start(struct worker *worker UNUSED, const uint64_t *pause_ms,
-                              void (*ended)(void *arg, const struct orphans_counts *counts),
-                              void *arg)
+struct orphans *orphans_start(struct worker *worker UNUSED, uint64_t slice,
+                              void (*ended)(void *arg), void *arg)
 {
     if (walk.cannot_start || memory_is_short())
         return NULL;
     walk.under_way = true;
-    walk.pause_ms = pause_ms;
+    walk.stopped = false;
+    walk.progress = (struct orphans_progress){.slice = slice};
     walk.ended = ended;
     walk.arg = arg;
     return (struct orphans *)(void *)&walk;
+}
+
+void orphans_allow(struct orphans *orphans UNUSED, uint64_t listings)
+{
+    walk.allowed = listings;
+}
+
+struct orphans_progress orphans_progress(const struct orphans *orphans UNUSED)
+{
+    return walk.progress;
 }
 
 void orphans_stop(struct orphans *orphans UNUSED)
@@ -103,10 +155,13 @@ void orphans_stop(struct orphans *orphans UNUSED)
 
 static void walk_ends(void)
 {
-    const struct orphans_counts counts = {9, 4, true, 0};
+    if (!walk.stopped)
+        walk.progress =
+            (struct orphans_progress){.slice = ORPHANS_SLICES, .files = 9, .orphans = 4};
     ck_assert(walk.under_way);
     walk.under_way = false;
-    walk.ended(walk.arg, &counts);
+    walk.ended(walk.arg);
+    pool_runs();
 }
 
 /* --- rounds --- */
@@ -122,7 +177,10 @@ static void setup(void)
     memset(&asks, 0, sizeof asks);
     memset(&flags, 0, sizeof flags);
     memset(&walk, 0, sizeof walk);
-    memset(&fake_pool, 0, sizeof fake_pool);
+    memset(&pool, 0, sizeof pool);
+    memset(&saved, 0, sizeof saved);
+    saves = 0;
+    fake_master.cluster = NULL;
     keys_are(2, "v1:1,v2:1,v3:1");
     audit = audit_new(&fake_worker);
     ck_assert_ptr_nonnull(audit);
@@ -136,7 +194,7 @@ static void teardown(void)
 
 /* What /admin/status tells. */
 struct report {
-    bool running, forced;
+    bool running, forced, behind;
     unsigned keys, suspects, files, orphans, rounds;
 };
 
@@ -156,6 +214,7 @@ static struct report report(void)
         7);
     is.running = running[0] == 't';
     is.forced = forced[0] == 't';
+    is.behind = strstr(buf_text(&out), "\"behind\":true") != NULL;
     memory.left = left;
     buf_free(&out);
     return is;
@@ -165,7 +224,7 @@ static struct report report(void)
 static void first_key_is_asked(void)
 {
     time_passes(FIRST_MS - 1);
-    ck_assert_ptr_null(fake_pool.job);
+    ck_assert_uint_eq(pool.count, 0);
     time_passes(1);
     pool_runs();
     ck_assert_uint_eq(asks.count, 1);
@@ -179,11 +238,11 @@ static void is_demanded(void)
     time_passes(0);
 }
 
-/* A demanded round goes on until orphans are looked for, or it is over. */
-static void runs_to_the_walk(struct fanout_response answer)
+/* Gives the same response to all requests until the audit waits for something else. */
+static void keys_are_checked(struct fanout_response answer)
 {
-    while (report().running && !walk.under_way)
-        if (fake_pool.job)
+    while (pool.count || flags.flagged || asks.count)
+        if (pool.count)
             pool_runs();
         else if (flags.flagged)
             flag_is_set();
@@ -191,27 +250,47 @@ static void runs_to_the_walk(struct fanout_response answer)
             copies_are(answer);
 }
 
+static void steps_pass(uint64_t steps)
+{
+    while (steps--) {
+        time_passes(PACE_MS);
+        keys_are_checked(well);
+    }
+}
+
+/* The master is down for `down_ms`, and then begins or resumes a pass. */
+static void master_restarts(uint64_t down_ms)
+{
+    audit_stop(audit);
+    if (walk.under_way)
+        walk_ends();
+    keys_are_checked(well);
+    ck_assert(audit_idle(audit));
+    audit_free(audit);
+    time_passes(down_ms);
+    audit = audit_new(&fake_worker);
+    time_passes(FIRST_MS);
+    pool_runs();
+}
+
 START_TEST(a_round)
 {
     first_key_is_asked();
     ck_trace("v1:1 v2:1 v3:1 ");
+    ck_assert(walk.under_way && walk.allowed == 1);
     copies_are(well);
     time_passes(PACE_MS - 1);
     ck_assert_uint_eq(asks.count, 0);
     time_passes(1);
     copies_are(well);
-    time_passes(PACE_MS);
-    ck_assert(walk.under_way);
-    ck_assert_uint_eq(*walk.pause_ms, PACE_MS);
     ck_assert(report().running && !report().forced);
     walk_ends();
     struct report found = report();
-    ck_assert(!found.running && audit_idle(audit));
+    ck_assert(!found.running && audit_idle(audit) && !saved.in_pass);
     ck_assert(found.keys == 2 && found.suspects == 0 && found.files == 9 && found.orphans == 4);
     ck_assert_uint_eq(found.rounds, 1);
     ck_assert_uint_eq(flags.started, 0);
     time_passes(ROUND_MS);
-    ck_assert_ptr_nonnull(fake_pool.job);
     pool_runs();
     copies_are(well);
 }
@@ -219,34 +298,112 @@ END_TEST
 
 START_TEST(zero_days_means_only_on_request)
 {
-    audit_free(audit);
     fake_config.audit_days = 0;
-    audit = audit_new(&fake_worker);
-    time_passes(FIRST_MS + ROUND_MS);
-    ck_assert_ptr_null(fake_pool.job);
+    master_restarts(0);
+    time_passes(ROUND_MS);
+    ck_assert(!pool.count && !report().running);
     is_demanded();
-    runs_to_the_walk(well);
+    keys_are_checked(well);
     walk_ends();
     ck_assert(report().keys == 2 && report().rounds == 1);
     time_passes(ROUND_MS + ROUND_MS);
-    ck_assert(!fake_pool.job && !report().running);
+    ck_assert(!pool.count && !report().running);
 }
 END_TEST
 
-/* The census finishes after the pass has begun. One day is 86 ms for each of a million pauses. */
-START_TEST(many_keys_shorten_the_pause)
+/* The census finishes after the pass has begun. In 27 days, 10^8 keys are 42.9 per second. */
+START_TEST(the_pace_follows_the_size_of_the_store)
 {
-    fake_config.audit_days = 1;
+    uint64_t scale = _i ? 10 : 1;
+    fake_cursor.count = 999999;
     first_key_is_asked();
-    keys.counted = 250000;
-    audit_tick(audit);
+    keys.counted = 100000000 * scale;
+    walk.progress.listings = keys.counted / 2;
+    steps_pass(100 * 1000 / PACE_MS);
+    ck_assert_double_eq_tol(report().keys, 4287.0 * (double)scale, 5);
+    ck_assert_double_eq_tol((double)walk.allowed, 4.287 * (double)scale, 1.1);
+    ck_assert(!report().behind && saves == 1 && saved.in_pass);
+}
+END_TEST
+
+/* After an outage of one day it catches up, and after four days it also reports being behind. */
+START_TEST(a_pass_resumes_after_a_restart)
+{
+    uint64_t days = _i ? 4 : 1;
+    fake_cursor.count = 999999;
+    keys.counted = 100000000;
+    time_passes(FIRST_MS);
+    steps_pass(10);
+    walk.progress = (struct orphans_progress){.slice = 1, .files = 5};
+    unsigned before = report().keys;
+    master_restarts(days * 24 * ROUND_MS);
+    ck_assert_uint_eq(strtoul(saved.after.bytes + strlen("/k"), NULL, 10), before - 1);
+    ck_assert(report().keys == before && report().files == 5 && walk.progress.slice == 1);
+    ck_assert_int_eq(report().behind, _i);
+    keys_are_checked(well);
+    steps_pass(49);
+    ck_assert_double_eq_tol(report().keys - before, 428.7 * (double)(1 + days), 5);
+    fake_cursor.count = 3000;
+    steps_pass(200);
+    walk_ends();
+    ck_assert(asks.asked == 3000 && report().keys == 3000 && report().files == 5 + 9);
+    ck_assert(report().rounds == 1 && !report().behind && !saved.in_pass);
+}
+END_TEST
+
+START_TEST(a_wrong_clock_does_not_remove_the_pace)
+{
+    fake_cursor.count = 999999;
+    keys.counted = 100000000;
+    time_passes(FIRST_MS);
+    steps_pass(10);
+    unsigned before = report().keys;
+    master_restarts((uint64_t)50 * 365 * 24 * ROUND_MS);
+    keys_are_checked(well);
+    steps_pass(4);
+    ck_assert_double_eq_tol(report().keys - before, 42.87 * 31, 5);
+}
+END_TEST
+
+START_TEST(a_requested_pass_resumes_at_full_speed)
+{
+    fake_config.audit_days = 0;
+    fake_cursor.count = 100;
+    is_demanded();
+    pool_runs();
+    master_restarts(0);
+    ck_assert(report().forced && report().keys == AT_ONCE);
+    keys_are_checked(well);
+    walk_ends();
+    ck_assert(asks.asked == 100 && report().rounds == 1);
+}
+END_TEST
+
+static bool is_leader;
+
+static bool may_write(struct cluster *cluster UNUSED)
+{
+    return is_leader;
+}
+
+START_TEST(a_follower_keeps_its_position)
+{
+    fake_master.cluster = (struct cluster *)(void *)&is_leader;
+    fake_master.may_write = may_write;
+    is_leader = true;
+    first_key_is_asked();
+    is_leader = false;
     copies_are(well);
-    time_passes(85);
-    ck_assert_uint_eq(asks.count, 0);
-    time_passes(1);
-    copies_are(well);
-    time_passes(86);
-    ck_assert_uint_eq(*walk.pause_ms, 86);
+    steps_pass(1);
+    walk_ends();
+    time_passes((uint64_t)10 * 24 * ROUND_MS);
+    ck_assert(!report().running && asks.asked == 1 && saved.in_pass);
+    is_leader = true;
+    time_passes(FIRST_MS);
+    keys_are_checked(well);
+    ck_assert(report().running && !report().behind);
+    walk_ends();
+    ck_assert(asks.asked == 2 && report().rounds == 1);
 }
 END_TEST
 
@@ -299,23 +456,26 @@ START_TEST(demanded)
     is_demanded();
     pool_runs();
     ck_assert_uint_eq(asks.count, AT_ONCE);
-    runs_to_the_walk(well);
-    ck_assert_uint_eq(*walk.pause_ms, 0);
+    keys_are_checked(well);
+    ck_assert_uint_eq(walk.allowed, UINT64_MAX);
     ck_assert(report().forced && asks.asked == PAGE + 20);
     walk_ends();
     ck_assert(!report().running && !report().forced && report().rounds == 1);
 }
 END_TEST
 
-/* That which is under way hurries up, and another one follows. */
+/* A background pass gives way, whereas a requested one is finished first. */
 START_TEST(demanded_meanwhile)
 {
-    first_key_is_asked();
+    if (_i)
+        is_demanded();
+    else
+        time_passes(FIRST_MS);
+    pool_runs();
     is_demanded();
-    copies_are(well);
-    copies_are(well);
+    keys_are_checked(well);
     walk_ends();
-    ck_assert(report().running && report().rounds == 1);
+    ck_assert(report().running && report().rounds == (unsigned)_i);
     time_passes(0);
     pool_runs();
     copies_are(missing);
@@ -323,16 +483,18 @@ START_TEST(demanded_meanwhile)
     flag_is_set();
     copies_are(missing);
     walk_ends();
-    ck_assert(!report().running && report().rounds == 2 && report().suspects == 2);
+    ck_assert(!report().running && report().rounds == 1 + (unsigned)_i && report().suspects == 2);
 }
 END_TEST
 
 START_TEST(the_pool_is_full)
 {
-    fake_pool.full = true;
-    time_passes(FIRST_MS + 1000);
+    pool.full = true;
+    time_passes(FIRST_MS);
+    is_demanded();
+    time_passes(1000);
     ck_assert(report().running && asks.asked == 0);
-    fake_pool.full = false;
+    pool.full = false;
     time_passes(PACE_MS);
     pool_runs();
     copies_are(well);
@@ -347,17 +509,17 @@ START_TEST(a_round_breaks_off)
     fake_cursor.fails_at = PAGE;
     walk.cannot_start = _i;
     is_demanded();
-    runs_to_the_walk(well);
+    keys_are_checked(well);
     if (walk.under_way)
         walk_ends();
     ck_assert(report().rounds == 0 && report().keys == PAGE + (unsigned)_i);
     time_passes(ROUND_MS);
-    ck_assert_ptr_nonnull(fake_pool.job);
+    ck_assert_uint_eq(pool.count, 1);
     pool_runs();
 }
 END_TEST
 
-/* While it waits, reads the index, asks, pauses, sets a flag, walks: nothing else is begun. */
+/* While it waits, loads the position, asks, pauses, sets a flag, walks: nothing else is begun. */
 START_TEST(stopped)
 {
     fake_cursor.count = _i == 5 ? 0 : 2;
@@ -367,19 +529,15 @@ START_TEST(stopped)
     if (_i == 3 || _i == 4)
         copies_are(_i == 3 ? well : missing);
     audit_stop(audit);
-    ck_assert_int_eq(audit_idle(audit), _i == 0 || _i == 3);
-    if (_i == 1)
-        pool_runs();
-    if (_i == 2)
-        copies_are(well);
-    if (_i == 4)
-        flag_is_set();
-    ck_assert(walk.stopped == (_i == 5) && walk.under_way == (_i == 5));
-    if (_i == 5)
+    ck_assert_int_eq(audit_idle(audit), _i == 0);
+    keys_are_checked(well);
+    ck_assert(walk.stopped == (_i >= 2) && walk.under_way == (_i >= 2));
+    if (_i >= 2)
         walk_ends();
+    ck_assert(saved.in_pass == (_i >= 2) && asks.asked == (_i >= 2 && _i < 5));
     is_demanded();
     time_passes(ROUND_MS + FIRST_MS);
-    ck_assert(audit_idle(audit) && !fake_pool.job && !asks.count && report().rounds == 0);
+    ck_assert(audit_idle(audit) && !pool.count && !asks.count && report().rounds == 0);
 }
 END_TEST
 
@@ -393,7 +551,7 @@ static void play_without_memory(unsigned k)
     audit = audit_new(&fake_worker);
     if (audit) {
         is_demanded();
-        runs_to_the_walk(missing);
+        keys_are_checked(missing);
         if (walk.under_way)
             walk_ends();
         ck_assert(audit_idle(audit) && !report().running);
@@ -416,12 +574,16 @@ int main(void)
 {
     const struct played tests[] = {{a_round, 1},
                                    {zero_days_means_only_on_request, 1},
-                                   {many_keys_shorten_the_pause, 1},
+                                   {the_pace_follows_the_size_of_the_store, 2},
+                                   {a_pass_resumes_after_a_restart, 2},
+                                   {a_wrong_clock_does_not_remove_the_pace, 1},
+                                   {a_requested_pass_resumes_at_full_speed, 1},
+                                   {a_follower_keeps_its_position, 1},
                                    {what_is_suspect, 7},
                                    {only_volumes_that_can_tell, 3},
                                    {keys_that_are_gone_or_cannot_be_read, 2},
                                    {demanded, 1},
-                                   {demanded_meanwhile, 1},
+                                   {demanded_meanwhile, 2},
                                    {the_pool_is_full, 1},
                                    {a_round_breaks_off, 2},
                                    {stopped, 6},

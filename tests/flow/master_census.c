@@ -2,15 +2,16 @@
 #include "master/repair/census.h"
 
 #include "common/base/buf.h"
+#include "common/base/pool.h"
 #include "common/format/record.h"
 #include "master/index/index.h"
+#include "master/repair/folder_totals.h"
 #include "tests/flow/fake_cursor.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
-#include "tests/flow/fake_pool.h"
 #include "tests/flow/fake_volumes.h"
 
-enum { KEYS = 12000, LONG_MS = 600000 };
+enum { KEYS = 12000, MANY_KEYS = 120000, LONG_MS = 600000 };
 
 static uint64_t changes_made;
 
@@ -37,14 +38,49 @@ bool index_warming(struct index *index UNUSED)
     return false;
 }
 
+static uint64_t job_ms;   /* How long it takes to read 10,000 keys. */
 static char *meta_of_all; /* NULL: the index has no sizes */
 
 bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
 {
+    if (key->len > 4 && strcmp(key->data + key->len - 4, "0001") == 0)
+        fake_now += job_ms / 2; /* Both cursors get here once in 10,000 keys. */
     cursor->key = key->data;
     cursor->key_len = key->len;
     cursor->value = meta_of_all;
     return meta_of_all && strcmp(buf_text(&cursor->prefix), INDEX_META) == 0; /* No key has work. */
+}
+
+static uint64_t sweeps_ended;
+
+uint64_t redundancy_sweep_stamp(struct volumes *volumes UNUSED)
+{
+    return sweeps_ended;
+}
+
+struct location_condition redundancy_condition(struct volumes *volumes UNUSED, const char *place)
+{
+    return (struct location_condition){.volume = volume_at(place),
+                                       .stamp = (uint64_t)place[1] << 8 | volume_at(place)->state};
+}
+
+/* The census can have a page and an update waiting at once. */
+static struct pool_job *jobs[2];
+
+bool pool_submit(struct pool *pool UNUSED, struct pool_job *job)
+{
+    ck_assert_ptr_null(jobs[1]);
+    jobs[jobs[0] != NULL] = job;
+    return true;
+}
+
+static void pool_runs(void)
+{
+    struct pool_job *job = jobs[0];
+    jobs[0] = jobs[1];
+    jobs[1] = NULL;
+    job->run(job->arg);
+    job->done(job->arg);
 }
 
 /* --- the tests --- */
@@ -58,9 +94,12 @@ void index_recheck_suspects(struct index *index UNUSED)
 static void setup(void)
 {
     meta_of_all = "I1 0 7 1 \n";
+    job_ms = 0;
+    jobs[0] = jobs[1] = NULL;
     master_is_new();
     volumes_are(3);
     keys_are(KEYS, "v1:1,v2:1,v3:1");
+    fake_cursor.work = "";
     fake_cursor.every = 1000;
     fake_cursor.other = "DELETEDv1:1,v2:1,v3:1";
     census = census_new(&fake_worker);
@@ -86,7 +125,7 @@ static void lives_for(uint64_t ms)
 {
     for (uint64_t until = fake_now + ms; fake_now < until;) {
         time_passes(10);
-        if (fake_pool.job)
+        if (jobs[0])
             pool_runs();
     }
 }
@@ -129,27 +168,141 @@ START_TEST(not_read_again_without_changes)
 }
 END_TEST
 
-/* What was counted since is told at once: the first page shows how it is. */
-START_TEST(a_volume_goes_away)
+static void assert_all_have(unsigned replicas)
+{
+    struct census_report is = report();
+    ck_assert(is.complete && is.exact);
+    ck_assert_uint_eq(is.keys, fake_cursor.count - fake_cursor.count / 1000);
+    ck_assert_uint_eq(is.bytes, 7 * is.keys);
+    ck_assert_uint_eq(is.count.replicas[replicas], is.keys);
+}
+
+START_TEST(volumes_fail_and_return_without_a_new_count)
 {
     lives_for(5000);
     fake_volumes[0].state = VOLUME_DOWN;
     ck_assert(!report().complete); /* The old count is outdated at once. */
+    lives_for(1100);
+    assert_all_have(2);
+    fake_volumes[1].state = VOLUME_FOREIGN;
+    lives_for(1100);
+    assert_all_have(1);
+    volumes_are(3);
+    lives_for(1100);
+    assert_all_have(3);
+    lives_for(LONG_MS);
+    ck_assert_uint_eq(fake_cursor.read, KEYS);
+}
+END_TEST
+
+START_TEST(the_first_count_continues_after_a_failure)
+{
+    while (!report().count.keys)
+        lives_for(10);
+    ck_assert(!report().complete);
+    fake_volumes[0].state = VOLUME_DOWN;
+    lives_for(5000);
+    assert_all_have(2);
+    ck_assert_uint_eq(fake_cursor.read, KEYS);
+}
+END_TEST
+
+START_TEST(a_small_index_that_has_changed_is_counted_again)
+{
+    lives_for(1500);
+    changes_made++;
+    fake_cursor.count += 1000;
+    fake_volumes[0].state = VOLUME_DOWN;
+    while (!report().complete)
+        lives_for(10);
+    assert_all_have(2);
+}
+END_TEST
+
+START_TEST(only_the_first_count_runs_at_full_speed)
+{
+    fake_cursor.count = MANY_KEYS;
+    job_ms = 100;
+    lives_for(3000);
+    assert_all_have(3);
+    changes_made++;
+    lives_for(20000);
+    ck_assert_uint_gt(fake_cursor.read, MANY_KEYS);
+    ck_assert_uint_lt(fake_cursor.read, MANY_KEYS + MANY_KEYS / 2);
+    /* A failure shows at once, although the second count is far from its end. */
+    fake_volumes[0].state = VOLUME_DOWN;
+    lives_for(1100);
+    assert_all_have(2);
+    ck_assert_uint_gt(report().age_ms, 20000);
+    lives_for(20000);
+    assert_all_have(2);
+    ck_assert_uint_eq(report().age_ms, 0);
+    ck_assert_uint_eq(fake_cursor.read, MANY_KEYS + MANY_KEYS);
+}
+END_TEST
+
+/* While a volume is down, keys are stored with two replicas. In the other cases, the key in the
+ * repair queue has three, as during a drain, or there is none. */
+START_TEST(keys_written_during_an_outage_are_not_overlooked)
+{
+    static const char *const work[] = {"W1\nfew 2\n", "W1\nfew 3\n", ""};
+    fake_config.replicas = 3;
+    fake_cursor.count = MANY_KEYS;
+    job_ms = 100;
+    lives_for(3000);
+    fake_volumes[0].state = VOLUME_DOWN;
+    lives_for(1100);
+    assert_all_have(2);
+    changes_made++;
+    fake_cursor.work = work[_i];
+    if (_i == 0)
+        fake_cursor.other = "v2:1,v3:1";
+    volumes_are(3);
+    while (!report().complete)
+        lives_for(10);
+    ck_assert_uint_eq(report().count.replicas[2], _i == 0 ? MANY_KEYS / 1000 : 0);
+    ck_assert_int_eq(fake_cursor.read >= MANY_KEYS + MANY_KEYS, _i == 0);
+}
+END_TEST
+
+/* The counts so far are reported, and the totals are those of the last complete count. */
+START_TEST(counted_again_if_the_counts_cannot_be_updated)
+{
+    lives_for(5000);
+    sweeps_ended++;
+    fake_volumes[0].state = VOLUME_DOWN;
     while (!report().count.replicas[2])
         lives_for(10);
     struct census_report is = report();
+    ck_assert(!is.complete && is.exact);
     ck_assert_uint_eq(is.keys, KEYS - KEYS / 1000);
-    ck_assert(is.exact);
     ck_assert_uint_eq(is.bytes, 7 * is.keys);
     ck_assert_uint_lt(is.count.keys, is.keys);
     ck_assert_uint_eq(is.count.replicas[2], is.count.keys);
-    /* Another one goes before all were counted. */
+    sweeps_ended++;
     fake_volumes[1].state = VOLUME_FOREIGN;
     lives_for(5000);
-    is = report();
-    ck_assert(is.complete);
-    ck_assert_uint_eq(is.count.replicas[1], is.keys);
-    ck_assert_uint_eq(census_below(&is.count, 3), is.keys);
+    assert_all_have(1);
+    ck_assert_uint_eq(census_below(&is.count, 3), is.count.keys);
+}
+END_TEST
+
+static struct totals_page totals(void)
+{
+    struct totals_page page = {.prefix = "/", .start = ""};
+    census_get_totals(census, &page);
+    return page;
+}
+
+START_TEST(totals_are_current_until_the_index_changes)
+{
+    ck_assert(!totals().complete);
+    lives_for(5000);
+    ck_assert(totals().current && !totals().age_ms);
+    ck_assert_uint_eq(totals().total[TOTAL_BYTES], report().bytes);
+    changes_made++;
+    ck_assert(totals().complete && !totals().current);
+    ck_assert_uint_ge(totals().age_ms, 3000);
 }
 END_TEST
 
@@ -181,14 +334,14 @@ END_TEST
 
 START_TEST(stopped_while_it_reads)
 {
-    while (!fake_pool.job)
+    while (!jobs[0])
         time_passes(100);
     census_stop(census);
     ck_assert(!census_idle(census));
     pool_runs();
     ck_assert(census_idle(census));
     time_passes(LONG_MS);
-    ck_assert_ptr_null(fake_pool.job);
+    ck_assert_ptr_null(jobs[0]);
 }
 END_TEST
 
@@ -201,6 +354,7 @@ static void play_without_memory(unsigned k)
     memory.left = 0;
     census_free(census);
     census = NULL;
+    jobs[0] = jobs[1] = NULL;
 }
 
 START_TEST(memory_may_run_out_anywhere)
@@ -215,7 +369,13 @@ int main(void)
     const struct played tests[] = {{counted_in_pages, 1},
                                    {sizes_are_missing_or_of_another_version, 2},
                                    {not_read_again_without_changes, 1},
-                                   {a_volume_goes_away, 1},
+                                   {volumes_fail_and_return_without_a_new_count, 1},
+                                   {the_first_count_continues_after_a_failure, 1},
+                                   {a_small_index_that_has_changed_is_counted_again, 1},
+                                   {only_the_first_count_runs_at_full_speed, 1},
+                                   {keys_written_during_an_outage_are_not_overlooked, 3},
+                                   {counted_again_if_the_counts_cannot_be_updated, 1},
+                                   {totals_are_current_until_the_index_changes, 1},
                                    {a_record_is_damaged, 1},
                                    {the_index_cannot_be_read, 1},
                                    {stopped_while_it_reads, 1},

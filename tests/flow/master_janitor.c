@@ -19,8 +19,10 @@ enum { AT_ONCE = 32, AT_ONCE_BUSY = 4, SMALL_AT_ONCE = 1024, PAGE = 256 };
 static struct {
     bool cannot_start;
     unsigned started, under_way, repairs;
-    void (*done[SMALL_AT_ONCE])(void *arg, enum repair_key_result end);
-    void *arg;
+    struct {
+        void (*done)(void *arg, enum repair_key_result end);
+        void *arg;
+    } calls[SMALL_AT_ONCE];
     char last[KEY_MAX + 1];
 } repairs;
 
@@ -35,15 +37,17 @@ bool repair_key_start(struct worker *worker, struct loop *home, const struct key
     ck_assert_int_gt(strcmp(key->bytes, repairs.last), 0); /* each once, in order */
     memcpy(repairs.last, key->bytes, key->len + 1);
     repairs.started++;
-    repairs.done[repairs.under_way++] = done;
-    repairs.arg = arg;
+    ck_assert_uint_lt(repairs.under_way, SMALL_AT_ONCE);
+    repairs.calls[repairs.under_way].done = done;
+    repairs.calls[repairs.under_way++].arg = arg;
     return true;
 }
 
 static void one_is_done(enum repair_key_result end)
 {
     ck_assert_uint_gt(repairs.under_way, 0);
-    repairs.done[--repairs.under_way](repairs.arg, end);
+    repairs.under_way--;
+    repairs.calls[repairs.under_way].done(repairs.calls[repairs.under_way].arg, end);
 }
 
 /* All that a round has to do; each key ends so. */
@@ -61,6 +65,7 @@ static void round_ends(enum repair_key_result end)
 
 static struct {
     unsigned ticks, demands;
+    uint64_t loss_count_done;
     bool stopped, busy;
 } fake_sweep, fake_audit;
 
@@ -81,6 +86,11 @@ void sweep_tick(struct sweep *sweep UNUSED)
 void sweep_request(struct sweep *sweep UNUSED)
 {
     fake_sweep.demands++;
+}
+
+uint64_t sweep_loss_count_done(const struct sweep *sweep UNUSED)
+{
+    return fake_sweep.loss_count_done;
 }
 
 void sweep_stop(struct sweep *sweep UNUSED)
@@ -131,6 +141,10 @@ void audit_free(struct audit *audit UNUSED)
 }
 
 void audit_json(struct audit *audit UNUSED, struct buf *out UNUSED)
+{
+}
+
+void audit_metrics(struct audit *audit UNUSED, struct buf *out UNUSED)
 {
 }
 
@@ -214,6 +228,8 @@ static struct janitor *janitor;
 static void setup(void)
 {
     master_is_new();
+    fake_config.repair_share = 20;
+    writable = 0;
     keys_are(10, GARBAGE);
     memset(&repairs, 0, sizeof repairs);
     memset(&fake_pool, 0, sizeof fake_pool);
@@ -252,15 +268,35 @@ START_TEST(only_small_objects_are_repaired_in_greater_numbers)
 {
     bool small = _i;
     object_size = small ? 16384 : 16385;
-    keys_are(SMALL_AT_ONCE, SUSPECT);
+    keys_are(3UL * SMALL_AT_ONCE, SUSPECT);
     time_passes(500);
-    while (fake_pool.job)
-        pool_runs();
+    pool_runs();
+    ck_assert_uint_eq(repairs.under_way, AT_ONCE);
+    for (int i = 0; i < SMALL_AT_ONCE; i++) { /* Each quick repair widens the window. */
+        one_is_done(REPAIR_KEY_DONE);
+        while (fake_pool.job)
+            pool_runs();
+    }
     /* The last slot counts as taken as soon as one key uses it. */
     ck_assert_uint_eq(repairs.under_way,
                       small ? SMALL_AT_ONCE / AT_ONCE * (AT_ONCE - 1) + 1 : AT_ONCE);
     round_ends(REPAIR_KEY_DONE);
-    ck_assert_uint_eq(repairs.started, SMALL_AT_ONCE);
+    ck_assert_uint_eq(repairs.started, 3UL * SMALL_AT_ONCE);
+}
+END_TEST
+
+/* Clients that lose nothing do not limit repair to the few keys at which garbage is removed. */
+START_TEST(more_volumes_get_more_repairs_beside_clients)
+{
+    writable = _i ? 12 : 4;
+    keys_are(100, SUSPECT);
+    while (!fake_pool.job) {
+        fake_worker.requests += 25;
+        time_passes(250);
+    }
+    pool_runs();
+    ck_assert_uint_eq(repairs.under_way, 2 * writable);
+    round_ends(REPAIR_KEY_DONE);
 }
 END_TEST
 
@@ -392,6 +428,40 @@ START_TEST(the_most_urgent_come_first)
     ck_assert_str_eq(repairs.last, "/k000002");
     round_ends(REPAIR_KEY_DONE);
     check_counters(0, 3);
+}
+END_TEST
+
+/* A second disk is lost during a long repair, and leaves the first key with one replica. */
+START_TEST(another_loss_does_not_wait_for_a_long_round)
+{
+    keys_are(100, "W1\nfew 2\n");
+    time_passes(500);
+    pool_runs();
+    time_passes(6000);
+    ck_assert_uint_gt(fake_sweep.ticks, 1);
+    ck_assert_uint_gt(fake_audit.ticks, 1);
+    pool_runs(); /* This counts the queue. */
+    one_is_done(REPAIR_KEY_DONE);
+    ck_assert_uint_eq(repairs.under_way, AT_ONCE);
+    struct buf metrics = BUF_INIT;
+    janitor_metrics(janitor, &metrics);
+    ck_assert_ptr_nonnull(strstr(buf_text(&metrics), "\nlarder_repair_queue 100\n"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&metrics), "\nlarder_repairs_total 1\n"));
+    buf_free(&metrics);
+
+    fake_cursor.every = 100;
+    fake_cursor.other = "W1\nfew 1\n";
+    fake_sweep.loss_count_done++;
+    time_passes(250);
+    round_ends(REPAIR_KEY_DONE);
+    ck_assert_uint_eq(repairs.started, AT_ONCE + 1);
+    check_counters(0, AT_ONCE + 1);
+    time_passes(1);
+    pool_runs();
+    ck_assert_uint_eq(repairs.under_way, 1);
+    ck_assert_str_eq(repairs.last, "/k000000");
+    round_ends(REPAIR_KEY_DONE);
+    ck_assert_uint_eq(repairs.started, AT_ONCE + 1 + 100);
 }
 END_TEST
 
@@ -531,6 +601,8 @@ int main(void)
                                    {repairs_have_a_pause_of_their_own, 1},
                                    {the_most_urgent_come_first, 1},
                                    {only_small_objects_are_repaired_in_greater_numbers, 2},
+                                   {more_volumes_get_more_repairs_beside_clients, 2},
+                                   {another_loss_does_not_wait_for_a_long_round, 1},
                                    {a_wake_up_ends_the_pause, 3},
                                    {so_does_a_volume, 2},
                                    {garbage_that_is_not_due_stays, 1},

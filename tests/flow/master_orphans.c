@@ -19,9 +19,8 @@ enum { AFTER_MS = 10000, BORN_MS = WALL_MS - 100000, STORED_MS = WALL_MS - 50000
 #define DIRECTORY(name) "[{\"name\":\"" name "\",\"type\":\"directory\"}]"
 
 static struct orphans *orphans; /* that walks */
-static uint64_t pause_ms;
 static unsigned ends;
-static struct orphans_counts counts;
+static struct orphans_progress counts;
 
 uint64_t index_owning_ms(const struct index *index UNUSED)
 {
@@ -46,10 +45,10 @@ const char *volumes_name(struct volumes *volumes UNUSED, size_t i)
     return names[i];
 }
 
-static void has_ended(void *arg, const struct orphans_counts *found)
+static void has_ended(void *arg)
 {
     ck_assert_ptr_eq(arg, &ends);
-    counts = *found;
+    counts = orphans_progress(orphans);
     ends++;
     orphans = NULL;
 }
@@ -63,9 +62,8 @@ static void setup(void)
     memset(&fake_lock, 0, sizeof fake_lock);
     memset(&questions, 0, sizeof questions);
     calls_forget();
-    pause_ms = PAUSE_MS;
     ends = 0;
-    counts = (struct orphans_counts){0};
+    counts = (struct orphans_progress){0};
 }
 
 static void teardown(void)
@@ -77,12 +75,26 @@ static void teardown(void)
     ck_assert(!fake_lock.held);
 }
 
+static bool is_complete(void)
+{
+    return counts.slice == ORPHANS_SLICES && !counts.skipped;
+}
+
+/* Allows one more listing. */
+static void step(void)
+{
+    time_passes(PAUSE_MS);
+    if (orphans)
+        orphans_allow(orphans, 1);
+    loop_turns();
+}
+
 static void walk(void)
 {
-    orphans = orphans_start(&fake_worker, &pause_ms, has_ended, &ends);
+    orphans = orphans_start(&fake_worker, 0, has_ended, &ends);
     ck_assert_ptr_nonnull(orphans);
     ck_assert_uint_eq(ends, 0);
-    time_passes(PAUSE_MS);
+    step();
 }
 
 /* What the walk asked for has this listing. */
@@ -90,7 +102,9 @@ static void listing_is(const char *path, const char *text)
 {
     struct http_call *call = calls.first;
     ck_assert_ptr_nonnull(call);
-    ck_assert_str_eq(call->url + strlen("http://v1:1"), path);
+    char expected[64];
+    (void)snprintf(expected, sizeof expected, "%s&unsorted", path);
+    ck_assert_str_eq(call->url + strlen("http://v1:1"), expected);
     bool taken = call_brings(call, text);
     call_ends(call, taken ? ST_OK : ST_CLOSED, taken ? 200 : 0);
 }
@@ -100,9 +114,9 @@ static void walk_to_directory(void)
 {
     walk();
     listing_is("/?meta", DIRECTORY("54"));
-    time_passes(PAUSE_MS);
+    step();
     listing_is("/54/?meta", DIRECTORY("a9"));
-    time_passes(PAUSE_MS);
+    step();
     trace[0] = 0;
 }
 
@@ -124,7 +138,7 @@ static void walk_to_file(const char *name, uint64_t created)
 
 static void walk_is_over(uint64_t files, uint64_t removed)
 {
-    time_passes(PAUSE_MS);
+    step();
     ck_assert_uint_eq(ends, 1);
     ck_assert_uint_eq(counts.files, files);
     ck_assert_uint_eq(counts.orphans, removed);
@@ -141,7 +155,11 @@ START_TEST(a_file_in_no_record_is_removed)
         {"", "W1;tombstone 9;garbage 8 larder v1:1;"}}; /* deleted, and not to be removed already */
     index_holds(records[_i][0], records[_i][1]);
     walk_to_file(NAME ".7", STORED_MS);
-    ck_trace("lock ask:DELETE(v1:1@7) ");
+    if (_i == 1) {
+        ck_trace("lock ask:HEAD(v2:1@7) ");
+        volumes_answer("200");
+    }
+    ck_trace(_i == 1 ? "ask:DELETE(v1:1@7) " : "lock ask:DELETE(v1:1@7) ");
     volumes_answer(_i ? "204" : "-");
     ck_trace("unlock ");
     ck_index(records[_i][0], records[_i][1]);
@@ -188,13 +206,71 @@ END_TEST
 
 START_TEST(a_copy_that_may_be_needed_stays)
 {
-    static const char *const work[] = {"W1;few;", "W1;suspect;", "", ""};
-    static const enum volume_state other[] = {VOLUME_UP, VOLUME_UP, VOLUME_DOWN, VOLUME_FOREIGN};
+    static const char *const work[] = {"W1;few;", "W1;suspect;", "", "", "W1;corrupt 1;"};
+    static const enum volume_state other[] = {VOLUME_UP, VOLUME_UP, VOLUME_DOWN, VOLUME_FOREIGN,
+                                              VOLUME_UP};
     index_holds(VALUE, work[_i]);
     fake_volumes[1].state = other[_i];
     walk_to_file(NAME ".7", STORED_MS);
     ck_trace("lock unlock ");
     walk_is_over(1, 0);
+}
+END_TEST
+
+/* Nothing has flagged the key yet. */
+START_TEST(a_surplus_copy_stays_if_the_others_are_bad)
+{
+    static const char *const responses[] = {"404", "-", "500",
+                                            "200=00000000000000000000000000000002"};
+    index_holds(VALUE, "");
+    walk_to_file(NAME ".7", STORED_MS);
+    volumes_answer(responses[_i]);
+    ck_trace("lock ask:HEAD(v2:1@7) unlock ");
+    walk_is_over(1, 0);
+}
+END_TEST
+
+START_TEST(a_scan_resumes_at_a_slice)
+{
+    orphans = orphans_start(&fake_worker, 0x54, has_ended, &ends);
+    step();
+    listing_is("/?meta", "[{\"name\":\"f0\",\"type\":\"directory\"},"
+                         "{\"name\":\"53\",\"type\":\"directory\"},"
+                         "{\"name\":\"54\",\"type\":\"directory\"}]");
+    time_passes(PAUSE_MS);
+    ck_assert_ptr_null(calls.first);
+    step();
+    ck_assert_uint_eq(orphans_progress(orphans).slice, 0x54);
+    listing_is("/54/?meta", "[]");
+    step();
+    ck_assert_uint_eq(orphans_progress(orphans).slice, 0xf0);
+    listing_is("/f0/?meta", "[]");
+    walk_is_over(0, 0);
+    ck_assert(is_complete());
+}
+END_TEST
+
+/* Both volumes have an orphan of the same key. */
+START_TEST(volumes_are_listed_together_and_checked_in_turn)
+{
+    volumes_are(2);
+    walk();
+    listing_is("/?meta", DIRECTORY("54"));
+    step();
+    listing_is("/?meta", DIRECTORY("54"));
+    orphans_allow(orphans, UINT64_MAX);
+    loop_turns();
+    ck_assert(call_to("v1:1") && call_to("v2:1"));
+    for (int i = 0; i < 2; i++)
+        listing_is("/54/?meta", DIRECTORY("a9"));
+    loop_turns();
+    trace[0] = 0;
+    for (int i = 0; i < 2; i++)
+        listing_is("/54/a9/?meta", ONE_FILE);
+    for (int i = 0; i < 2; i++)
+        volumes_answer("204");
+    ck_trace("lock ask:DELETE(v1:1@0) unlock lock ask:DELETE(v2:1@0) unlock ");
+    walk_is_over(2, 2);
 }
 END_TEST
 
@@ -290,7 +366,7 @@ START_TEST(a_listing_fails)
     ck_assert(call_brings(call, ONE_FILE));
     call_ends(call, _i ? ST_OK : ST_CLOSED, _i ? 500 : 200);
     walk_is_over(0, 0);
-    ck_assert(counts.skipped == 1 && !counts.complete);
+    ck_assert(counts.skipped == 1 && !is_complete());
 }
 END_TEST
 
@@ -301,7 +377,7 @@ START_TEST(a_failed_listing_may_be_expected)
     fake_volumes[0].state = _i ? VOLUME_DOWN : VOLUME_UP;
     call_ends(calls.first, ST_OK, _i ? 503 : 404);
     walk_is_over(0, 0);
-    ck_assert(counts.complete);
+    ck_assert(is_complete());
 }
 END_TEST
 
@@ -309,10 +385,10 @@ START_TEST(lost_and_found_is_not_listed)
 {
     walk();
     listing_is("/?meta", DIRECTORY("sv01"));
-    time_passes(PAUSE_MS);
+    step();
     listing_is("/sv01/?meta", DIRECTORY("lost+found"));
     walk_is_over(0, 0);
-    ck_assert(counts.complete);
+    ck_assert(is_complete());
 }
 END_TEST
 
@@ -326,10 +402,10 @@ START_TEST(only_volumes_that_are_up)
     walk();
     ck_trace("GET:v4:1 ");
     call_ends(calls.first, ST_PEER_TIMEOUT, 0);
-    time_passes(PAUSE_MS);
+    step();
     ck_trace("GET:v5:1 ");
     call_ends(calls.first, ST_OK, 200);
-    time_passes(PAUSE_MS);
+    step();
     call_ends(calls.first, ST_OK, 404);
     ck_trace("GET:v6:1 ");
     walk_is_over(0, 0);
@@ -354,11 +430,11 @@ START_TEST(subvolumes_are_places_of_their_own)
     index_holds("L1 live 7 larder - v1:1/sv01", "");
     walk();
     listing_is("/?meta", DIRECTORY("sv01"));
-    time_passes(PAUSE_MS);
+    step();
     listing_is("/sv01/?meta", DIRECTORY("54"));
-    time_passes(PAUSE_MS);
+    step();
     listing_is("/sv01/54/?meta", DIRECTORY("a9"));
-    time_passes(PAUSE_MS);
+    step();
     trace[0] = 0;
     listing_is("/sv01/54/a9/?meta",
                "[{\"name\":\"" NAME ".7\",\"type\":\"file\",\"created\":1699950000},"
@@ -377,7 +453,7 @@ START_TEST(directories_without_end)
         trace[0] = 0;
         call_brings(calls.first, DIRECTORY("54"));
         call_ends(calls.first, ST_OK, 200);
-        time_passes(PAUSE_MS);
+        step();
     }
     call_brings(calls.first, DIRECTORY("54"));
     call_ends(calls.first, ST_OK, 200);
@@ -404,7 +480,7 @@ START_TEST(stopped)
     ck_trace(_i == 2 ? "lock ask:DELETE(v1:1@0) unlock " : "");
     time_passes(0);
     ck_assert_uint_eq(ends, 1);
-    ck_assert(!counts.complete);
+    ck_assert_uint_eq(counts.slice, _i ? 0x54 : ORPHANS_SLICES); /* where it would resume */
     ck_assert_uint_eq(counts.orphans, _i == 2);
 }
 END_TEST
@@ -412,10 +488,11 @@ END_TEST
 static void play_without_memory(unsigned k)
 {
     setup();
-    pause_ms = 0;
     memory_arm(k);
-    orphans = orphans_start(&fake_worker, &pause_ms, has_ended, &ends);
+    orphans = orphans_start(&fake_worker, 0, has_ended, &ends);
     bool started = orphans != NULL;
+    if (started)
+        orphans_allow(orphans, UINT64_MAX);
     loop_turns();
     for (unsigned turn = 0; turn < 10 && orphans; turn++) {
         if (calls.first) {
@@ -436,8 +513,8 @@ static void play_without_memory(unsigned k)
     ck_assert_uint_eq(counts.orphans, count_words(trace, "ask:DELETE(v1:1@0)"));
     ck_assert_ptr_null(fake_timers);
     /* Where not all directories were listed, they must not pass for free of orphans. */
-    ck_assert(!started || !counts.complete || count_words(trace, "GET:v1:1") == 3);
-    ck_assert(!started || memory.failed || counts.complete);
+    ck_assert(!started || !is_complete() || count_words(trace, "GET:v1:1") == 3);
+    ck_assert(!started || memory.failed || is_complete());
 }
 
 START_TEST(memory_may_run_out_anywhere)
@@ -451,7 +528,10 @@ int main(void)
     const struct played tests[] = {{a_file_in_no_record_is_removed, 6},
                                    {a_shard_removes_nothing_while_keys_move, 3},
                                    {what_a_record_knows_stays, 6},
-                                   {a_copy_that_may_be_needed_stays, 4},
+                                   {a_copy_that_may_be_needed_stays, 5},
+                                   {a_surplus_copy_stays_if_the_others_are_bad, 4},
+                                   {a_scan_resumes_at_a_slice, 1},
+                                   {volumes_are_listed_together_and_checked_in_turn, 1},
                                    {too_young_or_older_than_the_index, 8},
                                    {files_of_nobody_stay, 3},
                                    {somebody_works_on_the_key, 1},

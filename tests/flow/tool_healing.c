@@ -251,6 +251,17 @@ START_TEST(scrub_of_all)
 }
 END_TEST
 
+/* The restarted master shows no audit, although the requested one has not finished. */
+START_TEST(scrub_is_requested_again_after_a_restart)
+{
+    master.rounds = 3;
+    master.slow = 2;
+    master.audits_left = 1;
+    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait --master-only"), EXIT_OK);
+    ck_assert_uint_eq(posts("http://m:1/admin/scrub"), 2);
+}
+END_TEST
+
 START_TEST(scrub_of_one_part)
 {
     ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --no-wait --master-only"), EXIT_OK);
@@ -307,6 +318,7 @@ int main(void)
                                   repair_waits_for_large_values,
                                   repair_gives_up,
                                   scrub_of_all,
+                                  scrub_is_requested_again_after_a_restart,
                                   scrub_of_one_part,
                                   damage_that_nobody_repairs_is_told,
                                   an_older_volume_is_passed_over,

@@ -156,11 +156,12 @@ START_TEST(listings_that_came_along_are_not_asked_for)
     static const char along[] = "[" DIRECTORY_OF("57") BELOW "[" DIRECTORY_OF("deep") BELOW
         "[" FILE_OF("x") "]}," FILE_OF("L2sxNTM=") "," FILE_OF("L2s0MTI=") "]}," DIRECTORY_OF(
             "8f") "}," DIRECTORY_OF("7a") BELOW "null}]";
-    (void)fake_answer("http://a:1/sv00/54/?meta&below&headers", 200, along);
-    struct fake_entry *first = fake_answer("http://a:1/sv00/54/57/?meta&headers", 500, "");
-    struct fake_entry *deep = fake_answer("http://a:1/sv00/54/57/deep/?meta&headers", 200, "[]");
-    struct fake_entry *second =
-        fake_answer("http://a:1/sv00/54/8f/?meta&headers", 200, "[" FILE_OF("L2s0MTI=") "]");
+    (void)fake_answer("http://a:1/sv00/54/?meta&below&headers&unsorted", 200, along);
+    struct fake_entry *first = fake_answer("http://a:1/sv00/54/57/?meta&headers&unsorted", 500, "");
+    struct fake_entry *deep =
+        fake_answer("http://a:1/sv00/54/57/deep/?meta&headers&unsorted", 200, "[]");
+    struct fake_entry *second = fake_answer("http://a:1/sv00/54/8f/?meta&headers&unsorted", 200,
+                                            "[" FILE_OF("L2s0MTI=") "]");
     ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k153", "HASH" MD5_A "a:1/sv00");
     check_index("/k412", "HASH" MD5_A "a:1/sv00");

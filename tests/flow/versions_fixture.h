@@ -17,8 +17,10 @@
 #include "master/objects/volume_copy.h"
 #include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_health.h"
+#include "tests/flow/fake_index_object.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
+#include "tests/flow/fake_prefetch.h"
 #include "tests/flow/fake_replicate.h"
 #include "tests/flow/fake_volumes.h"
 

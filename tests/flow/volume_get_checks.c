@@ -4,6 +4,7 @@
  */
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/xattr.h>
 
@@ -204,6 +205,7 @@ START_TEST(test_failed_direct_read_is_repeated)
     faults_arm(FAULT_ERROR, EINVAL, UINT_MAX);
     faults.uncached = true;
     ck_assert(value_is(path, value, LONG));
+    touch(path); /* The server forgets the object, so the next GET makes the same calls. */
     /* The last call reads the unaligned end of the file, and the one before it is a direct read. */
     faults_arm(FAULT_ERROR, EINVAL, faults.calls - 1);
     faults.uncached = true;
@@ -306,6 +308,36 @@ START_TEST(test_ranges)
 }
 END_TEST
 
+/* A repeated range of a large object is served from the page cache, and is still verified. The
+ * range spans two pages of checksums, and ends in the second. */
+START_TEST(test_repeated_range)
+{
+    enum { FROM = 63 * 32 * 1024 - 1000, LENGTH = 64 * 1024 };
+    char range[64], full[400];
+    (void)snprintf(range, sizeof range, "Range: bytes=%d-%d", FROM, FROM + LENGTH - 1);
+    begin(path, LARGE);
+    /* After the first store through a mapping, later ones do not change the ctime. */
+    full_path(path, full);
+    int fd = open(full, O_RDWR);
+    volatile char *map = mmap(NULL, LARGE, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    ck_assert(map != MAP_FAILED);
+    size_t victim = _i ? FROM + LENGTH - 1 : FROM;
+    map[victim] = value[victim];
+    for (unsigned i = 1; i <= 3; i++) {
+        ck_assert_int_eq(ask("GET", path, NULL, 0, range), 206);
+        ck_assert(body_has_bytes(FROM, LENGTH));
+        ck_assert_str_eq(http_fetch_header(fetcher, "Larder-Verified"), "blocks");
+        ck_assert_uint_eq(verified(), i);
+    }
+    map[victim] ^= 4;
+    ck_assert_int_eq(ask("GET", path, NULL, 0, range), 404);
+    (void)munmap((void *)(uintptr_t)map, LARGE);
+    (void)close(fd);
+    wait_gone(path);
+    end();
+}
+END_TEST
+
 /* A part of a small value is as good as the whole of it. */
 START_TEST(test_range_of_a_damaged_value)
 {
@@ -399,7 +431,7 @@ static int connect_slowly(const char *at)
 /* Reads to the end; what follows the head must be the value. */
 static void finish_reading(int fd, size_t len)
 {
-    static char text[LARGE + 2000];
+    static char text[LONG + 2000];
     int large = MIB;
     size_t got = 0;
     ssize_t n;
@@ -434,6 +466,22 @@ START_TEST(test_slow_readers)
 }
 END_TEST
 
+/* The server frees the buffers of a client that pauses for a second, and reads the data again. A
+ * second client disconnects during its pause. */
+START_TEST(test_stalled_readers)
+{
+    const size_t lengths[] = {MIB, LARGE, LONG};
+    begin(path, lengths[_i]);
+    faults.uncached = true;
+    int stays = connect_slowly(path), leaves = connect_slowly(path);
+    (void)usleep(1300 * 1000);
+    (void)close(leaves);
+    finish_reading(stays, lengths[_i]);
+    ck_assert_uint_eq(metric("reads_damaged_total"), 0);
+    end();
+}
+END_TEST
+
 /* The connection goes in the midst of a stream: nothing is left behind (the sanitizer tells). */
 START_TEST(test_readers_that_go)
 {
@@ -462,11 +510,13 @@ int main(void)
     tcase_add_loop_test(tcase, test_flipped_bits, 0, SIZES * 6);
     tcase_add_loop_test(tcase, test_broken_digest, 0, SIZES);
     tcase_add_loop_test(tcase, test_ranges, 1, SIZES);
+    tcase_add_loop_test(tcase, test_repeated_range, 0, 2);
     tcase_add_test(tcase, test_range_of_a_damaged_value);
     tcase_add_loop_test(tcase, test_not_verified, 0, SIZES);
     tcase_add_loop_test(tcase, test_unreadable, 0, SIZES);
     tcase_add_loop_test(tcase, test_every_call_fails_once, 0, 6);
     tcase_add_loop_test(tcase, test_slow_readers, 3, 5);
+    tcase_add_loop_test(tcase, test_stalled_readers, 0, 3);
     tcase_add_loop_test(tcase, test_readers_that_go, 0, 2);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

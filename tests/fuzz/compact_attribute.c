@@ -1,5 +1,5 @@
-/* The attribute user.larder.info: any text is either malformed or has a valid MD5 and size, and an
- * attribute that is written from those is read back with the same ones. */
+/* The attribute user.larder.info: any value is either malformed or has a valid MD5 and size, and an
+ * attribute that is written from those is read back with the same ones. Packing loses nothing. */
 #include "volume/disk/compact_attribute.h"
 
 #include <string.h>
@@ -33,18 +33,39 @@ static void check_valid(const struct store_attributes *got, const char *input)
           "a written attribute is read back");
 }
 
+/* Returns false if the three cannot be packed. */
+static bool check_packing(const char *text, const char *type, const char *headers)
+{
+    char value[COMPACT_INODE_MAX];
+    struct compact_content again;
+    size_t len = compact_attribute_pack(value, text, type, headers);
+    if (!len)
+        return false;
+    compact_attribute_decode(&again, value, len);
+    check(again.packed && !strcmp(again.text, text) && !strcmp(again.type, type) &&
+              !strcmp(again.headers, headers),
+          "a packed attribute is read back");
+    return true;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    char *text = strndup((const char *)bytes, len);
-    if (!text)
+    struct compact_content content;
+    char text[COMPACT_ATTRIBUTE_SIZE];
+    if (len >= COMPACT_ATTRIBUTE_SIZE)
         return 0;
+    compact_attribute_decode(&content, (const char *)bytes, len);
+    memcpy(text, content.text, strlen(content.text) + 1);
     struct store_attributes got = parse(text);
-    free(text);
     check(got.malformed == !(got.md5[0] && got.has_size), "it needs both the MD5 and the size");
     check(got.created <= INT64_MAX, "the time fits into a JSON number");
-    if (!got.malformed && (text = strndup((const char *)bytes, len))) {
-        check_valid(&got, text);
-        free(text);
-    }
+    if (!got.malformed)
+        check_valid(&got, content.text);
+    if (!content.packed) /* The input also serves as an object's stored headers. */
+        (void)check_packing(MD5_OF_EMPTY " 0 17", "text/plain", content.text);
+    else if (got.malformed)
+        check(!content.type[0] && !content.headers[0], "an invalid value has no headers");
+    else
+        check(check_packing(content.text, content.type, content.headers), "it can be packed again");
     return 0;
 }

@@ -7,7 +7,9 @@
 #include "common/access/checksum.h"
 #include "common/access/payload.h"
 #include "common/access/signature.h"
+#include "common/access/signing_keys.h"
 #include "common/base/buf.h"
+#include "common/base/thread.h"
 #include "common/format/key.h"
 #include "tests/unit/access_vectors.h"
 #include "tests/unit/suite.h"
@@ -175,6 +177,71 @@ START_TEST(basic_and_anonymous)
 }
 END_TEST
 
+static enum status check_signed_by(const char *access_key, const char *secret)
+{
+    struct buf text = BUF_INIT;
+    buf_adds(&text, "GET /b/k HTTP/1.1\r\nHost: h\r\n");
+    signature_sign(&text, access_key, secret, "GET", "h", "/b/k", context.now_ms);
+    enum status st = check(buf_text(&text));
+    buf_free(&text);
+    return st;
+}
+
+static bool is_cached(const char *secret, const char *scope)
+{
+    struct signing_key_id id;
+    unsigned char cached[SHA256_SIZE], derived[SHA256_SIZE];
+    ck_assert(signing_key_identify(secret, scope, &id));
+    if (!signing_keys_find(&id, cached))
+        return false;
+    ck_assert(signing_key_derive(secret, scope, derived));
+    ck_assert_mem_eq(cached, derived, sizeof cached);
+    return true;
+}
+
+START_TEST(a_cached_signing_key_serves_only_its_secret_and_day)
+{
+    char scope[sizeof signer.scope];
+    ck_assert(!check_signed_by("K", "secret"));
+    memcpy(scope, signer.scope, sizeof scope);
+    ck_assert(!load("K first read\nL second read"));
+    ck_assert_int_eq(check_signed_by("K", "secret"), ST_SIGNATURE);
+    ck_assert_int_eq(check_signed_by("M", "the secret of no account"), ST_NO_ACCOUNT);
+    ck_assert(!is_cached("first", scope) && !is_cached("the secret of no account", scope));
+    for (int round = 0; round < 2; round++) {
+        ck_assert(!check_signed_by("K", "first") && signer.has_key);
+        ck_assert(!check_signed_by("L", "second"));
+        ck_assert_int_eq(check_signed_by("L", "first"), ST_SIGNATURE);
+    }
+    ck_assert(is_cached("first", scope) && is_cached("second", scope));
+    context.now_ms += 24ULL * 3600 * 1000;
+    ck_assert(!check_signed_by("K", "first") && strcmp(signer.scope, scope) != 0);
+    ck_assert(!load("L second read"));
+    ck_assert_int_eq(check_signed_by("K", "first"), ST_NO_ACCOUNT);
+}
+END_TEST
+
+/* The result is the HMAC-SHA256 of an empty text with an empty key. */
+static void *hmac_after_another_key(void *hex)
+{
+    unsigned char mac[SHA256_SIZE];
+    if (crypto_digest(CRYPTO_SHA256, "a", 1, mac) &&
+        crypto_hmac(CRYPTO_SHA256, mac, sizeof mac, "a", 1, mac) &&
+        crypto_hmac(CRYPTO_SHA256, NULL, 0, "", 0, mac))
+        crypto_hex(mac, hex);
+    return NULL;
+}
+
+/* With a sanitizer, this also shows that the thread's contexts are freed. */
+START_TEST(a_reused_context_forgets_its_key)
+{
+    char hex[SHA256_HEX + 1] = "";
+    pthread_t thread;
+    ck_assert(thread_start(&thread, hmac_after_another_key, hex) && !pthread_join(thread, NULL));
+    ck_assert_str_eq(hex, "b613679a0814d9ec772f95d778c35fc5ff1697c493715653c6c712144292c5ad");
+}
+END_TEST
+
 START_TEST(any_key_can_be_granted_and_signed_for)
 {
     for (int round = 0; round < 300; round++) {
@@ -331,6 +398,8 @@ int main(void)
                                   what_clients_sign,
                                   changed_requests,
                                   basic_and_anonymous,
+                                  a_cached_signing_key_serves_only_its_secret_and_day,
+                                  a_reused_context_forgets_its_key,
                                   any_key_can_be_granted_and_signed_for,
                                   hashes_and_checksums,
                                   unsigned_chunks,

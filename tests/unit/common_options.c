@@ -444,6 +444,19 @@ START_TEST(command_line_wins)
 }
 END_TEST
 
+START_TEST(only_a_percentage_may_have_its_sign)
+{
+    const struct option_spec share = {
+        .name = "share", .kind = OPTION_UNSIGNED, .target = &port, .argument = "PERCENT"};
+    const struct option_program sharing = {.name = "larder-test", .options = &share, .count = 1};
+    char *good[] = {"larder-test", "--share", "20 %"}, *bad[] = {"larder-test", "--share", "20%%"};
+    ck_assert_int_eq(options_parse(&sharing, 3, good, &rest), OPTIONS_OK);
+    ck_assert_uint_eq(port, 20);
+    ck_assert_int_ne(options_parse(&sharing, 3, bad, &rest), OPTIONS_OK);
+    ck_assert_int_ne(parse("--port 20%"), OPTIONS_OK);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {nothing_keeps_the_defaults,
@@ -467,6 +480,7 @@ int main(void)
     TCase *tcase = suite_case(suite, "options", tests);
     tcase_add_checked_fixture(tcase, start, end);
     tcase_add_test(tcase, a_line_without_its_equals_sign_is_not_quoted);
+    tcase_add_test(tcase, only_a_percentage_may_have_its_sign);
     tcase_add_test(tcase, a_comment_may_follow_a_flag);
     tcase_add_loop_test(tcase, command_line_wins, 0, 2);
     return suite_run(suite);

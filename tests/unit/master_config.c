@@ -52,6 +52,7 @@ START_TEST(defaults)
     ck_assert_uint_eq(config.sync, 0);
     ck_assert_uint_ge(config.threads, 1);
     ck_assert_uint_eq(config.grace_ms, 3000);
+    ck_assert_uint_eq(config.repair_share, 20);
     ck_assert_uint_eq(config.max_value, 0);
     ck_assert_uint_eq(config.reserve_bytes, 16ULL << 20);
     ck_assert_uint_eq(config.log_level, 1);
@@ -158,6 +159,8 @@ START_TEST(bad_command_lines)
         "--db /x --port x",
         "--db /x --sync=some",
         "--db /x --grace 3days",
+        "--db /x --repair-share 0", /* Repair must not stop altogether. */
+        "--db /x --repair-share 101",
         "--db /x --no-such-option",
         "--db /x --cluster etcd:2379",
         "--db /x --advertise ::1:3000",

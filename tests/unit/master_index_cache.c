@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "master/index/index_object.h"
 #include "master/index/record_cache.h"
 
 enum { MANY = 3000 };
@@ -85,6 +86,77 @@ START_TEST(an_index_may_keep_nothing)
     ck_read("/a", "v:1");
     index_cache_counters(tested, &hits, &misses, &keys);
     ck_assert_uint_eq(hits + misses + keys, 0);
+}
+END_TEST
+
+/* --- metadata --- */
+
+/* Changes only the metadata of "/a". NULL removes it. */
+static void save_headers(const char *headers)
+{
+    const struct key key = key_of("/a");
+    const struct meta meta = {.size = 7, .time_ms = 9, .headers = headers};
+    struct commit commit;
+    begin_change(&commit);
+    index_change_meta(&commit.change, &key, &(struct record){0}, headers ? &meta : NULL);
+    ck_assert_int_eq(commit_alone(&commit), ST_OK);
+}
+
+/* Reads "/a" twice, so that the second read can use the cache. Returns true if it could. */
+static bool expect_object(enum status st, const char *place, const char *headers)
+{
+    const struct key key = key_of("/a");
+    struct record rec;
+    struct meta meta;
+    for (int round = 0; round < 2; round++) {
+        ck_assert_int_eq(index_get_object(tested, &key, &rec, &text, &meta), st);
+        ck_assert_str_eq(rec.place_count ? rec.places[0] : "", place);
+        ck_assert(st || (meta.size == 7 && meta.time_ms == 9 && !strcmp(meta.headers, headers)));
+        record_free(&rec);
+    }
+    /* The index's own text would start with the generation, the size and the time. */
+    return !st && meta.headers == buf_text(&text);
+}
+
+START_TEST(metadata_is_cached_until_it_or_its_record_changes)
+{
+    expect_object(ST_NOT_FOUND, "", NULL);
+    ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
+    expect_object(ST_NO_METADATA, "v:1", NULL);
+    save_headers("a: 1\n");
+    ck_assert(expect_object(ST_OK, "v:1", "a: 1\n"));
+    ck_known("/a", "v:1");
+    ck_assert(expect_object(ST_OK, "v:1", "a: 1\n"));
+    save_headers("");
+    ck_assert(expect_object(ST_OK, "v:1", ""));
+    ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
+    ck_read("/a", "v:2"); /* This caches the record without its metadata. */
+    ck_assert(expect_object(ST_OK, "v:2", ""));
+    ck_assert_int_eq(save("/a", "HASH00112233445566778899aabbccddeeffv:2", ""), ST_OK);
+    expect_object(ST_NO_METADATA, "v:2", NULL); /* It describes the previous version. */
+    ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
+    ck_assert(expect_object(ST_OK, "v:2", ""));
+    save_headers(NULL);
+    expect_object(ST_NO_METADATA, "v:2", NULL);
+    ck_assert_int_eq(save("/a", "", ""), ST_OK);
+    expect_object(ST_NOT_FOUND, "", NULL);
+}
+END_TEST
+
+START_TEST(long_metadata_is_read_from_the_index)
+{
+    static char headers[6000];
+    static const size_t cache_bytes[] = {0, 2 << 20, 64 << 20}, cached_up_to[] = {0, 400, 4000};
+    ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
+    for (size_t i = 0; i < 3; i++) {
+        close_index();
+        open_index(cache_bytes[i]);
+        memset(headers, 0, sizeof headers);
+        for (size_t len = 200; len < sizeof headers; len += 200) {
+            save_headers(memset(headers, 'x', len));
+            ck_assert(expect_object(ST_OK, "v:1", headers) == (len <= cached_up_to[i]));
+        }
+    }
 }
 END_TEST
 
@@ -192,6 +264,8 @@ int main(void)
 {
     const TTest *const tests[] = {what_was_read_is_known_until_it_changes,
                                   an_index_may_keep_nothing,
+                                  metadata_is_cached_until_it_or_its_record_changes,
+                                  long_metadata_is_read_from_the_index,
                                   nothing_is_known_after_the_database_was_opened_anew,
                                   one_that_fits_is_read_at_the_start,
                                   it_is_read_beside_changes,

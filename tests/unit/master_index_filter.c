@@ -4,9 +4,11 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <sys/stat.h>
 #include <time.h>
 
+#include "common/base/table.h"
 #include "master/index/index_state.h"
 
 enum { MANY = 3000 };
@@ -100,6 +102,34 @@ START_TEST(keys_that_are_not_there_are_told)
     save_one("/no/1", "");
     ck_assert_int_eq(look("/no/1"), ST_NOT_FOUND);
     ck_assert(!is_told_by_the_filter("/no/1"));
+}
+END_TEST
+
+/* The space that the keys take on the disk says nothing about their number. */
+START_TEST(large_records_do_not_turn_it_off)
+{
+    enum { FILTER_BYTES = 4096 }; /* Eleven bits for each key. */
+    struct commit commit;
+    begin_change(&commit);
+    for (uint64_t i = 0; i < MANY; i++) {
+        char name[256];
+        int len = snprintf(name, sizeof name, "/key/");
+        for (uint64_t j = 0; j < 12; j++)
+            len += snprintf(name + len, sizeof name - (size_t)len, "%016" PRIx64,
+                            hash_bytes(j, (const char *)&i, sizeof i));
+        add_record(&commit, name, "v:1", "");
+    }
+    ck_assert_int_eq(commit_alone(&commit), ST_OK);
+    close_index();
+    index_is_opened(&(struct index_options){.path = path, .key_filter_bytes = FILTER_BYTES});
+    index_warm(tested, no_stamp, NULL);
+    ck_assert(tested->warmer_started);
+    (void)pthread_join(tested->warmer, NULL);
+    tested->warmer_started = false;
+    unsigned told = 0;
+    for (int i = 0; i < MANY; i++)
+        told += is_told_by_the_filter(name_of(i));
+    ck_assert_uint_gt(told, MANY * 9 / 10);
 }
 END_TEST
 
@@ -199,9 +229,10 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {keys_that_are_not_there_are_told, it_grows_with_the_index,
-                                  none_is_lost_that_is_put_meanwhile,
-                                  a_block_that_cannot_be_read_hides_no_keys, NULL};
+    const TTest *const tests[] = {
+        keys_that_are_not_there_are_told,          it_grows_with_the_index,
+        large_records_do_not_turn_it_off,          none_is_lost_that_is_put_meanwhile,
+        a_block_that_cannot_be_read_hides_no_keys, NULL};
     Suite *suite = suite_create("master_index_filter");
     tcase_add_checked_fixture(suite_case(suite, "filter", tests), setup, place_is_removed);
     return suite_run(suite);

@@ -91,6 +91,28 @@ START_TEST(it_is_seldom_wrong)
 }
 END_TEST
 
+/* The filter is not told how many keys to expect, and stays useful with half of the usual bits. */
+START_TEST(it_works_beyond_its_nominal_size)
+{
+    char key[32];
+    unsigned wrong = 0;
+    key_filter_complete(key_filter);
+    for (int i = 0; i < 2 * KEYS; i++) {
+        (void)snprintf(key, sizeof key, "/key/%06d", i);
+        add(key);
+    }
+    for (int i = 0; i < 2 * KEYS; i++) {
+        (void)snprintf(key, sizeof key, "/key/%06d", i);
+        if (lacks(key))
+            ck_abort_msg("%s is lost", key);
+        (void)snprintf(key, sizeof key, "/other/%06d", i);
+        wrong += !lacks(key);
+    }
+    ck_assert(!key_filter_is_disabled(key_filter));
+    ck_assert_uint_lt(wrong, 2 * KEYS / 3);
+}
+END_TEST
+
 /* Of one block only, the least there is. */
 START_TEST(a_full_one_says_that_all_are_there)
 {
@@ -102,14 +124,18 @@ START_TEST(a_full_one_says_that_all_are_there)
     (void)add_many((void *)&(const int){0});
     ck_assert(!lacks("/key/000001"));
     ck_assert(!lacks("/other"));
+    ck_assert(key_filter_is_disabled(key_filter));
 }
 END_TEST
 
 int main(void)
 {
     const TTest *const tests[] = {it_says_nothing_before_it_is_complete,
-                                  it_says_nothing_of_another_index, it_is_seldom_wrong,
-                                  a_full_one_says_that_all_are_there, NULL};
+                                  it_says_nothing_of_another_index,
+                                  it_is_seldom_wrong,
+                                  it_works_beyond_its_nominal_size,
+                                  a_full_one_says_that_all_are_there,
+                                  NULL};
     Suite *suite = suite_create("master_key_filter");
     tcase_add_checked_fixture(suite_case(suite, "key_filter", tests), setup, teardown);
     return suite_run(suite);

@@ -37,14 +37,42 @@ START_TEST(stamps_are_of_the_volumes_that_keep_copies)
     (void)volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp);
     ck_assert_uint_ne(stamp >> 1, first >> 1);
 
-    for (int i = 4; i <= 62; i++) { /* so many have a bit each */
+    buf_free(&text);
+}
+END_TEST
+
+static uint64_t stamp_now(void)
+{
+    const char *const places[] = {"a:1/sv00"};
+    return volumes_stamp(volumes, &key, 1, places, 1);
+}
+
+START_TEST(stamps_follow_the_states_of_many_volumes)
+{
+    const char *const places[] = {"n199:1/sv00"};
+    struct replica_status copy;
+    struct buf text = BUF_INIT;
+    for (int i = 0; i < 200; i++) {
         char name[16];
-        ck_assert_uint_ne(volumes_stamp(volumes, &key, 2, places, 2), 0);
         (void)snprintf(name, sizeof name, "n%d:1", i);
         add(name, NULL);
     }
-    ck_assert_uint_eq(volumes_stamp(volumes, &key, 2, places, 2), 0);
+    uint64_t stamp = volumes_stamp(volumes, &key, 1, places, 1) ^ 1;
+    bool planted = stamp & 1;
+    ck_assert(volumes_lookup(volumes, &key, 1, places, 1, &text, &copy, &stamp) == planted);
     buf_free(&text);
+
+    (void)checked(0, ID_A);
+    uint64_t up = stamp_now();
+    volumes_failed(volumes, "a:1/sv00");
+    ck_assert_uint_eq(stamp_now(), up); /* A volume that is only down keeps its replicas. */
+    fake_now += 1000000000;
+    (void)!volumes_loss_count(volumes);
+    ck_assert_uint_ne(stamp_now() >> 1, up >> 1);
+    (void)checked(0, ID_A);
+    ck_assert_uint_eq(stamp_now(), up);
+    (void)checked(0, ID_B); /* The volume is foreign. */
+    ck_assert_uint_ne(stamp_now() >> 1, up >> 1);
 }
 END_TEST
 
@@ -69,6 +97,7 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {{stamps_are_of_the_volumes_that_keep_copies, 1},
+                                   {stamps_follow_the_states_of_many_volumes, 1},
                                    {it_hesitates_while_an_answer_is_late, 1},
                                    {NULL, 0}};
     return play_all("master_volumes_lookup", tests, three_volumes, no_volumes);

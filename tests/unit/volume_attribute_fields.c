@@ -97,11 +97,85 @@ START_TEST(test_corrupt_and_truncated_attributes)
 }
 END_TEST
 
+#define TEXT  "5d41402abc4b2a76b9719d911017c592 4096 1798421472307"
+#define CRC32 "Larder-Checksum: CRC32 y/Q5Jg==\n"
+
+/* These bytes are on disks, so they must never change. */
+START_TEST(test_layout_of_the_packed_form)
+{
+    static const char expected[] =
+        "\0\1\x5d\x41\x40\x2a\xbc\x4b\x2a\x76\xb9\x71\x9d\x91\x10\x17\xc5"
+        "\x92\0\x10\0\x01\xa2\xba\x45\xe4\x33\xcb\xf4\x39\x26text/css";
+    char value[COMPACT_INODE_MAX];
+    ck_assert_uint_eq(compact_attribute_pack(value, TEXT, "text/css", CRC32), sizeof expected - 1);
+    ck_assert_mem_eq(value, expected, sizeof expected - 1);
+}
+END_TEST
+
+START_TEST(test_every_checksum_is_packed_with_any_type_that_fits)
+{
+    static const struct {
+        const char *headers;
+        size_t type_max;
+    } cases[] = {{CRC32, 29},
+                 {"Larder-Checksum: CRC32C AAAAAA==\n", 29},
+                 {"Larder-Checksum: CRC64NVME rosUhgp5mIg=\n", 25},
+                 {"Larder-Checksum: SHA1 qvTGHdzF6KLavt4PO0gs2a6pQ00=\n", 13},
+                 {"Larder-Checksum: SHA256 LPJNul+wow4m6DsqxbninhsWHlwfp0JecwQzYpOLmCQ=\n", 1}};
+    unsigned seed = 4;
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        char md5[MD5_HEX + 1], text[COMPACT_ATTRIBUTE_SIZE], value[COMPACT_INODE_MAX],
+            type[40] = "";
+        struct compact_content got;
+        size_t type_len = (size_t)rand_r(&seed) % sizeof type;
+        memset(type, 't', type_len);
+        random_md5(&seed, md5);
+        ck_assert(compact_attribute_format(
+            text, md5, random_number(&seed) % (COMPACT_OBJECT_MAX + 1), round % 2));
+        size_t len = compact_attribute_pack(value, text, type, cases[round % 5].headers);
+        ck_assert((len > 0) == (type_len <= cases[round % 5].type_max));
+        if (!len)
+            continue;
+        ck_assert(len <= INODE_VALUE_MAX && value[0] == '\0' && (value[1] & 127) == 1 + round % 5);
+        compact_attribute_decode(&got, value, len);
+        ck_assert(got.packed);
+        ck_assert_str_eq(got.text, text);
+        ck_assert_str_eq(got.type, type);
+        ck_assert_str_eq(got.headers, cases[round % 5].headers);
+        compact_attribute_decode(&got, value, 1 + (size_t)rand_r(&seed) % (len - type_len - 1));
+        ck_assert(got.packed && parse(got.text).malformed && !got.headers[0]);
+    }
+}
+END_TEST
+
+START_TEST(test_other_headers_and_large_numbers_are_not_packed)
+{
+    static const char *const headers[] = {"",
+                                          "Expires: 0\n",
+                                          (CRC32 "x-amz-meta-a: b\n"),
+                                          ("x-amz-meta-a: b\n" CRC32),
+                                          "Larder-Checksum: CRC32\n",
+                                          "Larder-Checksum: CRC32 FULL_OBJECT\n",
+                                          "Larder-Checksum: CRC32 y/Q5Jg==-1\n",
+                                          "Larder-Checksum: CRC32 y/Q5Jh==\n",
+                                          "Larder-Checksum: CRC32 y/Q5JgAA\n",
+                                          "Larder-Checksum: CRC16 y/Q5Jg==\n"};
+    char value[COMPACT_INODE_MAX];
+    for (size_t i = 0; i < sizeof headers / sizeof *headers; i++)
+        ck_assert_msg(!compact_attribute_pack(value, TEXT, "", headers[i]), "%s", headers[i]);
+    ck_assert(!compact_attribute_pack(value, MD5_OF_EMPTY " 0 281474976710656", "", CRC32));
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {test_written_attribute_fits_the_inode_and_is_read_back,
                                   test_numbers_above_int64_are_rejected_and_more_fields_ignored,
-                                  test_corrupt_and_truncated_attributes, NULL};
+                                  test_corrupt_and_truncated_attributes,
+                                  test_layout_of_the_packed_form,
+                                  test_every_checksum_is_packed_with_any_type_that_fits,
+                                  test_other_headers_and_large_numbers_are_not_packed,
+                                  NULL};
     Suite *suite = suite_create("attribute_fields");
     suite_case(suite, "compact", tests);
     return suite_run(suite);

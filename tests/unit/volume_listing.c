@@ -277,6 +277,36 @@ static void next_piece(struct listing *listing, struct buf *text, bool *more)
     buf_free(&piece);
 }
 
+START_TEST(test_inode_order)
+{
+    enum { FILES = 50 };
+    char name[128];
+    struct buf text = BUF_INIT;
+    struct listing *listing;
+    struct store_op where = at("inodes");
+    struct stat info, previous = {0};
+    for (unsigned i = 0; i < FILES; i++) {
+        (void)snprintf(name, sizeof name, "sv00/inodes/%02u", i * 7 % FILES);
+        write_file(name, "");
+    }
+    ck_assert_int_eq(listing_begin(&listing, &where, LISTING_META), ST_OK);
+    listing_use_inode_order(listing);
+    for (bool more = true; more;)
+        next_piece(listing, &text, &more);
+    listing_free(listing);
+    struct json *json = json_parse(buf_text(&text), text.len, NULL);
+    ck_assert_uint_eq(json_count(json), FILES);
+    for (size_t i = 0; i < FILES; i++, previous = info) {
+        (void)snprintf(name, sizeof name, "%s/sv00/inodes/%s", dir,
+                       json_text(json_member(json_item(json, i), "name")));
+        ck_assert_int_eq(stat(name, &info), 0);
+        ck_assert_uint_gt(info.st_ino, previous.st_ino);
+    }
+    json_free(json);
+    buf_free(&text);
+}
+END_TEST
+
 /* What happens between the reading of the names and the writing of their texts. */
 START_TEST(test_changes_meanwhile)
 {
@@ -326,6 +356,7 @@ int main(void)
                                   test_below,
                                   test_nothing_below,
                                   test_below_has_a_bound,
+                                  test_inode_order,
                                   test_changes_meanwhile,
                                   NULL};
     Suite *suite = suite_create("volume listing");

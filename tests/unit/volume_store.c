@@ -252,6 +252,59 @@ START_TEST(test_corrupt_compact_attribute)
 }
 END_TEST
 
+static void put_with_checksum(const char *type, bool is_packed)
+{
+    struct store_op where = at("x");
+    struct writing *writing;
+    struct writing_end end = {.type = type, .headers = "Larder-Checksum: CRC32 NhCmhg==\n"};
+    struct store_object value;
+    ck_assert_int_eq(writing_begin(&writing, &where), ST_OK);
+    ck_assert_int_eq(writing_add(writing, "hello", 5), ST_OK);
+    ck_assert_int_eq(writing_finish(writing, &end), ST_OK);
+    ck_assert_int_eq(open_value("x", &value), ST_OK);
+    (void)close(value.fd);
+    ck_assert_str_eq(value.attributes.md5, "5d41402abc4b2a76b9719d911017c592");
+    ck_assert_str_eq(value.attributes.type, type ? type : "");
+    ck_assert_str_eq(value.headers, end.headers);
+    ck_assert(value.attributes.has_headers && value.attributes.size == 5);
+    ck_assert(value.attributes.no_epoch && value.attributes.created > 1000000000000);
+    ck_assert((getxattr(disk_path("x"), "user.larder.fields", NULL, 0) < 0) == is_packed);
+    ck_assert((getxattr(disk_path("x"), "user.larder.type", NULL, 0) < 0) == is_packed);
+}
+
+START_TEST(test_checksum_and_type_share_the_compact_attribute)
+{
+    put_with_checksum(NULL, true);
+    put_with_checksum("image/jpeg", true);
+    put_with_checksum("application/x-www-form-urlencoded", false);
+}
+END_TEST
+
+/* No change of one byte turns off the file's verification, or yields a type that breaks a header.
+ */
+START_TEST(test_corrupt_packed_attribute)
+{
+    char intact[64], changed[64];
+    put_with_checksum("image/jpeg", true);
+    ssize_t len = getxattr(disk_path("x"), "user.larder.info", intact, sizeof intact);
+    ck_assert_int_gt(len, 0);
+    for (ssize_t i = 0; i < len * 256; i++) {
+        struct store_object value;
+        memcpy(changed, intact, (size_t)len);
+        changed[i / 256] = (char)(i % 256);
+        ck_assert_int_eq(setxattr(disk_path("x"), "user.larder.info", changed, (size_t)len, 0), 0);
+        if (open_value("x", &value)) {
+            ck_assert(value.corrupt);
+            continue;
+        }
+        (void)close(value.fd);
+        ck_assert(value.attributes.malformed ||
+                  (value.attributes.md5[0] && value.attributes.has_size));
+        ck_assert(store_is_header_value(value.attributes.type));
+    }
+}
+END_TEST
+
 START_TEST(test_only_files_are_served)
 {
     write_file("secret", "secret");
@@ -299,6 +352,8 @@ int main(void)
                                   test_attributes_that_are_none,
                                   test_compact_attribute_overrides_separate_ones,
                                   test_corrupt_compact_attribute,
+                                  test_checksum_and_type_share_the_compact_attribute,
+                                  test_corrupt_packed_attribute,
                                   test_only_files_are_served,
                                   test_long_type_is_left_out,
                                   NULL};

@@ -93,17 +93,22 @@ END_TEST
 START_TEST(test_attributes)
 {
     struct verified_file file = file_of(5), changed = file_of(5);
-    struct store_attributes is = {.md5 = "0123456789abcdef0123456789abcdef", .type = "text/plain"};
-    struct store_attributes got = {.type = "before", .unlinked = true, .malformed = true};
+    struct store_object is = {.attributes = {.md5 = "0123456789abcdef0123456789abcdef",
+                                             .type = "application/octet-stream"},
+                              .headers = "Larder-Checksum: CRC64NVME AAAAAAAAAAA=\n"};
+    struct store_object got = {
+        .attributes = {.type = "before", .unlinked = true, .malformed = true}};
     verified_cache_describe(table, &file, &is);
     ck_assert(!verified_cache_has(table, &file, loop_now_ms()));
     verified_cache_add(table, &file, NULL, loop_now_ms());
     ck_assert(!verified_cache_attributes(table, &file, &got));
     verified_cache_describe(table, &file, &is);
     ck_assert(verified_cache_attributes(table, &file, &got));
-    ck_assert_str_eq(got.md5, is.md5);
-    ck_assert_str_eq(got.type, is.type);
-    ck_assert(got.has_size && got.size == 1000 && !got.unlinked && !got.malformed);
+    ck_assert_str_eq(got.attributes.md5, is.attributes.md5);
+    ck_assert_str_eq(got.attributes.type, is.attributes.type);
+    ck_assert_str_eq(got.headers, is.headers);
+    ck_assert(got.attributes.has_size && got.attributes.size == 1000 && got.attributes.has_headers);
+    ck_assert(!got.attributes.unlinked && !got.attributes.malformed);
     changed.changed_ns++;
     ck_assert(!verified_cache_attributes(table, &changed, &got));
     verified_cache_add(table, &changed, &is, loop_now_ms());
@@ -115,8 +120,10 @@ END_TEST
 START_TEST(test_attributes_that_are_not_kept)
 {
     struct verified_file file = file_of(5);
-    struct store_attributes got, longer = {.type = "application/of-a-type-that-is-rather-long"};
-    struct store_attributes broken = {.malformed = true};
+    struct store_object got,
+        longer = {.attributes.type = "application/of-a-type-that-is-rather-long",
+                  .headers = "Cache-Control: public, max-age=31536000, immutable\n"};
+    struct store_object broken = {.attributes.malformed = true};
     verified_cache_add(table, &file, &longer, loop_now_ms());
     ck_assert(verified_cache_has(table, &file, loop_now_ms()));
     ck_assert(!verified_cache_attributes(table, &file, &got));

@@ -513,12 +513,15 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
 static enum status check_creation(int fd)
 {
     char text[COMPACT_ATTRIBUTE_SIZE] = "";
+    struct compact_content content;
     const char *created = text;
     ssize_t len = fgetxattr(fd, COMPACT_ATTRIBUTE, text, sizeof text - 1);
-    if (len > 0)
-        created = compact_attribute_split(text).created;
-    else if (len == 0 || errno == ENODATA)
+    if (len > 0) {
+        compact_attribute_decode(&content, text, (size_t)len);
+        created = compact_attribute_split(content.text).created;
+    } else if (len == 0 || errno == ENODATA) {
         len = fgetxattr(fd, "user.larder.created", text, sizeof text - 1);
+    }
     if (len < 0 && errno != ENODATA && errno != EOPNOTSUPP && errno != ENOSYS)
         return ST_IO;
     return created[0] && created[0] != '0' ? ST_FORBIDDEN : ST_OK;

@@ -138,3 +138,32 @@ enum check_result block_reader_read(struct block_reader *reader, uint64_t offset
     }
     return CHECK_GOOD;
 }
+
+/* Asks the kernel first, because even a non-blocking read makes it fetch missing pages. */
+static bool read_from_cache(const struct disk *disk, int fd, uint64_t offset, char *to, size_t len)
+{
+    return disk->cached(fd, offset, len) == 1 &&
+           disk->read_cached(fd, to, len, offset) == (ssize_t)len;
+}
+
+bool block_reader_read_cached(const struct store_op *op, const struct store_object *object,
+                              uint64_t offset, char *to, size_t len)
+{
+    const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
+    char page[CHECKSUM_PAGE];
+    int file =
+        read_from_cache(disk, object->fd, offset, to, len) ? checksum_file_open_cached(op) : -1;
+    if (file < 0)
+        return false;
+    bool good = true;
+    for (size_t done = 0; good && done < len; done += CHECKSUM_BLOCK) {
+        uint64_t block = (offset + done) / CHECKSUM_BLOCK, number = block / CHECKSUM_PAGE_BLOCKS;
+        size_t block_len = len - done < CHECKSUM_BLOCK ? len - done : CHECKSUM_BLOCK;
+        if (done == 0 || block % CHECKSUM_PAGE_BLOCKS == 0)
+            good = read_from_cache(disk, file, number * CHECKSUM_PAGE, page, sizeof page) &&
+                   checksums_page_is_intact(page, number);
+        good = good && checksums_block_matches(page, block, to + done, block_len);
+    }
+    (void)disk->close(file);
+    return good;
+}

@@ -28,6 +28,12 @@ void block_reader_free(struct block_reader *reader);
 enum check_result block_reader_read(struct block_reader *reader, uint64_t offset, char *to,
                                     size_t len) MUST_CHECK;
 
+/* Reads and verifies a range like block_reader_read(), but needs no reader and never waits for the
+ * disk. The caller must know that the checksum file belongs to the object in its current state.
+ * Returns false, without logging, if anything is uncached or does not match. */
+bool block_reader_read_cached(const struct store_op *op, const struct store_object *object,
+                              uint64_t offset, char *to, size_t len) MUST_CHECK;
+
 /* Sets whether later reads bypass the page cache whenever that is possible. If they do, their
  * buffers must be aligned to BLOCK_READER_ALIGNMENT. This function does not block. */
 enum { BLOCK_READER_ALIGNMENT = 4096 };

@@ -212,6 +212,14 @@ int checksum_file_open(const struct store_op *op, const char *hash, uint64_t siz
     return -1;
 }
 
+int checksum_file_open_cached(const struct store_op *op)
+{
+    char path[FILE_PATH];
+    file_path(op, path);
+    return subvolume_open_cached(subvolumes_find(op->disks, op->subvolume), path,
+                                 O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY);
+}
+
 /* --- Objects whose MD5 is pending --- */
 
 void checksum_file_add_md5(const struct store_op *op, int root, const char *digest, const char *md5,

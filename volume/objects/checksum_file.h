@@ -6,9 +6,9 @@
  * and its MD5 or block digest. They are therefore not synced, and a failure to write one does not
  * fail any request. The exception is an object whose MD5 is pending (late_md5.h).
  *
- * All functions block. The scrub also writes these files, and it can pause in the middle of one.
- * This module keeps no descriptor open between calls, so that the disk can be unmounted during the
- * pause.
+ * All functions except checksum_file_open_cached() block. The scrub also writes these files, and it
+ * can pause in the middle of one. This module keeps no descriptor open between calls, so that the
+ * disk can be unmounted during the pause.
  */
 #ifndef LARDER_VOLUME_CHECKSUM_FILE_H
 #define LARDER_VOLUME_CHECKSUM_FILE_H
@@ -45,6 +45,9 @@ void checksum_file_discard(struct checksum_draft *draft, const struct store_op *
 /* Opens the object's checksum file. Returns a descriptor, or -1 if there is no file that matches
  * this size and `hash`, which is the result of store_content_hash(). */
 int checksum_file_open(const struct store_op *op, const char *hash, uint64_t size) MUST_CHECK;
+/* Opens the object's checksum file if that needs no disk access, and otherwise returns -1. It does
+ * not check the trailer. The caller must close the descriptor with the disk's close function. */
+int checksum_file_open_cached(const struct store_op *op) MUST_CHECK;
 
 /* Makes a checksum file that matches `digest` match `md5` too, durably. A failure is ignored,
  * because the next read then recreates the file. `root` is the disk's open root directory. */

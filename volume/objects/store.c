@@ -73,21 +73,34 @@ enum status store_begin_change(const struct store_op *op, int root)
 
 /* --- Attributes --- */
 
-/* Reads one attribute as a string. The result is "" if the attribute is absent, too long to be
- * valid (ERANGE), unsupported by the file system, or not permitted. None of these is an error,
- * because a file that another program stored is still a valid object. */
+/* Returns the status for a failed read of an attribute. It may be absent, too long to be valid
+ * (ERANGE), unsupported by the file system, or not permitted. None of these is an error, because a
+ * file that another program stored is still a valid object. */
+static enum status read_failed(struct subvolume *sub, const struct store_op *op, int err)
+{
+    if (err == ENODATA || err == EOPNOTSUPP || err == ERANGE || err == EPERM)
+        return ST_OK;
+    return subvolume_error(sub, op->request, "read attributes", op->file, err);
+}
+
+/* Reads one attribute as a string, which is "" if the attribute is unavailable. */
 static enum status read_attribute(struct subvolume *sub, int fd, const struct store_op *op,
                                   const char *name, char *to, size_t max)
 {
-    to[0] = '\0';
     ssize_t len = subvolume_disk(sub)->get_attribute(fd, name, to, max - 1);
-    if (len >= 0) {
-        to[len] = '\0';
-        return ST_OK;
-    }
-    if (errno == ENODATA || errno == EOPNOTSUPP || errno == ERANGE || errno == EPERM)
-        return ST_OK;
-    return subvolume_error(sub, op->request, "read attributes", op->file, errno);
+    to[len < 0 ? 0 : len] = '\0';
+    return len < 0 ? read_failed(sub, op, errno) : ST_OK;
+}
+
+static enum status read_compact_attribute(struct subvolume *sub, int fd, const struct store_op *op,
+                                          struct compact_content *content)
+{
+    char value[COMPACT_ATTRIBUTE_SIZE];
+    ssize_t len =
+        subvolume_disk(sub)->get_attribute(fd, COMPACT_ATTRIBUTE, value, sizeof value - 1);
+    enum status st = len < 0 ? read_failed(sub, op, errno) : ST_OK;
+    compact_attribute_decode(content, value, len < 0 ? 0 : (size_t)len);
+    return st;
 }
 
 bool store_is_header_value(const char *text)
@@ -115,17 +128,37 @@ static enum status read_separate_attributes(struct subvolume *sub, int fd,
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
                                   struct store_attributes *attributes)
 {
-    char compact[COMPACT_ATTRIBUTE_SIZE], unlinked[64];
+    struct compact_content compact;
+    char unlinked[64];
     enum status st;
     memset(attributes, 0, sizeof *attributes);
-    if ((st = read_attribute(sub, fd, op, COMPACT_ATTRIBUTE, compact, sizeof compact)) ||
+    if ((st = read_compact_attribute(sub, fd, op, &compact)) ||
         (st = read_attribute(sub, fd, op, "user.larder.unlinked", unlinked, sizeof unlinked)))
         return st;
     attributes->unlinked = unlinked[0] == '1';
-    if (!compact[0])
+    attributes->packed = compact.packed;
+    if (!compact.packed && !compact.text[0])
         return read_separate_attributes(sub, fd, op, attributes);
-    attribute_fields_parse(compact_attribute_split(compact), true, attributes);
+    attribute_fields_parse(compact_attribute_split(compact.text), true, attributes);
     return ST_OK;
+}
+
+static enum status read_packed_headers(struct subvolume *sub, int fd, const struct store_op *op,
+                                       char *type, char *headers)
+{
+    struct compact_content compact;
+    enum status st = read_compact_attribute(sub, fd, op, &compact);
+    memcpy(type, compact.type, strlen(compact.type) + 1);
+    memcpy(headers, compact.headers, strlen(compact.headers) + 1);
+    return st;
+}
+
+static enum status read_separate_headers(struct subvolume *sub, int fd, const struct store_op *op,
+                                         char *type, char *headers)
+{
+    enum status st = read_attribute(sub, fd, op, "user.larder.type", type, META_TYPE_MAX + 1);
+    return st ? st
+              : read_attribute(sub, fd, op, "user.larder.fields", headers, STORED_HEADERS_MAX + 1);
 }
 
 /* This is separate from store_read_attributes() because most listings do not need the headers, and
@@ -135,11 +168,10 @@ enum status store_read_headers(struct subvolume *sub, int fd, const struct store
                                char headers[STORED_HEADERS_MAX + 1])
 {
     char *type = attributes->type;
-    enum status st = read_attribute(sub, fd, op, "user.larder.type", type, META_TYPE_MAX + 1);
-    if (!st && !store_is_header_value(type))
+    enum status st = attributes->packed ? read_packed_headers(sub, fd, op, type, headers)
+                                        : read_separate_headers(sub, fd, op, type, headers);
+    if (!store_is_header_value(type))
         type[0] = '\0';
-    if (!st)
-        st = read_attribute(sub, fd, op, "user.larder.fields", headers, STORED_HEADERS_MAX + 1);
     attributes->has_headers = !st && headers[0];
     return st;
 }
@@ -277,7 +309,7 @@ static bool is_in_cache(const struct disk *disk, struct verified_cache *cache,
         return false;
     copy_stat(object, &info);
     struct verified_file file = store_identify(object);
-    return verified_cache_attributes(cache, &file, &object->attributes);
+    return verified_cache_attributes(cache, &file, object);
 }
 
 bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
@@ -286,9 +318,6 @@ bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
     struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
     object->corrupt = false;
-    /* This function succeeds only if the attributes are cached, and the cache omits them if the
-     * object has any stored header other than the Content-Type. */
-    object->headers[0] = '\0';
     object->fd = sub && op->file[0] ? subvolume_open_cached(sub, op->file, flags) : -1;
     if (object->fd < 0)
         return false;

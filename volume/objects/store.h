@@ -53,6 +53,7 @@ struct store_attributes {
     bool no_epoch;    /* True if the object was written without an epoch (volume/disk/owner.h). */
     bool unlinked;    /* True if UNLINK has marked the object. */
     bool has_headers; /* True if the object has stored headers other than the Content-Type. */
+    bool packed;      /* True if the compact attribute holds the Content-Type and the headers. */
     /* True if the MD5 or size attribute exists but is invalid. That counts as corruption, whereas a
      * missing attribute does not. */
     bool malformed;

@@ -12,16 +12,16 @@
 
 #include "common/base/loop.h"
 
-/* An object is cached without its attributes if its Content-Type does not fit in TYPE_SIZE bytes,
- * or if it has other stored headers. */
-enum { WAYS = 8, SETS = VERIFIED_CACHE_ENTRIES / WAYS, LOCKS = 64, TYPE_SIZE = 38 };
+/* An object is cached without its attributes if its Content-Type and other stored headers do not
+ * fit in TEXT_SIZE bytes. That is enough for a common type and the CRC that AWS's SDKs send. */
+enum { WAYS = 8, SETS = VERIFIED_CACHE_ENTRIES / WAYS, LOCKS = 64, TEXT_SIZE = 86 };
 
 struct entry {
     struct verified_file file;
     uint64_t expires;    /* The expiry time (loop_now_ms()), or 0 if the entry is empty. */
-    bool has_attributes; /* True if `md5` and `type` are valid. */
+    bool has_attributes; /* True if `md5` and `text` are valid. */
     char md5[MD5_HEX + 1];
-    char type[TYPE_SIZE];
+    char text[TEXT_SIZE]; /* The Content-Type and then the headers, each ended by a NUL. */
 };
 
 struct verified_cache {
@@ -88,18 +88,19 @@ static void unlock(struct verified_cache *cache, const struct verified_file *fil
 }
 
 /* Stores the attributes that a response needs, if they fit in the entry. */
-static void set_attributes(struct entry *entry, const struct store_attributes *attributes)
+static void set_attributes(struct entry *entry, const struct store_object *object)
 {
-    if (!attributes || attributes->malformed || attributes->has_headers ||
-        strlen(attributes->type) >= TYPE_SIZE)
+    const struct store_attributes *attributes = &object->attributes;
+    size_t type = strlen(attributes->type) + 1, headers = strlen(object->headers) + 1;
+    if (attributes->malformed || type + headers > TEXT_SIZE)
         return;
     memcpy(entry->md5, attributes->md5, sizeof entry->md5);
-    memcpy(entry->type, attributes->type, TYPE_SIZE);
+    memcpy(mempcpy(entry->text, attributes->type, type), object->headers, headers);
     entry->has_attributes = true;
 }
 
 void verified_cache_add(struct verified_cache *cache, const struct verified_file *file,
-                        const struct store_attributes *attributes, uint64_t now_ms)
+                        const struct store_object *object, uint64_t now_ms)
 {
     struct entry *victim;
     if (file->inode == 0)
@@ -107,7 +108,8 @@ void verified_cache_add(struct verified_cache *cache, const struct verified_file
     struct entry *entry = lock_and_find(cache, file, &victim);
     entry = entry ? entry : victim;
     *entry = (struct entry){.file = *file, .expires = now_ms + VERIFIED_CACHE_MS};
-    set_attributes(entry, attributes);
+    if (object)
+        set_attributes(entry, object);
     unlock(cache, file);
 }
 
@@ -120,28 +122,32 @@ bool verified_cache_has(struct verified_cache *cache, const struct verified_file
 }
 
 bool verified_cache_attributes(struct verified_cache *cache, const struct verified_file *file,
-                               struct store_attributes *attributes)
+                               struct store_object *object)
 {
+    struct store_attributes *attributes = &object->attributes;
     const struct entry *entry = lock_and_find_valid(cache, file, loop_now_ms());
     bool has_attributes = entry && entry->has_attributes;
     if (has_attributes) {
         memcpy(attributes->md5, entry->md5, sizeof entry->md5);
-        memcpy(attributes->type, entry->type, TYPE_SIZE);
+        size_t type = strlen(entry->text) + 1;
+        memcpy(attributes->type, entry->text, type);
+        memcpy(object->headers, entry->text + type, strlen(entry->text + type) + 1);
+        attributes->has_headers = object->headers[0] != '\0';
         attributes->size = file->size;
         attributes->has_size = true;
         attributes->created = 0;
-        attributes->unlinked = attributes->has_headers = attributes->malformed = false;
+        attributes->unlinked = attributes->malformed = false;
     }
     unlock(cache, file);
     return has_attributes;
 }
 
 void verified_cache_describe(struct verified_cache *cache, const struct verified_file *file,
-                             const struct store_attributes *attributes)
+                             const struct store_object *object)
 {
     struct entry *entry = lock_and_find_valid(cache, file, loop_now_ms());
     if (entry && !entry->has_attributes)
-        set_attributes(entry, attributes);
+        set_attributes(entry, object);
     unlock(cache, file);
 }
 

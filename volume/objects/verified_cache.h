@@ -1,6 +1,7 @@
 /*
  * The verified cache remembers which objects were recently compared with their MD5, so that they
- * can be sent without being verified again.
+ * can be sent without being verified again. An entry for a large object (checksums.h) means only
+ * that its checksum file belongs to it. Its blocks are still verified on every read.
  *
  * An entry is identified by the file's device, inode, size and ctime. Any change to the data or
  * attributes updates the ctime, so a changed file simply stops matching its entry. Entries expire
@@ -28,26 +29,26 @@ enum { VERIFIED_CACHE_ENTRIES = 64 * 1024, VERIFIED_CACHE_MS = 60 * 1000 };
 
 struct verified_cache;
 
-/* Creates a cache, which takes about 7 MiB. Returns NULL if there is no memory. */
+/* Creates a cache, which takes about 10 MiB. Returns NULL if there is no memory. */
 struct verified_cache *verified_cache_new(void) MUST_CHECK;
 void verified_cache_free(struct verified_cache *cache);
 
-/* Records that the file matches its MD5. `attributes` are the file's current attributes, or NULL if
- * the caller does not have them. Does nothing if file->inode is 0. */
+/* Records that the file matches its MD5. `object` has the file's current attributes and headers,
+ * or is NULL if the caller does not have them. Does nothing if file->inode is 0. */
 void verified_cache_add(struct verified_cache *cache, const struct verified_file *file,
-                        const struct store_attributes *attributes, uint64_t now_ms);
+                        const struct store_object *object, uint64_t now_ms);
 /* Returns true if the file, in its current state, was verified recently. */
 bool verified_cache_has(struct verified_cache *cache, const struct verified_file *file,
                         uint64_t now_ms) MUST_CHECK;
 /* Returns true if the cache has both the file and its attributes. In that case it fills in the MD5,
- * size and Content-Type, which are all that a response needs. The other attributes are not
- * cached. */
+ * size, Content-Type and stored headers, which are all that a response needs. The other attributes
+ * are not cached. */
 bool verified_cache_attributes(struct verified_cache *cache, const struct verified_file *file,
-                               struct store_attributes *attributes) MUST_CHECK;
+                               struct store_object *object) MUST_CHECK;
 /* Adds the attributes to an entry that was created without them. This does not extend the entry's
  * lifetime. */
 void verified_cache_describe(struct verified_cache *cache, const struct verified_file *file,
-                             const struct store_attributes *attributes);
+                             const struct store_object *object);
 /* Removes the file's entry. Call this when the file's data has left the page cache, because the
  * data will then be read from the disk again and must be verified again. */
 void verified_cache_remove(struct verified_cache *cache, const struct verified_file *file);

@@ -247,15 +247,21 @@ void writing_reassign(struct writing *w, const struct store_op *op)
 
 /* Sets one attribute. If the file system has no extended attributes, it sets *supported to false
  * and succeeds, because an object is usable without them. */
-static enum status set_attribute(struct writing *w, const char *name, const char *text,
-                                 bool *supported)
+static enum status set_binary_attribute(struct writing *w, const char *name, const char *value,
+                                        size_t len, bool *supported)
 {
-    if (!*supported || w->disk->set_attribute(w->fd, name, text, strlen(text)) == 0)
+    if (!*supported || w->disk->set_attribute(w->fd, name, value, len) == 0)
         return ST_OK;
     if (errno != EOPNOTSUPP && errno != ENOSYS)
         return failed(w, "set attribute", errno);
     *supported = false;
     return ST_OK;
+}
+
+static enum status set_attribute(struct writing *w, const char *name, const char *text,
+                                 bool *supported)
+{
+    return set_binary_attribute(w, name, text, strlen(text), supported);
 }
 
 static bool is_sidecar(const char *file)
@@ -331,20 +337,35 @@ static enum status set_separate_attributes(struct writing *w, const struct writi
     return st ? st : set_attribute(w, "user.larder.md5", end->md5, supported);
 }
 
+/* Returns the Content-Type to store, or "". The default is not stored. On ext4, that saves 5 of the
+ * 90 microseconds that a write takes. */
+static const char *type_to_store(const char *type)
+{
+    return type && strcmp(type, META_TYPE_DEFAULT) != 0 && strlen(type) <= META_TYPE_MAX ? type
+                                                                                         : "";
+}
+
 /* The compact attribute comes first, so that it gets the space in the inode. */
 static enum status set_attributes(struct writing *w, const struct writing_end *end)
 {
-    char compact[COMPACT_ATTRIBUTE_SIZE];
+    char text[COMPACT_ATTRIBUTE_SIZE], packed[COMPACT_INODE_MAX];
+    const char *type = type_to_store(end->type);
+    bool is_compact = compact_attribute_format(text, end->md5, w->written, w->op->epoch.id[0]);
+    size_t packed_len =
+        is_compact && end->headers ? compact_attribute_pack(packed, text, type, end->headers) : 0;
     bool supported = true;
-    enum status st = compact_attribute_format(compact, end->md5, w->written, w->op->epoch.id[0])
-                         ? set_attribute(w, COMPACT_ATTRIBUTE, compact, &supported)
-                         : set_separate_attributes(w, end, &supported);
+    enum status st;
+    if (packed_len)
+        st = set_binary_attribute(w, COMPACT_ATTRIBUTE, packed, packed_len, &supported);
+    else if (is_compact)
+        st = set_attribute(w, COMPACT_ATTRIBUTE, text, &supported);
+    else
+        st = set_separate_attributes(w, end, &supported);
     w->has_md5 = supported;
-    /* The default Content-Type is not stored. On ext4, that saves 5 of the 90 microseconds that a
-     * write takes. */
-    if (!st && end->type && strcmp(end->type, META_TYPE_DEFAULT) != 0 &&
-        strlen(end->type) <= META_TYPE_MAX)
-        st = set_attribute(w, "user.larder.type", end->type, &supported);
+    if (st || packed_len) /* The packed form includes the type and the headers. */
+        return st;
+    if (type[0])
+        st = set_attribute(w, "user.larder.type", type, &supported);
     return st || !end->headers ? st : set_headers(w, end->headers);
 }
 

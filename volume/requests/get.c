@@ -3,7 +3,8 @@
  * they are sent. An object is small if it has at most CHECKSUMS_ABOVE bytes, and large otherwise.
  *
  *   get_cached   Sends a small object without leaving the event loop, if it was verified
- *                recently and is still in the page cache.
+ *                recently and is still in the page cache. Likewise verifies and sends a short
+ *                range of a large object that was read recently.
  *   get_open     (on the pool) Opens any other object.
  *   get_opened   Asks a master for the MD5 if the file has no MD5 attribute.
  *   get_plan     (on the pool) Plans the response.
@@ -13,14 +14,16 @@
  *                checksums yet, it first repeats get_read until they have been computed.
  *   get_stream   Sends one of several chunks. A long response has two buffers, and reads the next
  *                chunk meanwhile. Any other response reads it afterwards.
+ *   get_stalled  Frees the buffers of a client that has stopped reading. If the client continues,
+ *                the unsent bytes are read and verified again.
  *
  * If the first chunk is corrupt or unreadable, the client is redirected to another replica or gets
  * an error. If a later chunk fails, the connection is closed. In both cases the scrub examines the
  * object and quarantines it if it is corrupt. While a large object waits to be examined, other
  * requests for it are also redirected.
  *
- * A client may pause for minutes while its chunk stays in memory, so chunks share a memory budget.
- * If the budget is used up, objects are sent as follows:
+ * There may be thousands of slow clients, so chunks share a memory budget. If the budget is used
+ * up, objects are sent as follows:
  *
  * - A small object is still verified in a chunk, but is sent from the page cache with sendfile().
  * - A large object is sent in chunks of only one block.
@@ -35,11 +38,13 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"
+#include "common/http/http_unsent.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/lookup.h"
@@ -60,6 +65,11 @@ enum {
     DIRECT_CHUNK = 1024 * 1024, /* This is larger because every direct read waits for the disk. */
     /* A response of at least this size is long; see plan_reading_ahead(). */
     LONG_RESPONSE = 4 * 1024 * 1024,
+    /* The limits on unsent data in the kernel. A stalled download may hold 1 MiB in all, and a
+     * master that relays it needs most of that for its own buffers. */
+    UNSENT_TO_CLIENT = 640 * 1024,
+    UNSENT_TO_SERVER = 64 * 1024,
+    STALL_MS = 1000, /* A client that accepts nothing for this long has stalled. */
     /* The polling interval and timeout while another request computes the block checksums. */
     WAIT_STEP_MS = 20,
     WAIT_MAX_MS = 5 * 60 * 1000
@@ -79,6 +89,7 @@ struct get {
     struct response_plan plan;
     struct block_reader *blocks; /* Set only while a large object is being verified. */
     struct loop_timer *retry;    /* Created after the first CHECK_WAIT. */
+    struct loop_timer *stall;    /* Created when the socket is first full. */
     struct chunk reading;        /* Its data is NULL if no verification is needed. */
     struct chunk sending;        /* Shares the buffer of `reading` unless `reads_ahead` is set. */
     size_t capacity;             /* The size of each buffer. */
@@ -95,6 +106,7 @@ struct get {
 };
 
 static bool get_cached(struct get *get);
+static bool get_cached_blocks(struct get *get);
 static void get_open(void *arg); /* on the pool */
 static void get_opened(void *arg);
 static void get_plan(void *arg); /* on the pool */
@@ -105,6 +117,7 @@ static void get_send_chunk(struct get *get);
 static void get_send_file(struct get *get);
 static void get_stream(struct get *get);
 static void get_send(void *arg, bool alive);
+static void get_stalled(void *arg);
 static void get_step_done(void *arg);
 static void get_sent(void *arg, int err);
 static void get_fail(struct get *get);
@@ -149,7 +162,7 @@ static bool is_other_object(const struct get *get)
 /* --- Deciding whether to verify --- */
 
 /* Returns true if the object is large, and is therefore verified by block checksums. A large object
- * is verified on every read, and never enters the verified cache (verified_cache.h). Sending it
+ * is verified on every read, even if it is in the verified cache (verified_cache.h). Sending it
  * takes so long that the kernel could evict its pages in the middle of the response, and read them
  * from the disk again without verification. */
 static bool is_large(const struct get *get)
@@ -192,9 +205,14 @@ static bool get_cached(struct get *get)
     }
     plan_response(&get->plan, get->flow.req, object);
     len = (size_t)plan->length;
-    if (is_other_object(get) || (plan->sends && !is_still_verified(get))) {
+    if (is_other_object(get) ||
+        (plan->sends && !(is_large(get) ? get_cached_blocks(get) : is_still_verified(get)))) {
         get_close(get);
         return false;
+    }
+    if (get->reading.data) {
+        get_send_chunk(get);
+        return true;
     }
     /* A short body is sent in one write with the headers. */
     if (plan->sends && plan->length <= COPY_MAX &&
@@ -226,9 +244,9 @@ static bool needs_verification(const struct get *get)
     if (!get->plan.sends ||
         !(store_content_hash(&object->attributes)[0] || object->attributes.malformed))
         return false;
-    if (verified_cache_has(cache, &file, loop_now_ms())) {
+    if (!is_large(get) && verified_cache_has(cache, &file, loop_now_ms())) {
         if (is_still_verified(get)) {
-            verified_cache_describe(cache, &file, &object->attributes);
+            verified_cache_describe(cache, &file, object);
             return false;
         }
         verified_cache_remove(cache, &file);
@@ -236,7 +254,7 @@ static bool needs_verification(const struct get *get)
     return !declines_check(get);
 }
 
-/* --- On the pool --- */
+/* --- Chunks --- */
 
 static uint64_t block_start(uint64_t offset)
 {
@@ -298,6 +316,40 @@ static bool allocate_chunks(struct get *get)
     get->sending.data = get->reads_ahead ? new_buffer(get) : get->reading.data;
     return get->reading.data && get->sending.data;
 }
+
+static void free_chunks(struct get *get)
+{
+    free(get->reading.data);
+    if (get->reads_ahead)
+        free(get->sending.data);
+    get->reading = get->sending = (struct chunk){0};
+}
+
+/* Reads and verifies the only chunk of a large object's response, on the event loop. After any
+ * failure, the thread pool repeats the read and finds the cause. */
+static bool get_cached_blocks(struct get *get)
+{
+    struct service *service = get->flow.service;
+    const struct store_op *op = &get->flow.op;
+    uint64_t start = block_start(get->plan.offset), len = blocks_left(get);
+    if (len > CHUNK || declines_check(get) ||
+        scrub_is_suspect(service->scrub, op->subvolume, op->file) ||
+        !memory_budget_take(service->budget, (size_t)len))
+        return false;
+    char *data = malloc((size_t)len);
+    if (!data || !block_reader_read_cached(op, &get->object, start, data, (size_t)len)) {
+        free(data);
+        memory_budget_release(service->budget, (size_t)len);
+        return false;
+    }
+    size_t from = (size_t)(get->plan.offset - start);
+    get->held = get->capacity = (size_t)len;
+    get->reading = (struct chunk){data, from, from + (size_t)get->plan.length};
+    atomic_fetch_add(&service->counters.reads_verified, 1);
+    return true;
+}
+
+/* --- On the pool --- */
 
 static void get_open(void *arg)
 {
@@ -367,12 +419,13 @@ static void get_plan(void *arg)
 static enum check_result read_small(struct get *get)
 {
     struct verified_file file = store_identify(&get->object);
+    if (get->started) /* The pages may be read from the disk again; see needs_verification(). */
+        verified_cache_remove(get->flow.service->verified, &file);
     enum check_result result = check_small(&get->flow.op, &get->object, get->reading.data);
     if (result == CHECK_GOOD)
-        verified_cache_add(get->flow.service->verified, &file, &get->object.attributes,
-                           loop_now_ms());
-    get->reading.from = (size_t)get->plan.offset;
-    get->reading.to = get->reading.from + (size_t)get->plan.length;
+        verified_cache_add(get->flow.service->verified, &file, &get->object, loop_now_ms());
+    get->reading.from = (size_t)(get->plan.offset + get->streamed);
+    get->reading.to = (size_t)(get->plan.offset + get->plan.length);
     return result;
 }
 
@@ -395,9 +448,21 @@ static enum check_result read_blocks(struct get *get)
 static void get_read(void *arg)
 {
     struct get *get = arg;
-    apply_check_result(get, get->blocks ? read_blocks(get) : read_small(get));
-    if (get->check == CHECK_GOOD && !get->started)
-        atomic_fetch_add(&get->flow.service->counters.reads_verified, 1);
+    if (!get->reading.data && get->started)
+        get->reading.data = get->sending.data = new_buffer(get);
+    if (!get->reading.data && get->plan.sends)
+        apply_check_result(get, CHECK_FAILED);
+    else
+        apply_check_result(get, get->blocks ? read_blocks(get) : read_small(get));
+    if (get->check != CHECK_GOOD || get->started)
+        return;
+    atomic_fetch_add(&get->flow.service->counters.reads_verified, 1);
+    /* The checksum file has matched the file's own MD5 attribute, so get_cached() may use it. */
+    if (get->blocks && !block_reader_verified_all(get->blocks) && !get->needs_lookup &&
+        get->object.attributes.md5[0]) {
+        struct verified_file file = store_identify(&get->object);
+        verified_cache_add(get->flow.service->verified, &file, &get->object, loop_now_ms());
+    }
 }
 
 /* --- The response --- */
@@ -479,19 +544,30 @@ static void get_wait(struct get *get)
     }
 }
 
+static void limit_unsent(const struct get *get)
+{
+    struct http_request *req = get->flow.req;
+    if (get->plan.sends && get->plan.length > HTTP_UNSENT_DEFAULT)
+        http_limit_unsent(req, http_request_header(req, "Larder-Internal") ? UNSENT_TO_SERVER
+                                                                           : UNSENT_TO_CLIENT);
+}
+
 /* Starts the response with the first chunk, which may be the only one. */
 static void get_send_chunk(struct get *get)
 {
     struct http_request *req = get->flow.req;
     const struct response_plan *plan = &get->plan;
     const struct chunk *chunk = &get->reading;
+    limit_unsent(get);
     response_headers(plan, req, &get->object);
     /* This header tells a master that every byte is verified before it is sent. If this response
      * fails, the master may therefore keep what it has received, and fetch the rest from another
      * replica. */
-    if (get->blocks)
+    if (is_large(get))
         http_reply_header(req, "Larder-Verified", "blocks");
-    if (chunk->to - chunk->from == plan->length) {
+    /* A larger buffer is streamed, so that it can be freed if the client stalls. */
+    if (chunk->to - chunk->from == plan->length &&
+        (get->capacity <= CHUNK || http_request_is_embedded(req))) {
         get_close(get);
         http_reply_block_eager(req, plan->status, chunk->data + chunk->from,
                                chunk->to - chunk->from, get_sent, get);
@@ -505,7 +581,8 @@ static void get_send_chunk(struct get *get)
 }
 
 /* Sends the chunk that has just been verified. Until both steps are done, the event loop uses only
- * `sending`, `steps` and `disconnected`, because the job may be using the other members. */
+ * `sending`, `steps`, `disconnected`, `stall` and `held`, because the job may be using the other
+ * members. */
 static void get_stream(struct get *get)
 {
     char *unused = get->sending.data;
@@ -520,6 +597,16 @@ static void get_stream(struct get *get)
     get_send(get, true);
 }
 
+/* Starts the timer for get_stalled(). Without memory for it, the response keeps its buffers. So
+ * does a response that the budget has limited to one block. */
+static void watch_for_stall(struct get *get)
+{
+    if (!get->stall && get->held)
+        get->stall = loop_timer_new(http_request_loop(get->flow.req), get_stalled, get);
+    if (get->stall)
+        loop_timer_set(get->stall, STALL_MS);
+}
+
 /* Passes the rest of the chunk to the socket. This is called again if the socket was full. */
 static void get_send(void *arg, bool alive)
 {
@@ -528,11 +615,52 @@ static void get_send(void *arg, bool alive)
     if (alive && chunk->from < chunk->to) {
         chunk->from += http_reply_piece_now(get->flow.req, chunk->data + chunk->from,
                                             chunk->to - chunk->from, get_send, get);
-        if (chunk->from < chunk->to)
+        if (chunk->from < chunk->to) {
+            watch_for_stall(get);
             return;
+        }
     }
+    if (get->stall)
+        loop_timer_clear(get->stall);
     get->disconnected = !alive;
     get_step_done(get);
+}
+
+/* Returns a buffer's pages to the kernel, which free() often does not. */
+static void drop_pages(char *buffer, size_t size)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE), skip = -(uintptr_t)buffer % page;
+    if (size > skip)
+        (void)madvise(buffer + skip, (size - skip) / page * page, MADV_DONTNEED);
+}
+
+/*
+ * Discards everything that has been read but not sent, including a failure of reading ahead, which
+ * a later read finds again. The response continues with one buffer and through the page cache, so
+ * that a client that stalls often does not cause the same disk reads each time.
+ *
+ * That buffer stays reserved in the budget. TLS must repeat an interrupted record in full, and a
+ * chunk of only one block might end before that record does.
+ */
+static void get_stalled(void *arg)
+{
+    struct get *get = arg;
+    if (get->steps > 1) { /* The job is still reading ahead. */
+        watch_for_stall(get);
+        return;
+    }
+    get->streamed -= get->sending.to - get->sending.from;
+    get->flow.result = ST_OK;
+    drop_pages(get->sending.data, get->capacity);
+    if (get->reads_ahead)
+        drop_pages(get->reading.data, get->capacity);
+    free_chunks(get);
+    if (get->reads_ahead) {
+        memory_budget_release(get->flow.service->budget, get->held - CHUNK);
+        get->held = get->capacity = CHUNK;
+        get->reads_ahead = get->direct = false;
+        block_reader_bypass_cache(get->blocks, false);
+    }
 }
 
 /* Continues once the chunk has been sent and no read is in progress. A failure of reading ahead
@@ -560,6 +688,8 @@ static void get_send_file(struct get *get)
     const struct response_plan *plan = &get->plan;
     struct http_request *req = get->flow.req;
     int fd = get->object.fd;
+    free_chunks(get);
+    limit_unsent(get);
     response_headers(plan, req, &get->object);
     /* The file's size could not be confirmed, and the file may be truncated. This header tells a
      * master not to record that size in the index. */
@@ -613,6 +743,7 @@ static void get_fail(struct get *get)
 {
     struct service *service = get->flow.service;
     enum status st = get->flow.result;
+    bool is_lost = st == ST_NOT_FOUND || st == ST_UNAVAILABLE || get->suspect;
     if (get->suspect) {
         atomic_fetch_add(&service->counters.reads_corrupt, 1);
         scrub_suspect(service->scrub, get->flow.op.subvolume, get->flow.op.file);
@@ -621,7 +752,7 @@ static void get_fail(struct get *get)
         http_reply_end(get->flow.req, false);
     else if (st == ST_CONFLICT)
         get_redirect_to_directory(get);
-    else if ((st != ST_NOT_FOUND && !get->suspect) || !redirect_to_replica(&get->flow))
+    else if (!is_lost || !redirect_to_replica(&get->flow))
         flow_refuse(get->flow.req, st);
     get_free(get);
 }
@@ -630,9 +761,8 @@ static void get_free(struct get *get)
 {
     get_close(get);
     loop_timer_free(get->retry);
-    free(get->reading.data);
-    if (get->reads_ahead)
-        free(get->sending.data);
+    loop_timer_free(get->stall);
+    free_chunks(get);
     if (get->held)
         memory_budget_release(get->flow.service->budget, get->held);
     flow_free(&get->flow);

@@ -2,7 +2,7 @@
  * Handles the requests that stream a JSON listing: GET /dir/, /admin/tombstones and
  * /admin/quarantine. For a directory, `?meta` adds the attributes of each file, and `?meta&below`
  * also adds the contents of subdirectories. `&headers` adds each file's stored headers, and
- * replaces `mtime` with `time` (listing.c).
+ * replaces `mtime` with `time` (listing.c). `&unsorted` gives up the order of the names.
  *
  *   list_fill      (on the pool) produces the next piece
  *   list_filled    sends the piece
@@ -31,7 +31,7 @@ struct list {
     struct flow flow;
     enum list_kind kind;
     enum listing_form form; /* Used only for LIST_DIRECTORY. */
-    bool with_headers;
+    bool with_headers, unsorted;
     /* Only one of the next three members is used, depending on `kind`. The first call of
      * list_fill() creates it. */
     struct listing *listing;
@@ -60,6 +60,7 @@ static void begin(struct service *service, struct http_request *req, struct path
                  : http_request_has(req, "below") ? LISTING_BELOW
                                                   : LISTING_META;
     list->with_headers = http_request_has(req, "headers");
+    list->unsorted = http_request_has(req, "unsorted");
     atomic_fetch_add(&service->counters.lists, 1);
     flow_run(&list->flow, flow_admit(&list->flow, SUBVOLUME_READ, 0), list_fill, list_filled);
 }
@@ -112,6 +113,8 @@ static void list_fill(void *arg)
             st = listing_begin(&list->listing, op, list->form);
         if (!st && list->with_headers)
             listing_include_headers(list->listing);
+        if (!st && list->unsorted)
+            listing_use_inode_order(list->listing);
         if (!st)
             st = listing_next(list->listing, &list->piece, &list->more);
         break;

@@ -49,6 +49,7 @@ enum kind { KIND_DIRECTORY, KIND_FILE, KIND_OTHER };
 struct entry {
     size_t name; /* The offset of the name in level->names. */
     enum kind kind;
+    ino_t inode;
 };
 
 /* An open directory and its current run. The buffers are reused for the next directory. */
@@ -67,7 +68,7 @@ struct listing {
     const struct store_op *op; /* Owned by the caller. */
     struct subvolume *sub;
     enum listing_form form;
-    bool with_headers;
+    bool with_headers, by_inode;
     char headers[STORED_HEADERS_MAX + 1]; /* The stored headers of the current file. */
     struct level outer, inner; /* The requested directory, and the subdirectory being listed. */
     bool begun;                /* True once the opening bracket has been written. */
@@ -150,6 +151,11 @@ void listing_include_headers(struct listing *l)
     l->with_headers = l->form != LISTING_PLAIN;
 }
 
+void listing_use_inode_order(struct listing *l)
+{
+    l->by_inode = true;
+}
+
 void listing_free(struct listing *l)
 {
     if (!l)
@@ -225,7 +231,7 @@ static enum status add_entry(struct listing *l, struct level *level, const struc
     if (!run)
         return ST_NO_MEMORY;
     level->run = run;
-    run[level->count++] = (struct entry){level->names.len, kind};
+    run[level->count++] = (struct entry){level->names.len, kind, found->d_ino};
     buf_add(&level->names, found->d_name, strlen(found->d_name) + 1);
     return buf_ok(&level->names) ? ST_OK : ST_NO_MEMORY;
 }
@@ -237,6 +243,12 @@ static int compare(const void *a, const void *b, void *level)
     if ((x->kind == KIND_DIRECTORY) != (y->kind == KIND_DIRECTORY))
         return x->kind == KIND_DIRECTORY ? -1 : 1;
     return strcmp(name_of(level, x), name_of(level, y));
+}
+
+static int compare_inodes(const void *a, const void *b, void *level UNUSED)
+{
+    const struct entry *x = a, *y = b;
+    return (x->inode > y->inode) - (x->inode < y->inode);
 }
 
 /* Reads and sorts the next run. As in nginx, names that start with a dot are skipped, which
@@ -259,7 +271,8 @@ static enum status read_run(struct listing *l, struct level *level)
             st = add_entry(l, level, found);
     }
     if (level->count)
-        qsort_r(level->run, level->count, sizeof level->run[0], compare, level);
+        qsort_r(level->run, level->count, sizeof level->run[0],
+                l->by_inode ? compare_inodes : compare, level);
     return st;
 }
 

@@ -28,6 +28,10 @@ enum status listing_begin(struct listing **listing, const struct store_op *op,
 /* Adds the exact time and the stored headers to the attributes of each file. */
 void listing_include_headers(struct listing *listing);
 
+/* Lists the entries in the order of their inode numbers instead of their names, so that a hard disk
+ * reads the inodes in one sweep. Call it before listing_next(). */
+void listing_use_inode_order(struct listing *listing);
+
 /* Appends about 64 KiB of the listing, and sets *more to false after the last piece. After an
  * error, the listing can only be freed. */
 enum status listing_next(struct listing *listing, struct buf *out, bool *more) MUST_CHECK;

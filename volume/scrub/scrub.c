@@ -66,8 +66,9 @@ enum {
     REFRESH_EVERY_MS = 60 * 1000, /* How often the quarantine is scanned for unreported replicas. */
     /* How often the position is saved. A crash loses this much progress. */
     SAVE_EVERY_MS = 10 * 60 * 1000,
-    RETRY_MS = 250, /* The delay before retrying after a temporary failure. */
-    TRIES = 5,      /* Attempts per file before it is skipped. */
+    RETRY_MS = 250,   /* The delay before retrying after a temporary failure. */
+    PRELOAD_MS = 500, /* The longest time for loading the inodes of one directory. */
+    TRIES = 5,        /* Attempts per file before it is skipped. */
     /* The longest time that a lane pauses after a step in order to yield to client requests.
      * Without a limit, the scrub of a slow, busy disk would never finish. */
     YIELD_MAX_US = 50 * 1000,
@@ -632,6 +633,31 @@ static int by_name(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
+static int by_inode(const void *a, const void *b)
+{
+    ino_t x = (*(const struct dirent *const *)a)->d_ino,
+          y = (*(const struct dirent *const *)b)->d_ino;
+    return (x > y) - (x < y);
+}
+
+/* Loads the inodes of a directory's entries in the order of their numbers. A hard disk then reads
+ * them in one sweep, instead of seeking back from each file's data. Errors are left to the
+ * examination of the file. */
+static void preload_inodes(int dir, struct dirent *const *names, size_t count)
+{
+    uint64_t deadline = loop_now_ms() + PRELOAD_MS;
+    struct dirent **order = count > 1 ? calloc(count, sizeof(struct dirent *)) : NULL;
+    struct stat info;
+    if (!order)
+        return;
+    memcpy(order, names, count * sizeof(struct dirent *));
+    qsort(order, count, sizeof(struct dirent *), by_inode);
+    for (size_t i = 0; i < count && loop_now_ms() < deadline; i++)
+        if (order[i]->d_type == DT_REG)
+            (void)fstatat(dir, order[i]->d_name, &info, AT_SYMLINK_NOFOLLOW);
+    free(order);
+}
+
 /* Reads a directory's entries in sorted order, leaving no descriptor open. Returns their number, or
  * -1 if the disk is offline or memory or descriptors ran out. An unreadable directory is recorded
  * as a disk error and treated as empty. */
@@ -652,6 +678,8 @@ static int list(const struct scrub *scrub, const struct scrub_disk *disk, const 
         if ((*names)[i]->d_type == DT_UNKNOWN &&
             !fstatat(fd, (*names)[i]->d_name, &info, AT_SYMLINK_NOFOLLOW))
             (*names)[i]->d_type = (unsigned char)IFTODT(info.st_mode);
+    if (count > 0)
+        preload_inodes(fd, *names, (size_t)count);
     if (fd >= 0)
         (void)close(fd);
     (void)subvolume_disk(sub)->close(root);

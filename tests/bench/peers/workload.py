@@ -33,7 +33,8 @@ def small_rows(seconds, keys):
     medium = {"Name": "medium", "Size": MIB, "Keys": 32, "Clients": 8, "Seconds": seconds}
     filled = "put-4K-c32"
     return [
-        Row("put-4K-c01", "PUT 4 KiB, 1 client", "/s", small | {"Op": "put", "Name": "single", "Max": 1000}),
+        Row("put-4K-c01", "PUT 4 KiB, 1 client", "/s", small | {"Op": "put", "Name": "single", "Max": 1000},
+            targets=(1.0, None)),
         Row(filled, "PUT 4 KiB, 32 clients", "/s",
             small | {"Op": "put", "Clients": 32, "Min": keys, "Max": 5 * keys, "Seconds": 2 * seconds},
             targets=(None, 2.5)),

@@ -158,7 +158,8 @@ static enum status parse_listing(struct http_fetcher *fetcher, const char *url,
 }
 
 /* "?meta" asks larder-volume to include the files' attributes, and "&below" asks for the listings
- * of subdirectories. A WebDAV volume ignores the query. */
+ * of subdirectories. "&unsorted" lets it read the inodes in the order that suits its disk. A WebDAV
+ * volume ignores the query. */
 enum status volume_list(struct http_fetcher *fetcher, const char *base, const char *directory,
                         unsigned extras, struct listing **listing, char *why)
 {
@@ -171,6 +172,8 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
         url_put_flag(&url, "below");
     if (extras & LIST_HEADERS)
         url_put_flag(&url, "headers");
+    if (directory[0])
+        url_put_flag(&url, "unsorted");
     const struct http_call_spec spec = request("GET", &url);
     int http;
     enum status st = buf_ok(&url) ? fetch_definite(fetcher, &spec, NULL, TRIES_LONG, &http, why)

@@ -201,9 +201,13 @@ static enum status poll_status(struct client *client, struct wait_state *state)
         .audit_files = json_unsigned(audit, "files"),
         .audit_orphans = json_unsigned(audit, "orphans"),
         .audit_skipped = json_unsigned(audit, "skipped"),
+        .term = json_unsigned(json_member(json, "cluster"), "term"),
     };
     if (json_member(json, "shards"))
         update_shard_state(json, &before, state);
+    else
+        state->disturbed = before.disturbed || state->rounds < before.rounds ||
+                           (before.term && state->term != before.term);
     json_free(json);
     return st;
 }

@@ -38,9 +38,11 @@ struct wait_state {
     uint64_t under_replicated;
     uint64_t count_age; /* The age of the count in seconds, rounded down. */
     uint64_t audit_keys, audit_suspects, audit_files, audit_orphans, audit_skipped;
+    uint64_t term; /* The leader's term, or 0 if there is only one master. */
+    /* Whether keys have moved, or a master has restarted or been replaced, since the wait began. */
+    bool disturbed;
     /* The remaining members are used only if the store has shards. */
-    bool moving;    /* Whether keys are moving between shards. */
-    bool disturbed; /* Whether keys have moved or a shard has restarted since the wait began. */
+    bool moving;         /* Whether keys are moving between shards. */
     uint64_t map_number; /* The version of the shard list when the wait began. */
     /* Each shard counts its own rounds, and `rounds` increases once every shard has completed
      * another one. To detect that, this array holds each shard's count from the last time that

@@ -1,10 +1,14 @@
 /*
- * Implements `larder du`, which prints the size of each folder. Keys are listed in order, so only
+ * Implements `larder du`, which prints the size of each folder.
+ *
+ * For the store or a bucket, the master has totals from its last count of the keys. They are used
+ * if they are exact, or with --quick. Otherwise the keys are listed. They come in order, so only
  * one folder has to be summed at a time.
  */
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/base/json.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
@@ -14,7 +18,7 @@
 
 struct du {
     char *master;
-    bool raw, in_bytes, versions;
+    bool raw, in_bytes, versions, quick;
 };
 
 struct sum {
@@ -22,7 +26,7 @@ struct sum {
     uint64_t bytes, keys; /* With --versions, `keys` counts versions. */
 };
 
-static void print_sum(const struct du *du, const struct sum *sum)
+static void add_line(const struct du *du, const struct sum *sum, struct buf *out)
 {
     struct buf size = BUF_INIT;
     struct buf name = BUF_INIT;
@@ -31,11 +35,22 @@ static void print_sum(const struct du *du, const struct sum *sum)
     else
         progress_bytes(&size, sum->bytes);
     key_encode(&name, sum->prefix.data, sum->prefix.len);
-    say("%5s %10" PRIu64 " %s%c %s\n", buf_text(&size), sum->keys, du->versions ? "version" : "key",
-        sum->keys == 1 ? ' ' : 's', buf_text(du->raw ? &sum->prefix : &name));
+    buf_addf(out, "%5s %10" PRIu64 " %s%c %s\n", buf_text(&size), sum->keys,
+             du->versions ? "version" : "key", sum->keys == 1 ? ' ' : 's',
+             buf_text(du->raw ? &sum->prefix : &name));
     buf_free(&size);
     buf_free(&name);
 }
+
+static void print_sum(const struct du *du, const struct sum *sum)
+{
+    struct buf line = BUF_INIT;
+    add_line(du, sum, &line);
+    say("%s", buf_text(&line));
+    buf_free(&line);
+}
+
+/* --- Listing the keys --- */
 
 static bool sum_folders(const struct du *du, struct client *client, struct sum *total)
 {
@@ -76,15 +91,144 @@ static bool sum_folders(const struct du *du, struct client *client, struct sum *
     return output_flush() && st == ST_NOT_FOUND;
 }
 
+/* --- Using the master's totals --- */
+
+/* The output is collected first, because any page may turn out to be unusable. */
+struct totals {
+    struct buf lines;
+    struct buf next; /* The encoded start of the next page. */
+    bool whole, current, listed;
+    uint64_t age_seconds, unsized;
+};
+
+static bool has_totals(const struct buf *prefix)
+{
+    return prefix->len == 1 || strchr(prefix->data + 1, '/') == prefix->data + prefix->len - 1;
+}
+
+static bool flag(const struct json *object, const char *name)
+{
+    return json_bool(json_member(object, name), false);
+}
+
+/* The master reports versions only if it was asked for them. */
+static void read_sum(const struct json *figures, struct sum *sum)
+{
+    sum->keys = json_unsigned(figures, "objects") + json_unsigned(figures, "versions");
+    sum->bytes = json_unsigned(figures, "bytes") + json_unsigned(figures, "version_bytes");
+}
+
+static void read_page(const struct du *du, const struct json *page, struct totals *totals,
+                      struct sum *total)
+{
+    const struct json *folders = json_member(page, "folders"), *all = json_member(page, "total");
+    uint64_t age = json_unsigned(page, "age_seconds");
+    struct sum folder = {0};
+    totals->whole &= flag(page, "whole");
+    totals->current &= flag(page, "current");
+    totals->listed &= flag(page, "listed");
+    totals->age_seconds = age > totals->age_seconds ? age : totals->age_seconds;
+    totals->unsized = json_unsigned(all, "unsized") + json_unsigned(all, "unsized_versions");
+    read_sum(all, total);
+    for (size_t i = 0; i < json_count(folders); i++) {
+        const char *text = string_member(json_item(folders, i), "prefix");
+        char prefix[KEY_CAPACITY];
+        long len = key_decode(prefix, sizeof prefix, text, strlen(text));
+        totals->whole &= len > 0;
+        buf_clear(&folder.prefix);
+        buf_add(&folder.prefix, prefix, len > 0 ? (size_t)len : 0);
+        read_sum(json_item(folders, i), &folder);
+        add_line(du, &folder, &totals->lines);
+    }
+    buf_free(&folder.prefix);
+    buf_clear(&totals->next);
+    buf_adds(&totals->next, string_member(page, "next"));
+}
+
+static bool are_exact(const struct totals *totals)
+{
+    return totals->whole && totals->current && totals->listed && !totals->unsized;
+}
+
+/* Fetches pages for as long as they are of use. A master without totals ignores the parameter, and
+ * responds with a listing of one key. Returns the status of the last request. */
+static enum status fetch_totals(const struct du *du, struct client *client, struct sum *total,
+                                struct totals *totals)
+{
+    enum status st;
+    do {
+        struct buf path = BUF_INIT;
+        key_encode(&path, total->prefix.data, total->prefix.len);
+        buf_addf(&path, "?list&totals%s&limit=1&start=%s", du->versions ? "&versions" : "",
+                 buf_text(&totals->next));
+        st = buf_ok(&path) ? client_request(client, "GET", path.data) : ST_NO_MEMORY;
+        buf_free(&path);
+        struct json *page = !st && client_status(client) == 200 ? client_json(client) : NULL;
+        read_page(du, page, totals, total);
+        json_free(page);
+    } while (totals->next.len && (du->quick ? totals->whole : are_exact(totals)));
+    add_line(du, total, &totals->lines);
+    return buf_ok(&totals->lines) && buf_ok(&totals->next) ? st : ST_NO_MEMORY;
+}
+
+/* Says on standard error in which ways the output of --quick may differ from a listing. */
+static void print_caveats(const struct totals *totals)
+{
+    struct buf text = BUF_INIT;
+    if (!totals->current) {
+        progress_duration(&text, totals->age_seconds * 1000);
+        output_error("counted %s ago; later changes are not included", buf_text(&text));
+    }
+    if (totals->unsized)
+        output_error("the sizes leave out %" PRIu64 " of the objects, which have none in the index",
+                     totals->unsized);
+    if (!totals->listed)
+        output_error("some or all folders are left out, because there are too many or a name is "
+                     "too long. Leave out --quick to see them");
+    buf_free(&text);
+}
+
+/* Prints the master's totals if they will do, and otherwise lists the keys. The history of an
+ * object can briefly hold a copy of its current version, so totals of versions are never exact. */
+static bool print_sizes(const struct du *du, struct client *client, struct sum *total)
+{
+    if (!du->quick && (du->versions || !has_totals(&total->prefix)))
+        return sum_folders(du, client, total);
+    struct totals totals = {.whole = true, .current = true, .listed = true};
+    enum status st = fetch_totals(du, client, total, &totals);
+    bool ok = false;
+    if (st || (du->quick && client_status(client) != 200)) {
+        client_explain(client, st, du->quick ? "get the totals" : "list the keys", NULL);
+    } else if (du->quick ? totals.whole : are_exact(&totals)) {
+        output_bytes(totals.lines.data, totals.lines.len);
+        ok = output_flush();
+        print_caveats(&totals);
+    } else if (du->quick) {
+        output_error(
+            "the master has no totals for this prefix: it is still counting the keys, has too many "
+            "buckets or one with a very long name, or is too old. Leave out --quick");
+    } else {
+        total->keys = total->bytes = 0;
+        ok = sum_folders(du, client, total);
+    }
+    buf_free(&totals.lines);
+    buf_free(&totals.next);
+    return ok;
+}
+
+/* --- The command --- */
+
 static int du_prefix(void *arg, char *const *args, int count)
 {
     const struct du *du = arg;
     struct sum total = {0};
     struct client *client = NULL;
     int result = EXIT_TROUBLE;
-    if (arguments_folder(count ? args[0] : "/", du->raw, &total.prefix) &&
-        (client = client_new(du->master)))
-        result = sum_folders(du, client, &total) ? EXIT_OK : EXIT_FAILED;
+    bool valid = arguments_folder(count ? args[0] : "/", du->raw, &total.prefix);
+    if (valid && du->quick && !has_totals(&total.prefix))
+        output_error("--quick works only for the whole store or a bucket; leave it out");
+    else if (valid && (client = client_new(du->master)))
+        result = print_sizes(du, client, &total) ? EXIT_OK : EXIT_FAILED;
     client_free(client);
     buf_free(&total.prefix);
     return result;
@@ -105,6 +249,8 @@ int du_run(int argc, char **argv)
         {"bytes", 'b', OPTION_FLAG, &du.in_bytes, 0, 0, NULL, NULL, "print sizes in bytes"},
         {"versions", 0, OPTION_FLAG, &du.versions, 0, 0, NULL, NULL,
          "count noncurrent versions too"},
+        {"quick", 0, OPTION_FLAG, &du.quick, 0, 0, NULL, NULL,
+         "use the master's last count, which may lack recent changes"},
         {"raw", 0, OPTION_FLAG, &du.raw, 0, 0, NULL, NULL, "do not percent-encode keys"},
     };
     const struct option_program program = {

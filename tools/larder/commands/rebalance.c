@@ -15,8 +15,10 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
 #include "common/format/placement.h"
@@ -38,6 +40,9 @@ enum {
     TIMEOUT_MS = 6 * 3600 * 1000, /* Copying a large object can take hours. */
     SETTLE_MS = 30 * 1000         /* The longest wait for old replicas to be deleted. */
 };
+
+/* These set the default of --jobs. */
+enum { JOBS_MIN = 16, JOBS_PER_VOLUME = 4, JOBS_MAX = 256 };
 
 /* The result for one key. Each key is counted once. */
 enum outcome {
@@ -259,8 +264,20 @@ static enum status count_keys(struct rebalance *rebalance, struct client *client
     return st;
 }
 
+/* If the master does not list its volumes, the result is the minimum. */
+static unsigned default_jobs(struct client *client)
+{
+    struct json *list =
+        client_request(client, "GET", "/admin/volumes") ? NULL : client_json(client);
+    size_t jobs = JOBS_PER_VOLUME * json_count(json_member(list, "volumes"));
+    json_free(list);
+    return (unsigned)MIN(MAX(jobs, JOBS_MIN), JOBS_MAX);
+}
+
 static enum status move_keys(struct rebalance *rebalance, struct client *client)
 {
+    if (!rebalance->jobs)
+        rebalance->jobs = default_jobs(client);
     const struct workers_callbacks work = {mover_begin, move_key, mover_end, rebalance};
     rebalance->progress = progress_new("moving", "keys", rebalance->selected);
     struct workers *workers = rebalance->progress ? workers_new(rebalance->jobs, &work) : NULL;
@@ -393,13 +410,13 @@ static const char summary[] =
 
 int rebalance_run(int argc, char **argv)
 {
-    struct rebalance rebalance = {.jobs = 16, .waits = true};
+    struct rebalance rebalance = {.waits = true};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &rebalance.master, 0, 0, NULL, "URL", "address of the master"},
         {"rate", 0, OPTION_SIZE, &rebalance.rate, 0, 0, NULL, "BYTES",
          "maximum bytes to move per second (default: no limit)"},
-        {"jobs", 0, OPTION_UNSIGNED, &rebalance.jobs, 1, 256, NULL, "N",
-         "objects to move at a time (default: 16)"},
+        {"jobs", 0, OPTION_UNSIGNED, &rebalance.jobs, 1, JOBS_MAX, NULL, "N",
+         "objects to move at a time (default: 4 per volume, at least 16)"},
         {"dry-run", 'n', OPTION_FLAG, &rebalance.dry_run, 0, 0, NULL, NULL,
          "only list the keys that would be moved or checked"},
         {"all", 'a', OPTION_FLAG, &rebalance.all, 0, 0, NULL, NULL,

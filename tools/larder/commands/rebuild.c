@@ -525,9 +525,7 @@ static const char summary[] =
 
 int rebuild_run(int argc, char **argv)
 {
-    /* The default is 16 threads, because cold disks need many concurrent requests. If the
-     * directories are in the page cache, 4 threads are faster. */
-    struct rebuild rebuild = {.subvolumes = 10, .replicas = 3, .threads = 16};
+    struct rebuild rebuild = {.subvolumes = 10, .replicas = 3};
     const struct option_spec options[] = {
         {"db", 'd', OPTION_TEXT, &rebuild.db, 0, 0, NULL, "DIR",
          "directory of the index (required)"},
@@ -544,7 +542,7 @@ int rebuild_run(int argc, char **argv)
         {"replicas", 'r', OPTION_UNSIGNED, &rebuild.replicas, 1, RECORD_REPLICAS_MAX, NULL, "N",
          "the master's --replicas (default: 3)"},
         {"threads", 't', OPTION_UNSIGNED, &rebuild.threads, 1, WALK_THREADS_MAX, NULL, "N",
-         "directories to list at a time (default: 16)"},
+         "directories to list at a time (default: 2 per disk; 16 or more)"},
     };
     const struct option_program program = {"larder rebuild",
                                            "--db DIR --volumes HOST:PORT,... [OPTION]...", summary,

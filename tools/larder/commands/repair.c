@@ -38,7 +38,7 @@ enum {
      * between shards, the pause gives all shards time to learn that the move has ended. */
     RESTART_PAUSE_MS = 500,
     /* How many times the master may restart its count of replicas before the command gives up. The
-     * count restarts whenever a volume goes down or comes back. */
+     * count may restart when a volume goes down or comes back. */
     RECOUNTS_MAX = 10
 };
 
@@ -70,7 +70,7 @@ static bool start_job(const struct repair_task *task, const char *path, const ch
 }
 
 /* Waits for a job that start_job() has started. The job is started again if keys moved between
- * shards or a shard restarted in the meantime, because it may then have missed keys. */
+ * shards or a master restarted in the meantime, because it may then have missed keys. */
 static enum wait_result wait_for_all_keys(struct repair_task *task, const char *path,
                                           const struct wait_job *job, struct wait_state *state)
 {

@@ -216,6 +216,10 @@ static void add_audit(struct buf *out, const struct json *audit)
                         (uint64_t[]){json_unsigned(audit, "keys"), json_unsigned(audit, "suspects"),
                                      json_unsigned(audit, "files"),
                                      json_unsigned(audit, "orphans")});
+    else
+        buf_adds(out, " since the master started");
+    if (flag(audit, "behind"))
+        buf_adds(out, "; behind schedule, and may not finish within --audit-days");
 }
 
 static const struct {
@@ -228,7 +232,7 @@ static const struct {
     {"repair", "repair", add_repair},
     {"sweep", "sweep", add_sweep},
     {"audit", "audit", add_audit},
-    /* The rest are omitted from the figures. The output of print_health() and print_shards() covers
+    /* The rest are omitted from the figures. The output of print_health() and the tables covers
      * them. */
     {"ready", NULL, NULL},
     {"verdict", NULL, NULL},
@@ -238,6 +242,7 @@ static const struct {
     {"partial", NULL, NULL},
     {"shards", NULL, NULL},
     {"move", NULL, NULL},
+    {"buckets", NULL, NULL},
 };
 
 /* Prints a member of /admin/status, unless it is listed in `formatters`. A JSON object is printed
@@ -465,6 +470,47 @@ static void print_shards(const struct json *master)
     buf_free(&text);
 }
 
+/* --- Buckets --- */
+
+enum { BUCKETS_SHOWN = 20 };
+
+/* Prints a column with a size. A '+' shows that the sizes of some keys are not known. */
+static void print_size(const struct json *bucket, const char *bytes, const char *unsized)
+{
+    struct buf text = BUF_INIT;
+    progress_bytes(&text, json_unsigned(bucket, bytes));
+    buf_adds(&text, json_unsigned(bucket, unsized) ? "+" : "");
+    say(" %9s", buf_text(&text));
+    buf_free(&text);
+}
+
+static void print_buckets(const struct json *totals)
+{
+    const struct json *buckets = json_member(totals, "folders");
+    struct buf text = BUF_INIT;
+    if (!json_count(buckets))
+        return;
+    say("%-33s %15s %9s %9s %9s\n", "BUCKET", "OBJECTS", "SIZE", "VERSIONS", "UPLOADS");
+    for (size_t i = 0; i < json_count(buckets) && i < BUCKETS_SHOWN; i++) {
+        const struct json *bucket = json_item(buckets, i);
+        progress_number(&text, json_unsigned(bucket, "objects"));
+        say("%-33s %15s", text_of(bucket, "prefix"), buf_text(&text));
+        print_size(bucket, "bytes", "unsized");
+        print_size(bucket, "version_bytes", "unsized_versions");
+        print_size(bucket, "part_bytes", "unsized_parts");
+        say("\n");
+        buf_clear(&text);
+    }
+    if (json_count(buckets) > BUCKETS_SHOWN || !flag(totals, "listed"))
+        say("  There are more buckets; see 'larder du --quick'.\n");
+    if (!flag(totals, "current")) {
+        progress_duration(&text, json_unsigned(totals, "age_seconds") * 1000);
+        say("  Counted %s ago.\n", buf_text(&text));
+    }
+    say("\n");
+    buf_free(&text);
+}
+
 /* --- The command --- */
 
 /* Fetches `path` and copies the response into `body`, because the client's next request overwrites
@@ -483,8 +529,8 @@ static bool fetch(struct client *client, const char *path, struct buf *body)
 }
 
 /* Fetches /admin/status, and retries briefly while the master is counting replicas. The master
- * counts after it starts and whenever a disk appears, fails or is replaced. In a small store, that
- * takes only a moment. */
+ * counts after it starts, and updates its counts whenever a disk appears, fails or is replaced.
+ * That usually takes only a moment. */
 static bool fetch_when_counted(struct client *client, struct buf *body)
 {
     enum { TRIES = 15, PAUSE_MS = 100 };
@@ -522,6 +568,7 @@ static int print_status(const struct buf *master, const struct buf *volumes, boo
         result = print_volumes(list) && good ? EXIT_OK : EXIT_FAILED;
         print_machines(json_member(json_member(master_json, "availability"), "machines"));
         print_shards(master_json);
+        print_buckets(json_member(master_json, "buckets"));
         print_figures(master_json);
     }
     json_free(master_json);
@@ -563,9 +610,9 @@ int status_run(int argc, char **argv)
         "larder status", "[OPTION]...",
         "Shows whether the store accepts writes and serves reads, any problems and what to do,\n"
         "which failures the store survives without losing data, and which would stop it.\n"
-        "Then prints tables of the volumes, machines and shards, and the master's figures, one\n"
-        "'NAME VALUE' per line. KIND is larder, or plain for a WebDAV server. A disk is listed\n"
-        "only if it has a problem of its own. larder(1) explains each line.\n"
+        "Then prints tables of the volumes, machines, shards and buckets, and the master's\n"
+        "figures, one 'NAME VALUE' per line. KIND is larder, or plain for a WebDAV server. A disk\n"
+        "is listed only if it has a problem of its own. larder(1) explains each line.\n"
         "States: up, draining, full, read-only, down, unknown (not checked yet), slow (missed a\n"
         "health check or has a stalled disk), lost (down for longer than --down-after), foreign\n"
         "(wrong identity, or a duplicate of another volume). Disks can be stalled or given-up.\n"

@@ -22,12 +22,7 @@
 #define ACL           "system.posix_acl_access"
 #define SELINUX_LABEL "security.selinux"
 
-enum {
-    LINKS_MAX = 40,
-    LOCK_WAIT_MS = 10000,
-    LOCK_POLL_MS = 10,
-    CONTENT_MAX = 1024 * 1024 /* The limit of durable_read(). */
-};
+enum { LINKS_MAX = 40, LOCK_WAIT_MS = 10000, LOCK_POLL_MS = 10 };
 
 /* Unlike realpath(), this also follows a link whose target does not exist yet. Sets errno on
  * failure. */
@@ -97,7 +92,7 @@ bool edited_file_open(struct edited_file *file, const char *path, bool lock, str
     }
     if (st)
         buf_addf(why, "cannot read %s: %s", path,
-                 st == ST_CORRUPT ? "it is larger than 1 MiB"
+                 st == ST_CORRUPT ? "it is larger than " EDITED_FILE_MAX_TEXT
                                   : file_advice_unreadable(path, errno));
     return !st;
 }
@@ -174,8 +169,8 @@ static const char *advice(int error)
 
 bool edited_file_replace(const struct edited_file *file, const struct buf *content, struct buf *why)
 {
-    if (content->len > CONTENT_MAX) {
-        buf_addf(why, "cannot write %s: it would be larger than 1 MiB", file->path);
+    if (content->len > EDITED_FILE_MAX) {
+        buf_addf(why, "cannot write %s: it would be larger than " EDITED_FILE_MAX_TEXT, file->path);
         return false;
     }
     const char *name = tree_name(file->path);

@@ -2,9 +2,9 @@
  * Lists all files on the volumes, and adds them to a scan.
  *
  * A replica's path within its location is aa/bb/NAME, in which aa and bb are pairs of hex digits.
- * The calling thread first reads each location's tombstones, quarantine list and top directory.
- * Worker threads then walk the aa directories. They take 00/ of every location, then 01/ and so on,
- * which keeps all disks busy at the same time.
+ * Worker threads first read each location's tombstones, quarantine list and top directory, and then
+ * walk the aa directories. A thread always takes its next directory from the location that has the
+ * fewest threads, which keeps all disks busy until their work is done.
  *
  * Most bb directories hold only a few files, so a request for each would be slow. When a larder
  * volume server lists an aa directory, it therefore also returns the contents of as many bb
@@ -17,18 +17,20 @@
 
 #include <inttypes.h>
 #include <malloc.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "common/base/json.h"
-#include "common/base/table.h"
 #include "common/format/guard_keys.h"
 #include "common/format/name.h"
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
+#include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/scan.h"
@@ -39,6 +41,13 @@
 
 enum {
     UNREADABLE_SHOWN = 20,
+    /* These give the default number of threads. With two, a disk has a request waiting while the
+     * response to the other is processed. */
+    THREADS_PER_PLACE = 2,
+    THREADS_MIN = 16,
+    /* A thread has an event loop and keeps up to 16 idle connections, and LevelDB may use half of
+     * all descriptors. */
+    DESCRIPTORS_PER_THREAD = 64,
     /* The maximum length of a directory path. It is more than any key needs, and it stops the walk
        in a loop of symbolic links. */
     DIRECTORY_MAX = 4096
@@ -49,10 +58,11 @@ enum {
  * is part of a long file name that had to be split. */
 enum { AT_PLACE = 0, AT_AA = 3 };
 
-/* An "aa/" directory, which is the unit of work for a thread. */
-struct start {
-    uint32_t place;
-    char directory[4]; /* The directory's path, such as "3f/". */
+/* The "aa/" directories of one location. Each is a unit of work for a thread. */
+struct starts {
+    unsigned char list[256]; /* The value of each aa. */
+    unsigned count, next;
+    unsigned threads; /* The number of threads that are walking one of them. */
 };
 
 struct walk {
@@ -62,9 +72,10 @@ struct walk {
     struct scan *scan;
     bool with_headers;
     struct progress *progress;
-    struct start *starts; /* The aa directories. The array is complete before the workers start. */
-    size_t start_count, start_capacity;
-    atomic_int failed; /* The first failure, which stops all threads. */
+    struct starts *starts; /* There is one element for each location. */
+    size_t start_count;    /* The number of aa directories in all locations. */
+    pthread_mutex_t lock;  /* Protects `next` and `threads` in `starts`. */
+    atomic_int failed;     /* The first failure, which stops all threads. */
     struct walk_result *result;
 };
 
@@ -181,15 +192,11 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
 /* --- Directories --- */
 
 /* Queues the aa directory `name`, which has two characters. */
-static enum status add_start(struct walk *walk, uint32_t place, const char *name)
+static void add_start(struct starts *starts, const char *name)
 {
-    struct start *starts =
-        grow_list(walk->starts, walk->start_count, &walk->start_capacity, sizeof *starts);
-    if (!starts)
-        return ST_NO_MEMORY;
-    walk->starts = starts;
-    starts[walk->start_count++] = (struct start){place, {name[0], name[1], '/'}};
-    return ST_OK;
+    unsigned char aa = (unsigned char)strtoul(name, NULL, 16);
+    if (!memchr(starts->list, aa, starts->count))
+        starts->list[starts->count++] = aa;
 }
 
 /* Returns whether `item`, an entry of `directory`, is a subdirectory that may contain replicas. */
@@ -223,7 +230,7 @@ static enum status add_listing(struct walker *walker, const char *directory,
         if (!listing_item(listing, i, &item)) {
             count_stray(walker, directory, "(an entry with an invalid name)");
         } else if (is_object_directory(directory, &item) && level == AT_PLACE) {
-            st = add_start(walk, walker->place, item.name);
+            add_start(&walk->starts[walker->place], item.name);
         } else if (is_object_directory(directory, &item)) {
             if (asprintf(&below, "%s%s/", directory, item.name) < 0)
                 return ST_NO_MEMORY;
@@ -356,48 +363,81 @@ static void *walker_begin(void *arg)
     return NULL;
 }
 
-/* Walks one aa directory. Each counts as an equal share of the progress, because the number of
- * files is not known in advance. */
-static void walker_work(void *state, void *item)
+/* Reads a location's tombstones, quarantine list and top directory, and collects its aa
+ * directories. `item` is its element of walk->starts. */
+static void find_starts(void *state, void *item)
 {
     struct walker *walker = state;
-    const struct start *start = item;
-    walker->place = start->place;
-    (void)fail(walker->walk, walk_directory(walker, start->directory));
-    progress_advance(walker->walk->progress, 1.0 / (double)walker->walk->start_count);
+    struct walk *walk = walker->walk;
+    walker->place = (uint32_t)((struct starts *)item - walk->starts);
+    if (!walk_status(walk))
+        (void)fail(walk, walk_metadata(walker));
+    (void)fail(walk, walk_directory(walker, ""));
 }
 
-/* Reads each location's tombstones, quarantine list and top directory, and collects the aa
- * directories. */
-static enum status find_starts(struct walk *walk)
+/* Takes the next aa directory of the location that has the fewest threads. Of several, it chooses
+ * the one that has come least far. Returns that location's directories, or NULL if none is left. */
+static struct starts *take_start(struct walk *walk, char directory[AT_AA + 1])
 {
-    struct walker walker = {.walk = walk, .fetcher = http_fetcher_new()};
-    enum status st = walker.fetcher ? ST_OK : ST_NO_MEMORY;
-    for (; walker.place < walk->place_count && !st; walker.place++) {
-        st = walk_metadata(&walker);
-        if (!st)
-            st = walk_directory(&walker, "");
+    struct starts *best = NULL;
+    (void)pthread_mutex_lock(&walk->lock);
+    for (struct starts *at = walk->starts; at < walk->starts + walk->place_count; at++)
+        if (at->next < at->count && (!best || at->threads < best->threads ||
+                                     (at->threads == best->threads && at->next < best->next)))
+            best = at;
+    if (best) {
+        best->threads++;
+        (void)snprintf(directory, AT_AA + 1, "%02x/", best->list[best->next++]);
     }
-    http_fetcher_free(walker.fetcher);
-    return st;
+    (void)pthread_mutex_unlock(&walk->lock);
+    return best;
 }
 
-static int compare_starts(const void *a, const void *b)
+/* Walks aa directories until none is left. Each counts as an equal share of the progress, because
+ * the number of files is not known in advance. */
+static void walk_starts(void *state, void *item UNUSED)
 {
-    return strcmp(((const struct start *)a)->directory, ((const struct start *)b)->directory);
+    struct walker *walker = state;
+    struct walk *walk = walker->walk;
+    char directory[AT_AA + 1];
+    for (struct starts *starts; !walk_status(walk) && (starts = take_start(walk, directory));) {
+        walker->place = (uint32_t)(starts - walk->starts);
+        (void)fail(walk, walk_directory(walker, directory));
+        progress_advance(walk->progress, 1.0 / (double)walk->start_count);
+        (void)pthread_mutex_lock(&walk->lock);
+        starts->threads--;
+        (void)pthread_mutex_unlock(&walk->lock);
+    }
 }
 
-static enum status walk_starts(struct walk *walk, unsigned threads)
+static enum status walk_places(struct walk *walk, unsigned threads)
 {
-    const struct workers_callbacks work = {walker_begin, walker_work, walker_end, walk};
-    if (!walk->start_count)
-        return ST_OK;
-    qsort(walk->starts, walk->start_count, sizeof *walk->starts, compare_starts);
-    struct workers *workers = workers_new(threads, &work);
-    for (size_t i = 0; workers && i < walk->start_count; i++)
+    const struct workers_callbacks finding = {walker_begin, find_starts, walker_end, walk};
+    const struct workers_callbacks walking = {walker_begin, walk_starts, walker_end, walk};
+    struct workers *workers = workers_new(threads, &finding);
+    for (size_t i = 0; workers && i < walk->place_count; i++)
         workers_submit(workers, &walk->starts[i]);
     workers_finish(workers);
+    if (!workers)
+        return ST_NO_MEMORY;
+    for (size_t i = 0; i < walk->place_count; i++)
+        walk->start_count += walk->starts[i].count;
+    workers = workers_new(threads, &walking);
+    for (unsigned i = 0; workers && i < threads; i++)
+        workers_submit(workers, walk);
+    workers_finish(workers);
     return workers ? walk_status(walk) : ST_NO_MEMORY;
+}
+
+static unsigned default_threads(size_t places)
+{
+    size_t threads = places * THREADS_PER_PLACE;
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / DESCRIPTORS_PER_THREAD < threads)
+        threads = (size_t)(files.rlim_cur / DESCRIPTORS_PER_THREAD);
+    if (threads < THREADS_MIN)
+        return THREADS_MIN;
+    return threads < WALK_THREADS_MAX ? (unsigned)threads : WALK_THREADS_MAX;
 }
 
 /* Each listing is parsed into thousands of small blocks, which are then freed together. By default,
@@ -417,13 +457,16 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, bool w
                         .scan = scan,
                         .with_headers = with_headers,
                         .progress = progress_new("scanning the volumes", "files", 0),
+                        .lock = PTHREAD_MUTEX_INITIALIZER,
                         .result = result};
     walk.places = inventory_places(inventory, &walk.place_count);
     memset(result, 0, sizeof *result);
     keep_freed_memory();
-    enum status st = walk.progress ? find_starts(&walk) : ST_NO_MEMORY;
+    client_raise_fd_limit();
+    walk.starts = calloc(walk.place_count + 1, sizeof *walk.starts);
+    enum status st = walk.progress && walk.starts ? ST_OK : ST_NO_MEMORY;
     if (!st)
-        st = walk_starts(&walk, threads);
+        st = walk_places(&walk, threads ? threads : default_threads(walk.place_count));
     if (!st)
         st = scan_flush(scan);
     if (!st && result->unreadable > UNREADABLE_SHOWN)

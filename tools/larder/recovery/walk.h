@@ -32,9 +32,10 @@ struct walk_result {
 };
 
 /* Walks every location (a disk, or a volume's top directory) in `inventory`. Call inventory_probe()
- * first. `with_headers` adds the stored headers of the files to the scan. The function blocks, and
- * shows its progress. It returns ST_CLOSED if it is interrupted, and prints an error if a volume
- * cannot be read. Call walk_result_free() even after a failure. */
+ * first. If `threads` is 0, their number depends on that of the locations. `with_headers` adds the
+ * stored headers of the files to the scan. The function blocks, and shows its progress. It returns
+ * ST_CLOSED if it is interrupted, and prints an error if a volume cannot be read. Call
+ * walk_result_free() even after a failure. */
 enum status walk_run(const struct inventory *inventory, unsigned threads, bool with_headers,
                      struct scan *scan, struct walk_result *result) MUST_CHECK;
 void walk_result_free(struct walk_result *result);

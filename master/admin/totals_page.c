@@ -1,0 +1,319 @@
+/*
+ * This file writes pages of totals, for three purposes:
+ *
+ * - GET /admin/totals has all figures. `prefix` is "/", which is the default, or "/BUCKET/".
+ *   `figures` limits the page to that many figures, in the order below.
+ * - GET /PREFIX?list&totals needs the same permission as the listing, and has only the figures that
+ *   the listing would reveal: those of current objects, and with `versions` those of versions.
+ * - The member "buckets" of /admin/status is a short first page for "/".
+ *
+ * A page has these members:
+ *
+ * - `whole` is false if there are no totals, because the keys are being counted or moved, a shard
+ *   does not respond, or the index may not be listed.
+ * - `current` is true if a listing would give the same figures. Otherwise, they may be up to
+ *   `age_seconds` old.
+ * - `total` has the figures of the prefix: `objects`, `bytes`, `unsized`, `versions`,
+ *   `version_bytes`, `unsized_versions`, `parts`, `part_bytes`, `unsized_parts` and `uploads`. See
+ *   enum totals_figure. All but the first two are left out if they are 0.
+ * - `folders` has the `prefix` and the figures of each folder directly in the prefix. `next` is the
+ *   `start` of the next page, or "". `listed` is false if there are too many folders to list all.
+ */
+#include "master/admin/totals_page.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/json_writer.h"
+#include "common/format/json_key.h"
+#include "common/format/url.h"
+#include "common/http/http_request.h"
+#include "common/http/http_text.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/index/index.h"
+#include "master/index/trust.h"
+#include "master/repair/census.h"
+#include "master/repair/folder_totals.h"
+#include "master/shards/broadcast.h"
+
+enum {
+    PAGE_ROWS = 1000,
+    STATUS_ROWS = 100,
+    SHARD_MS = 1500 /* The timeout for a shard's response. */
+};
+
+static const char *const figure_names[TOTAL_FIGURES] = {
+    "objects",          "bytes", "unsized",    "versions",      "version_bytes",
+    "unsized_versions", "parts", "part_bytes", "unsized_parts", "uploads"};
+
+/* --- Reading a page --- */
+
+/* The census skips a corrupt record, whereas a listing fails. */
+static void read_own(struct master *master, struct totals_page *page)
+{
+    if (trust_may_list(master))
+        census_get_totals(master->census, page);
+    page->current &= !index_corrupt_count(master->index);
+}
+
+static void add_figures(uint64_t figures[TOTAL_FIGURES], const struct json *object)
+{
+    for (size_t i = 0; i < TOTAL_FIGURES; i++)
+        figures[i] += (uint64_t)json_int(json_member(object, figure_names[i]), 0);
+}
+
+/* Decodes a member that holds a prefix. The result is "" if it is absent or invalid. */
+static void read_prefix(const struct json *object, const char *name,
+                        char prefix[TOTALS_PREFIX_MAX + 1])
+{
+    const char *text = string_member(object, name);
+    long len = key_decode(prefix, TOTALS_PREFIX_MAX, text, strlen(text));
+    prefix[len < 0 ? 0 : len] = 0;
+}
+
+/* A shard's page, and the row at which the merge stands. */
+struct shard_rows {
+    const struct json *page;
+    size_t at;
+    char prefix[TOTALS_PREFIX_MAX + 1]; /* That of the row, or the page's `next` after the last. */
+};
+
+static const struct json *load_row(struct shard_rows *shard)
+{
+    const struct json *row = json_item(json_member(shard->page, "folders"), shard->at);
+    read_prefix(row ? row : shard->page, row ? "prefix" : "next", shard->prefix);
+    return row;
+}
+
+/* Merges the shards' rows in key order, until the page is full or a shard's page has run out. */
+static void merge_rows(struct shard_rows *shards, size_t count, struct totals_page *page)
+{
+    for (;;) {
+        struct totals_row row = {0};
+        for (size_t i = 0; i < count; i++)
+            if (*shards[i].prefix && (!*row.prefix || strcmp(shards[i].prefix, row.prefix) < 0))
+                memcpy(row.prefix, shards[i].prefix, sizeof row.prefix);
+        bool ends = !*row.prefix || page->count == page->limit;
+        for (size_t i = 0; i < count && !ends; i++) {
+            if (strcmp(shards[i].prefix, row.prefix) != 0)
+                continue;
+            const struct json *figures = load_row(&shards[i]);
+            ends = !figures;
+            add_figures(row.figures, figures);
+            shards[i].at++;
+            (void)load_row(&shards[i]);
+        }
+        if (ends) {
+            memcpy(page->next, row.prefix, sizeof page->next);
+            return;
+        }
+        page->rows[page->count++] = row;
+    }
+}
+
+/* Adds up the shards' pages. `member` names the page within a response, or is NULL if the response
+ * is the page. Returns false if out of memory. */
+static bool read_shards(const struct shard_responses *all, const char *member,
+                        struct totals_page *page)
+{
+    struct shard_rows *shards = calloc(all->map->count, sizeof *shards);
+    if (!shards)
+        return false;
+    page->complete = all->agree && !shard_map_is_moving(all->map);
+    page->current = page->listed = true;
+    for (size_t i = 0; i < all->map->count; i++) {
+        const struct json *part =
+            member ? json_member(all->list[i].json, member) : all->list[i].json;
+        uint64_t age_ms = (uint64_t)json_int(json_member(part, "age_seconds"), 0) * 1000;
+        page->complete &= json_bool(json_member(part, "whole"), false);
+        page->current &= json_bool(json_member(part, "current"), false);
+        page->listed &= json_bool(json_member(part, "listed"), false);
+        page->age_ms = age_ms > page->age_ms ? age_ms : page->age_ms;
+        add_figures(page->total, json_member(part, "total"));
+        shards[i].page = part;
+        (void)load_row(&shards[i]);
+    }
+    /* A row would be too low if one of the shards had left it out. */
+    if (page->complete && page->listed)
+        merge_rows(shards, all->map->count, page);
+    free(shards);
+    return true;
+}
+
+/* --- Writing a page --- */
+
+static void write_figures(const uint64_t *figures, size_t shown, struct buf *out)
+{
+    for (size_t i = 0; i < shown; i++)
+        if (i <= TOTAL_BYTES || figures[i])
+            json_put_uint(out, figure_names[i], figures[i]);
+}
+
+static void write_members(const struct totals_page *page, struct buf *out)
+{
+    json_put_bool(out, "whole", page->complete);
+    if (!page->complete)
+        return;
+    json_put_bool(out, "current", page->current);
+    json_put_uint(out, "age_seconds", page->age_ms / 1000);
+    json_open_object(out, "total");
+    write_figures(page->total, page->shown, out);
+    json_close_object(out);
+    json_put_bool(out, "listed", page->listed);
+    json_put_key(out, "next", page->next, strlen(page->next));
+    json_open_array(out, "folders");
+    for (const struct totals_row *row = page->rows; row < page->rows + page->count; row++) {
+        json_break(out);
+        json_open_object(out, NULL);
+        json_put_key(out, "prefix", row->prefix, strlen(row->prefix));
+        write_figures(row->figures, page->shown, out);
+        json_close_object(out);
+    }
+    json_close_array(out);
+}
+
+/* Reads the page that `page` asks for, and adds its members to an open JSON object. */
+static void write_page(struct master *master, const struct shard_responses *all, const char *member,
+                       struct totals_page *page, struct buf *out)
+{
+    page->rows = malloc(page->limit * sizeof *page->rows);
+    if (page->rows && !all)
+        read_own(master, page);
+    if (page->rows && (!all || read_shards(all, member, page)))
+        write_members(page, out);
+    else
+        out->failed = true;
+    free(page->rows);
+}
+
+void totals_page_status(struct master *master, const struct shard_responses *all, struct buf *out)
+{
+    struct totals_page page = {
+        .prefix = "/", .start = "", .shown = TOTAL_FIGURES, .limit = STATUS_ROWS};
+    json_open_object(out, "buckets");
+    write_page(master, all, "buckets", &page, out);
+    json_close_object(out);
+    json_break(out);
+}
+
+/* --- Requests --- */
+
+struct totals_request {
+    struct worker *worker;
+    struct http_request *req;
+    struct buf prefix, start;
+    uint64_t shown;
+};
+
+static void request_free(struct totals_request *request)
+{
+    buf_free(&request->prefix);
+    buf_free(&request->start);
+    free(request);
+}
+
+static void refuse(struct totals_request *request, enum status st, const char *why)
+{
+    http_reply_status(request->req, st, why);
+    request_free(request);
+}
+
+static void reply(struct totals_request *request, const struct shard_responses *all)
+{
+    struct totals_page page = {.prefix = buf_text(&request->prefix),
+                               .start = buf_text(&request->start),
+                               .shown = (size_t)request->shown,
+                               .limit = PAGE_ROWS};
+    struct buf text = BUF_INIT;
+    json_begin(&text);
+    write_page(request->worker->master, all, NULL, &page, &text);
+    json_close_object(&text);
+    json_break(&text);
+    http_text_reply(request->req, 200, HTTP_TEXT_JSON, &text);
+    buf_free(&text);
+    request_free(request);
+}
+
+static void shards_responded(void *request, const struct shard_responses *all)
+{
+    if (!all)
+        refuse(request, ST_NO_MEMORY, NULL);
+    else if (all->why[0])
+        refuse(request, ST_SHARD_UNAVAILABLE, all->why);
+    else
+        reply(request, all->map->self ? all : NULL);
+}
+
+static void ask_shards(struct totals_request *request)
+{
+    struct buf path = BUF_INIT;
+    buf_adds(&path, "/admin/totals?own&prefix=");
+    key_encode(&path, request->prefix.data, request->prefix.len);
+    buf_adds(&path, "&start=");
+    key_encode(&path, buf_text(&request->start), request->start.len);
+    url_put_uint(&path, "figures", request->shown);
+    if (buf_ok(&path))
+        shards_broadcast(request->worker, "GET", path.data, SHARD_MS, shards_responded, request);
+    else
+        refuse(request, ST_NO_MEMORY, NULL);
+    buf_free(&path);
+}
+
+static bool is_store_or_bucket(const struct buf *prefix)
+{
+    const char *text = buf_text(prefix);
+    return text[0] == '/' && (prefix->len == 1 || strchr(text + 1, '/') == text + prefix->len - 1);
+}
+
+/* `st` is the result of reading the prefix. */
+static void serve(struct totals_request *request, enum status st)
+{
+    if (!st)
+        st = input_text(request->req, "start", &request->start);
+    if (st)
+        refuse(request, st, NULL);
+    else if (!is_store_or_bucket(&request->prefix))
+        refuse(request, ST_BAD_REQUEST, "totals exist only for the prefixes / and /BUCKET/");
+    else if (shards_should_broadcast(request->worker, request->req))
+        ask_shards(request);
+    else
+        reply(request, NULL);
+}
+
+static struct totals_request *request_new(struct worker *worker, struct http_request *req,
+                                          size_t shown)
+{
+    struct totals_request *request = malloc(sizeof *request);
+    if (request)
+        *request = (struct totals_request){.worker = worker, .req = req, .shown = shown};
+    else
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+    return request;
+}
+
+void totals_page_admin(struct worker *worker, struct http_request *req)
+{
+    struct totals_request *request = request_new(worker, req, TOTAL_FIGURES);
+    if (!request)
+        return;
+    enum status st = input_text(req, "prefix", &request->prefix);
+    if (!request->prefix.len)
+        buf_addc(&request->prefix, '/');
+    if (!input_number(req, "figures", &request->shown) || request->shown > TOTAL_FIGURES)
+        st = ST_BAD_REQUEST;
+    serve(request, buf_ok(&request->prefix) ? st : ST_NO_MEMORY);
+}
+
+/* A policy may allow only listings with a delimiter, to hide what is in the folders. */
+void totals_page_list(struct worker *worker, struct http_request *req)
+{
+    struct totals_request *request =
+        request_new(worker, req, http_request_has(req, "versions") ? TOTAL_PARTS : TOTAL_VERSIONS);
+    if (request && http_request_has(req, "delimiter"))
+        refuse(request, ST_BAD_REQUEST, "totals cannot be combined with a delimiter; leave it out");
+    else if (request)
+        serve(request, input_prefix(req, &request->prefix));
+}

@@ -1,0 +1,42 @@
+"""A slow disk under a master's index."""
+import os
+import struct
+import subprocess
+
+from harness import HERE
+
+FOREVER_MS = 600_000
+
+
+class SlowIndex:
+    """Delays the reads of the index's tables. Its files are `path` and `path`.so."""
+
+    def __init__(self, path):
+        self.path, self.releases = path, 0
+        subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so",
+                        HERE + "/slow_tables.c"], check=True)
+        with open(path, "wb") as file:
+            file.write(bytes(24))
+
+    def govern(self, master):
+        """The master uses this disk from its next start on."""
+        asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+        master.environment = {**os.environ, "LD_PRELOAD": self.path + ".so", "SLOW_TABLES": self.path,
+                              "ASAN_OPTIONS": asan}
+
+    def delay(self, milliseconds):
+        """Sets the time that a read takes. It also applies to the reads in progress."""
+        with open(self.path, "r+b") as file:
+            file.write(struct.pack("q", milliseconds))
+
+    def release(self):
+        """Lets the reads in progress finish. Later reads are delayed again."""
+        self.releases += 1
+        with open(self.path, "r+b") as file:
+            file.seek(16)
+            file.write(struct.pack("q", self.releases))
+
+    def waiting(self):
+        """Returns the number of reads that are being delayed."""
+        with open(self.path, "rb") as file:
+            return struct.unpack("qqq", file.read())[1]

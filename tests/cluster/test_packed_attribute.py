@@ -1,0 +1,38 @@
+"""The checksum and the type in a packed attribute survive every operation that writes a replica."""
+import os
+import zlib
+
+from harness import SLOW, poll
+from healing import wait_state
+from rebuilds import RebuildTest
+from s3 import b64, files_of
+
+INFO = "user.larder.info"
+
+
+class PackedAttribute(RebuildTest):
+    def test_copies_moves_and_restored_attributes(self):
+        c, objects = self.store(volumes=1), {}
+        for size in (5, 100000):  # The target fetches a large object directly from the source.
+            value = b"x" * size
+            headers = {"content-type": "text/odd",
+                       "x-amz-checksum-crc32": b64(zlib.crc32(value).to_bytes(4, "big"))}
+            kept, lost, copy = ("%s/%s-%d" % (self.b, name, size) for name in ("kept", "lost", "copy"))
+            self.ok(self.s3.put(kept, value, headers))
+            self.ok(self.s3.put(lost, value, headers))
+            os.removexattr(*files_of(c, lost), INFO)
+            self.ok(self.s3.copy(kept, copy))
+            objects.update(dict.fromkeys((kept, lost, copy), (value, headers)))
+        self.run_tool(c, 0, "scrub", "--wait")
+        volume = c.new_volume()
+        self.run_tool(c, 0, "add-volume", c.names()[-1])
+        wait_state(c, volume, "up")
+        self.run_tool(c, 0, "drain", c.names()[0])
+        poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
+        self.rebuild(c)
+        for key, (value, headers) in objects.items():
+            with self.subTest(key):
+                self.assertEqual(os.listxattr(*files_of(c, key)), [INFO])
+                response = self.ok(self.s3.get(key, {"x-amz-checksum-mode": "ENABLED"}))
+                self.assertEqual(response.body, value)
+                self.assertLessEqual(headers.items(), response.headers.items())
