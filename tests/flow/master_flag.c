@@ -6,6 +6,7 @@
 #include "tests/flow/fake_keylock.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
+#include "tests/flow/fake_no_history.h"
 
 #define VALUE "HASH00000000000000000000000000000001v1:1,v2:1"
 
