@@ -314,6 +314,13 @@ static void notify_buckets(struct index *index, bool all)
     buf_clear(names);
 }
 
+void index_lock_db(struct index *index)
+{
+    (void)pthread_mutex_lock(&index->compact_lock);
+    (void)pthread_rwlock_wrlock(&index->db_lock);
+    (void)pthread_mutex_unlock(&index->compact_lock);
+}
+
 /* Reopens the database after a failed write. Readers wait for a few milliseconds. */
 static enum status reopen(struct index *index)
 {
@@ -321,7 +328,7 @@ static enum status reopen(struct index *index)
     if (st)
         return st;
     char *error = NULL;
-    (void)pthread_rwlock_wrlock(&index->db_lock);
+    index_lock_db(index);
     index_drop_snapshots(index);
     ldb_close(index->db);
     index->reopenings++;
@@ -622,6 +629,7 @@ static void free_index(struct index *index)
     (void)pthread_mutex_destroy(&index->write_lock);
     (void)pthread_rwlock_destroy(&index->db_lock);
     (void)pthread_mutex_destroy(&index->lock);
+    (void)pthread_mutex_destroy(&index->compact_lock);
     (void)pthread_mutex_destroy(&index->snapshots_lock);
     (void)pthread_mutex_destroy(&index->corrupt_lock);
     (void)pthread_cond_destroy(&index->queued);
@@ -639,6 +647,7 @@ static void init_locks(struct index *index)
     (void)pthread_rwlockattr_destroy(&kind);
     (void)pthread_mutex_init(&index->lock, NULL);
     (void)pthread_mutex_init(&index->write_lock, NULL);
+    (void)pthread_mutex_init(&index->compact_lock, NULL);
     (void)pthread_mutex_init(&index->snapshots_lock, NULL);
     (void)pthread_mutex_init(&index->corrupt_lock, NULL);
     (void)pthread_cond_init(&index->queued, NULL);

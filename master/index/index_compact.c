@@ -88,6 +88,7 @@ static bool compact_if_slow(struct index *index, const struct range *range)
 {
     struct buf to = BUF_INIT;
     uint64_t began = loop_now_ms();
+    (void)pthread_mutex_lock(&index->compact_lock);
     (void)pthread_rwlock_rdlock(&index->db_lock);
     bool slow = index->db && is_slow(index->db, range, &to);
     if (slow && may_compact(index)) {
@@ -97,6 +98,7 @@ static bool compact_if_slow(struct index *index, const struct range *range)
                   (unsigned long long)(loop_now_ms() - began));
     }
     (void)pthread_rwlock_unlock(&index->db_lock);
+    (void)pthread_mutex_unlock(&index->compact_lock);
     buf_free(&to);
     return !slow;
 }

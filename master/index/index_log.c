@@ -260,7 +260,7 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
                           void *arg)
 {
     (void)pthread_mutex_lock(&index->write_lock);
-    (void)pthread_rwlock_wrlock(&index->db_lock);
+    index_lock_db(index);
     index_drop_snapshots(index);
     if (index->key_filter)
         key_filter_disable(index->key_filter);

@@ -48,6 +48,10 @@ struct index {
     struct key_filter *key_filter;     /* May be NULL. Needs no lock. */
 
     struct compactor *compactor; /* NULL while the index is being opened. Has its own lock. */
+    /* Held during a compaction, and taken before db_lock is locked for writing. A writer that
+     * waited for a compaction on db_lock itself would block all readers, including the event
+     * loops. */
+    pthread_mutex_t compact_lock;
 
     /* The state of index_prefetch.c. */
     struct pool *prefetchers;
@@ -166,6 +170,9 @@ void index_suspect_all(struct index *index);
 /* Commits a group of changes through the cluster's log. */
 enum status index_commit_to_log(struct index *index, const struct index_change *group,
                                 uint64_t term, uint32_t count) MUST_CHECK;
+/* Locks db_lock for writing, after any compaction has ended. */
+void index_lock_db(struct index *index);
+
 /* Invalidates all snapshots before the database is closed. The caller must hold db_lock for
  * writing. */
 void index_drop_snapshots(struct index *index);
