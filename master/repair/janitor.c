@@ -15,13 +15,15 @@
  *
  * Repairing a large disk takes days. watch_long_round() therefore lets sweeps and audits start
  * during a round, keeps the length of the queue up to date, and replaces the round once a sweep has
- * flagged the keys of another loss.
+ * flagged the keys of another loss. It also replaces a round that only removes garbage once repairs
+ * are due.
  */
 #include "master/repair/janitor.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "common/base/buf.h"
@@ -71,9 +73,10 @@ enum {
     MD5_DELAY_MAX_MS = 15000,
 };
 
-/* What a key needs: only removal of its garbage, repair as well, or only its MD5. The last value is
- * for a key that needs its MD5 and a repair. */
-enum { CLEAR = KEY_WALK_FIRST, REPAIR, HASH, HASH_AND_REPAIR };
+/* What a key needs: only removal of its garbage, repair as well, or only its MD5. REPAIR_SMALL is
+ * the repair of an object that fits in a batch. The last value is for a key that needs its MD5 and
+ * a repair. */
+enum { CLEAR = KEY_WALK_FIRST, REPAIR, REPAIR_SMALL, HASH, HASH_AND_REPAIR };
 
 /* The numbers of keys on which work succeeded and failed. */
 struct outcomes {
@@ -165,6 +168,22 @@ static bool is_md5_due(const struct round *round, const struct record *work)
                                  age_ms < -MD5_DELAY_MAX_MS);
 }
 
+static bool is_small(struct index *index, const struct index_cursor *entry)
+{
+    size_t skip = strlen(INDEX_WORK);
+    struct key key;
+    struct record rec = {0};
+    struct buf text = BUF_INIT;
+    struct meta meta;
+    bool small = !key_from_bytes(&key, entry->key + skip, entry->key_len - skip) &&
+                 !index_get_all(index, &key, &rec) &&
+                 !index_get_meta(index, &key, &rec, &text, &meta) &&
+                 meta.size <= HTTP_BATCH_OBJECT_MAX;
+    buf_free(&text);
+    record_free(&rec);
+    return small;
+}
+
 /* Returns what the key needs in this pass. Every pass reads all keys, so a key is added to the
  * round's counts only in the pass that handles it. It is counted even if its work is not due
  * yet. */
@@ -189,8 +208,10 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
         round->to_repair += needs_repair;
         if (needs_repair && work.since && (!round->oldest_ms || work.since < round->oldest_ms))
             round->oldest_ms = work.since;
-        if (needs_repair && round->repairs)
-            reason = work.md5_pending ? HASH_AND_REPAIR : REPAIR;
+        if (needs_repair && round->repairs && work.md5_pending)
+            reason = HASH_AND_REPAIR;
+        else if (needs_repair && round->repairs)
+            reason = is_small(janitor->worker->master->index, entry) ? REPAIR_SMALL : REPAIR;
         else if (is_md5_due(round, &work))
             reason = HASH;
         else if (record_has_due(&work, round->wall_ms))
@@ -220,19 +241,6 @@ static void set_concurrency(struct janitor *janitor)
     size_t discount = janitor->small_repairs * (SMALL_MAX - slots) / SMALL_MAX;
     size_t limit = repair_pace_limit(&janitor->pace);
     janitor->walk.concurrency = MIN(limit, slots + discount);
-}
-
-static bool is_small(struct index *index, const struct key *key)
-{
-    struct record rec = {0};
-    struct buf text = BUF_INIT;
-    struct meta meta;
-    bool small = !index_get_all(index, key, &rec) &&
-                 !index_get_meta(index, key, &rec, &text, &meta) &&
-                 meta.size <= HTTP_BATCH_OBJECT_MAX;
-    buf_free(&text);
-    record_free(&rec);
-    return small;
 }
 
 static void count_outcome(struct janitor *janitor, struct outcomes *outcomes,
@@ -269,12 +277,12 @@ static void key_repaired(void *arg, enum repair_key_result end)
     count_outcome(janitor, &janitor->round.repaired, end);
 }
 
-static bool begin_repair(struct janitor *janitor, struct worker *worker, const struct key *key)
+static bool begin_repair(struct janitor *janitor, struct worker *worker, const struct key *key,
+                         bool small)
 {
     struct timed_repair *repair = malloc(sizeof *repair);
     if (!repair)
         return false;
-    bool small = is_small(worker->master->index, key);
     *repair = (struct timed_repair){janitor, loop_now_ms(), small};
     if (!repair_key_start(worker, janitor->worker->loop, key, true, key_repaired, repair)) {
         free(repair);
@@ -293,13 +301,13 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
     struct janitor *janitor = arg;
     struct master *master = janitor->worker->master;
     struct worker *worker = &master->workers[janitor->next_worker++ % master->worker_count];
-    bool repair = reason == REPAIR || reason == HASH_AND_REPAIR;
+    bool repair = reason == REPAIR || reason == REPAIR_SMALL || reason == HASH_AND_REPAIR;
     /* The round does not wait for an MD5. The key's other work is left for a later round, so that
      * new replicas can be verified with the MD5. If there can be no MD5 now, the work goes on. */
     if (reason >= HASH && late_md5_schedule(master->late_md5, key, repair))
         return false;
     bool begun =
-        repair ? begin_repair(janitor, worker, key)
+        repair ? begin_repair(janitor, worker, key, reason == REPAIR_SMALL)
                : repair_key_start(worker, janitor->worker->loop, key, false, key_cleared, janitor);
     janitor->round.cleared.failed += !begun;
     return begun;
@@ -407,8 +415,8 @@ static void plan_repairs(struct janitor *janitor, uint64_t now, uint64_t wasted_
  * markers for removed intents. In all of these cases, the pause is limited to PAUSE_MAX_MS.
  *
  * request_round() replaces the pause with the time that this round spent on reading and on failed
- * keys. Even with constant requests, reading and failures therefore take at most about half of the
- * janitor's time.
+ * keys, up to the same limit. Even with constant requests, short rounds therefore spend at most
+ * about half of the janitor's time on reading and failures.
  */
 static void plan_pause(struct janitor *janitor, uint64_t now)
 {
@@ -420,7 +428,7 @@ static void plan_pause(struct janitor *janitor, uint64_t now)
     uint64_t min_ms = PAUSE_MIN_MS + round->reading_ms;
     if (round->repairs)
         plan_repairs(janitor, now, wasted_ms);
-    janitor->soonest_ms = now + min_ms + wasted_ms;
+    janitor->soonest_ms = now + MIN(min_ms + wasted_ms, PAUSE_MAX_MS);
     janitor->pause_ms = failed && !done ? MIN(2 * janitor->pause_ms, PAUSE_MAX_MS) : PAUSE_MS;
     uint64_t pause = janitor->pause_ms;
     if (done && round->keys > round->settled)
@@ -528,7 +536,10 @@ static void watch_long_round(struct janitor *janitor)
     audit_tick(janitor->audit);
     if (round->repairing)
         queue_count_tick(&janitor->count);
-    if (!round->outdated && round->swept != sweep_loss_count_done(janitor->sweep)) {
+    bool delays_repairs = !round->repairs && atomic_load(&janitor->repairs) &&
+                          loop_now_ms() >= janitor->repair_due_ms;
+    bool more_urgent = round->swept != sweep_loss_count_done(janitor->sweep);
+    if (!round->outdated && (delays_repairs || more_urgent)) {
         round->outdated = true;
         key_walk_stop(&janitor->walk);
     }

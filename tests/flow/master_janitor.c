@@ -412,7 +412,32 @@ START_TEST(repairs_have_a_pause_of_their_own)
 }
 END_TEST
 
-/* Those with the fewest copies come first, as soon as it is known that there are any. */
+START_TEST(a_due_repair_does_not_wait_for_much_garbage)
+{
+    keys_are(100, GARBAGE);
+    fake_cursor.every = 100;
+    fake_cursor.other = SUSPECT;
+    time_passes(500);
+    pool_runs();
+    while (repairs.under_way > 1) /* The repair is the first key to start, and the last to end. */
+        one_is_done(REPAIR_KEY_MORE);
+    round_ends(REPAIR_KEY_LATER);
+    repairs.repairs = repairs.started = 0;
+    repairs.last[0] = 0;
+    while (!fake_pool.job)
+        time_passes(10);
+    pool_runs();
+    ck_assert_uint_eq(repairs.repairs, 0);
+    time_passes(6000);
+    round_ends(REPAIR_KEY_DONE);
+    ck_assert_uint_eq(repairs.started, AT_ONCE);
+    time_passes(1);
+    round_ends(REPAIR_KEY_DONE);
+    ck_assert_uint_eq(repairs.repairs, 1);
+}
+END_TEST
+
+/* The keys with the fewest replicas come first, once a round has found any to repair. */
 START_TEST(the_most_urgent_come_first)
 {
     keys_are(3, "W1\nfew 2\n");
@@ -599,6 +624,7 @@ int main(void)
                                    {an_md5_waits_for_a_quiet_second, 1},
                                    {pauses_grow_while_nothing_can_be_settled, 1},
                                    {repairs_have_a_pause_of_their_own, 1},
+                                   {a_due_repair_does_not_wait_for_much_garbage, 1},
                                    {the_most_urgent_come_first, 1},
                                    {only_small_objects_are_repaired_in_greater_numbers, 2},
                                    {more_volumes_get_more_repairs_beside_clients, 2},
