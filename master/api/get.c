@@ -159,8 +159,8 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
         http_reply_status(
             req, ST_UNAVAILABLE,
             avoids_replica(found)
-                ? "a replica of this object is missing or corrupt, and no other replica is "
-                  "available"
+                ? "a replica of this object is missing, corrupt or on an unavailable disk, and no "
+                  "other replica is available"
                 : "all volumes that have a replica of this object are down. Try again later");
         return;
     }
