@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from corruption import flip_in_file, forget_checksums
 from harness import SLOW, Raw, fetch, poll
+from layout import file_path
 from s3 import MIB, S3Test, files_of
 
 BLOCK = 32 * 1024
@@ -112,6 +113,8 @@ class RangeTest(ChecksumTest):
     def test_a_corrupt_replica_breaks_off_only_one_download(self):
         """The scrub needs much longer to examine this object than the client needs to try again."""
         c = self.store(volumes=2)
+        poll("the volume knows its master", 20 * SLOW,
+             lambda: fetch("GET", c.volumes[0].url + file_path("/none"), follow=False).status == 302)
         key, data = self.b + "/large", DATA * 6
         self.ok(self.s3.put(key, data))
         self.path = next(path for path in files_of(c, key) if path.startswith(c.volumes[0].dir + "/"))
