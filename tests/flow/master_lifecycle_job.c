@@ -24,17 +24,18 @@ const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page)
     return settings[page->bucket[0] - 'a'].parsed[SETTING_LIFECYCLE];
 }
 
-const char *lifecycle_common_prefix(const struct lifecycle *all UNUSED, bool uploads, size_t *len)
+const char *lifecycle_common_prefix(const struct lifecycle *lifecycle UNUSED, bool uploads,
+                                    size_t *len)
 {
     *len = 0;
     return uploads ? NULL : "";
 }
 
-void catalog_free(struct catalog *catalog)
+void catalog_free(struct catalog *page)
 {
-    buf_free(&catalog->prefix);
-    buf_free(&catalog->start);
-    buf_free(&catalog->next);
+    buf_free(&page->prefix);
+    buf_free(&page->start);
+    buf_free(&page->next);
 }
 
 /* A page's start is its number. It must get the history with which the previous page ended. */
