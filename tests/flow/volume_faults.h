@@ -366,6 +366,11 @@ static inline ssize_t twin_attribute(int fd, const char *name, void *to, size_t 
     return fault_now("attribute") ? -1 : disk_real.get_attribute(fd, name, to, max);
 }
 
+static inline ssize_t twin_list_attributes(int fd, char *names, size_t max)
+{
+    return disk_real.list_attributes(fd, names, max);
+}
+
 static const struct disk twin = {
     .open = twin_open,
     .open_cached = twin_open_cached,
@@ -388,6 +393,7 @@ static const struct disk twin = {
     .stat_at = twin_stat_at,
     .set_attribute = twin_set_attribute,
     .get_attribute = twin_attribute,
+    .list_attributes = twin_list_attributes,
 };
 
 #endif

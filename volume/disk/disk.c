@@ -201,7 +201,7 @@ static int real_set_attribute(int fd, const char *name, const void *value, size_
     .read = real_read, .read_cached = real_read_cached, .set_direct = real_set_direct,             \
     .drop_cache = real_drop_cache, .cached = real_cached, .rename = renameat,                      \
     .unlink = real_unlink, .mkdir = mkdirat, .stat = fstat, .stat_at = real_stat_at,               \
-    .set_attribute = real_set_attribute, .get_attribute = fgetxattr
+    .set_attribute = real_set_attribute, .get_attribute = fgetxattr, .list_attributes = flistxattr
 
 const struct disk disk_real = {
     REAL_CALLS,

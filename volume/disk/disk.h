@@ -75,6 +75,7 @@ struct disk {
      * "user.larder.md5". */
     int (*set_attribute)(int fd, const char *name, const void *value, size_t len);
     ssize_t (*get_attribute)(int fd, const char *name, void *to, size_t max);
+    ssize_t (*list_attributes)(int fd, char *names, size_t max);
 };
 
 extern const struct disk disk_real;

@@ -73,33 +73,52 @@ enum status store_begin_change(const struct store_op *op, int root)
 
 /* --- Attributes --- */
 
-/* Returns the status for a failed read of an attribute. It may be absent, too long to be valid
- * (ERANGE), unsupported by the file system, or not permitted. None of these is an error, because a
- * file that another program stored is still a valid object. */
-static enum status read_failed(struct subvolume *sub, const struct store_op *op, int err)
+/* A file whose attributes are being read. */
+struct source {
+    struct subvolume *sub;
+    int fd;
+    const struct store_op *op;
+    char names[512];   /* The names of its attributes, each followed by a NUL. */
+    ssize_t names_len; /* If this is not positive, the names are unknown. */
+};
+
+static bool may_have(const struct source *file, const char *name)
 {
-    if (err == ENODATA || err == EOPNOTSUPP || err == ERANGE || err == EPERM)
+    return file->names_len <= 0 ||
+           memmem(file->names, (size_t)file->names_len, name, strlen(name) + 1);
+}
+
+/* Reads one attribute, and sets *len to 0 if it is absent, too long to be valid (ERANGE),
+ * unsupported by the file system, or not permitted. None of these is an error, because a file that
+ * another program stored is still a valid object. */
+static enum status read_bytes(const struct source *file, const char *name, char *to, size_t max,
+                              size_t *len)
+{
+    ssize_t got = may_have(file, name)
+                      ? subvolume_disk(file->sub)->get_attribute(file->fd, name, to, max)
+                      : 0;
+    *len = got < 0 ? 0 : (size_t)got;
+    if (got >= 0 || errno == ENODATA || errno == EOPNOTSUPP || errno == ERANGE || errno == EPERM)
         return ST_OK;
-    return subvolume_error(sub, op->request, "read attributes", op->file, err);
+    return subvolume_error(file->sub, file->op->request, "read attributes", file->op->file, errno);
 }
 
 /* Reads one attribute as a string, which is "" if the attribute is unavailable. */
-static enum status read_attribute(struct subvolume *sub, int fd, const struct store_op *op,
-                                  const char *name, char *to, size_t max)
+static enum status read_attribute(const struct source *file, const char *name, char *to, size_t max)
 {
-    ssize_t len = subvolume_disk(sub)->get_attribute(fd, name, to, max - 1);
-    to[len < 0 ? 0 : len] = '\0';
-    return len < 0 ? read_failed(sub, op, errno) : ST_OK;
+    size_t len;
+    enum status st = read_bytes(file, name, to, max - 1, &len);
+    to[len] = '\0';
+    return st;
 }
 
-static enum status read_compact_attribute(struct subvolume *sub, int fd, const struct store_op *op,
+static enum status read_compact_attribute(const struct source *file,
                                           struct compact_content *content)
 {
     char value[COMPACT_ATTRIBUTE_SIZE];
-    ssize_t len =
-        subvolume_disk(sub)->get_attribute(fd, COMPACT_ATTRIBUTE, value, sizeof value - 1);
-    enum status st = len < 0 ? read_failed(sub, op, errno) : ST_OK;
-    compact_attribute_decode(content, value, len < 0 ? 0 : (size_t)len);
+    size_t len;
+    enum status st = read_bytes(file, COMPACT_ATTRIBUTE, value, sizeof value - 1, &len);
+    compact_attribute_decode(content, value, len);
     return st;
 }
 
@@ -111,83 +130,77 @@ bool store_is_header_value(const char *text)
     return true;
 }
 
-static enum status read_separate_attributes(struct subvolume *sub, int fd,
-                                            const struct store_op *op,
+static enum status read_separate_attributes(const struct source *file,
                                             struct store_attributes *attributes)
 {
     char md5[64], size[64], created[64];
     enum status st;
-    if ((st = read_attribute(sub, fd, op, "user.larder.md5", md5, sizeof md5)) ||
-        (st = read_attribute(sub, fd, op, "user.larder.size", size, sizeof size)) ||
-        (st = read_attribute(sub, fd, op, "user.larder.created", created, sizeof created)))
+    if ((st = read_attribute(file, "user.larder.md5", md5, sizeof md5)) ||
+        (st = read_attribute(file, "user.larder.size", size, sizeof size)) ||
+        (st = read_attribute(file, "user.larder.created", created, sizeof created)))
         return st;
     attribute_fields_parse((struct compact_fields){md5, size, created}, false, attributes);
     return ST_OK;
 }
 
-enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
-                                  struct store_attributes *attributes)
-{
-    struct compact_content compact;
-    char unlinked[64];
-    enum status st;
-    memset(attributes, 0, sizeof *attributes);
-    if ((st = read_compact_attribute(sub, fd, op, &compact)) ||
-        (st = read_attribute(sub, fd, op, "user.larder.unlinked", unlinked, sizeof unlinked)))
-        return st;
-    attributes->unlinked = unlinked[0] == '1';
-    attributes->packed = compact.packed;
-    if (!compact.packed && !compact.text[0])
-        return read_separate_attributes(sub, fd, op, attributes);
-    attribute_fields_parse(compact_attribute_split(compact.text), true, attributes);
-    return ST_OK;
-}
-
-static enum status read_packed_headers(struct subvolume *sub, int fd, const struct store_op *op,
-                                       char *type, char *headers)
-{
-    struct compact_content compact;
-    enum status st = read_compact_attribute(sub, fd, op, &compact);
-    memcpy(type, compact.type, strlen(compact.type) + 1);
-    memcpy(headers, compact.headers, strlen(compact.headers) + 1);
-    return st;
-}
-
-static enum status read_separate_headers(struct subvolume *sub, int fd, const struct store_op *op,
-                                         char *type, char *headers)
-{
-    enum status st = read_attribute(sub, fd, op, "user.larder.type", type, META_TYPE_MAX + 1);
-    return st ? st
-              : read_attribute(sub, fd, op, "user.larder.fields", headers, STORED_HEADERS_MAX + 1);
-}
-
-/* This is separate from store_read_attributes() because most listings do not need the headers, and
- * reading an attribute costs as much as opening the file. */
-enum status store_read_headers(struct subvolume *sub, int fd, const struct store_op *op,
-                               struct store_attributes *attributes,
-                               char headers[STORED_HEADERS_MAX + 1])
+static enum status read_headers(const struct source *file, const struct compact_content *compact,
+                                struct store_attributes *attributes, char *headers)
 {
     char *type = attributes->type;
-    enum status st = attributes->packed ? read_packed_headers(sub, fd, op, type, headers)
-                                        : read_separate_headers(sub, fd, op, type, headers);
+    enum status st = ST_OK;
+    if (compact->packed) {
+        memcpy(type, compact->type, strlen(compact->type) + 1);
+        memcpy(headers, compact->headers, strlen(compact->headers) + 1);
+    } else if (!(st = read_attribute(file, "user.larder.type", type, META_TYPE_MAX + 1))) {
+        st = read_attribute(file, "user.larder.fields", headers, STORED_HEADERS_MAX + 1);
+    }
     if (!store_is_header_value(type))
         type[0] = '\0';
     attributes->has_headers = !st && headers[0];
     return st;
 }
 
-enum status store_read_digest(struct subvolume *sub, int fd, const struct store_op *op,
-                              struct store_attributes *attributes)
+static enum status read_digest(const struct source *file, struct store_attributes *attributes)
 {
     char text[64];
     if (attributes->md5[0] || attributes->malformed)
         return ST_OK;
-    enum status st = read_attribute(sub, fd, op, STORE_DIGEST_ATTRIBUTE, text, sizeof text);
+    enum status st = read_attribute(file, STORE_DIGEST_ATTRIBUTE, text, sizeof text);
     if (strlen(text) == BLOCK_DIGEST_HEX && strspn(text, "0123456789abcdef") == BLOCK_DIGEST_HEX)
         memcpy(attributes->digest, text, sizeof attributes->digest);
     else
         attributes->malformed = text[0] != '\0';
     return st;
+}
+
+enum status store_read_digest(struct subvolume *sub, int fd, const struct store_op *op,
+                              struct store_attributes *attributes)
+{
+    return read_digest(&(struct source){.sub = sub, .fd = fd, .op = op}, attributes);
+}
+
+/* Asking for an absent attribute costs as much as opening the file, and most files have only one of
+ * the eight. Their names are therefore listed first. */
+enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
+                                  struct store_attributes *attributes, char *headers)
+{
+    struct source file = {.sub = sub, .fd = fd, .op = op};
+    struct compact_content compact;
+    char unlinked[64];
+    enum status st;
+    memset(attributes, 0, sizeof *attributes);
+    file.names_len = subvolume_disk(sub)->list_attributes(fd, file.names, sizeof file.names);
+    if ((st = read_compact_attribute(&file, &compact)) ||
+        (st = read_attribute(&file, "user.larder.unlinked", unlinked, sizeof unlinked)))
+        return st;
+    attributes->unlinked = unlinked[0] == '1';
+    if (compact.packed || compact.text[0])
+        attribute_fields_parse(compact_attribute_split(compact.text), true, attributes);
+    else
+        st = read_separate_attributes(&file, attributes);
+    if (!st)
+        st = read_digest(&file, attributes);
+    return st || !headers ? st : read_headers(&file, &compact, attributes, headers);
 }
 
 /* --- Reading --- */
@@ -281,11 +294,7 @@ enum status store_open(const struct store_op *op, struct store_object *object)
     if (object->fd < 0)
         return st;
     copy_stat(object, &info);
-    st = store_read_attributes(sub, object->fd, op, &object->attributes);
-    if (!st)
-        st = store_read_digest(sub, object->fd, op, &object->attributes);
-    if (!st)
-        st = store_read_headers(sub, object->fd, op, &object->attributes, object->headers);
+    st = store_read_attributes(sub, object->fd, op, &object->attributes, object->headers);
     object->corrupt = !st && !has_right_size(op, object);
     if (object->corrupt)
         st = ST_NOT_FOUND;

@@ -53,11 +53,10 @@ struct store_attributes {
     bool no_epoch;    /* True if the object was written without an epoch (volume/disk/owner.h). */
     bool unlinked;    /* True if UNLINK has marked the object. */
     bool has_headers; /* True if the object has stored headers other than the Content-Type. */
-    bool packed;      /* True if the compact attribute holds the Content-Type and the headers. */
     /* True if the MD5 or size attribute exists but is invalid. That counts as corruption, whereas a
      * missing attribute does not. */
     bool malformed;
-    /* The block digest if the object's MD5 is pending, or "". Set by store_read_digest(). */
+    /* The block digest if the object's MD5 is pending, or "". */
     char digest[BLOCK_DIGEST_HEX + 1];
 };
 
@@ -116,18 +115,17 @@ int store_enter(const struct store_op *op, int use, struct subvolume **sub,
  */
 enum status store_begin_change(const struct store_op *op, int root) MUST_CHECK;
 
-/* Reads the file's attributes, except for the Content-Type and the other stored headers. An
- * attribute that is unavailable or invalid is left unset, and an invalid MD5 or size also sets
- * `malformed`. An attribute that is empty or far too long just counts as missing. Returns
- * an error only if a read fails unexpectedly, for example with an I/O error. */
+/*
+ * Reads the file's attributes. An attribute that is unavailable or invalid is left unset, and an
+ * invalid MD5, digest or size also sets `malformed`. An attribute that is empty or far too long
+ * just counts as missing. Returns an error only if a read fails unexpectedly, such as with an I/O
+ * error.
+ *
+ * `headers` has room for STORED_HEADERS_MAX + 1 bytes, and receives the stored headers, which are
+ * not validated. If it is NULL, neither they nor the Content-Type are read.
+ */
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
-                                  struct store_attributes *attributes) MUST_CHECK;
-
-/* Reads the Content-Type into `attributes`, and the other stored headers into `headers`. The latter
- * are not validated. */
-enum status store_read_headers(struct subvolume *sub, int fd, const struct store_op *op,
-                               struct store_attributes *attributes,
-                               char headers[STORED_HEADERS_MAX + 1]) MUST_CHECK;
+                                  struct store_attributes *attributes, char *headers) MUST_CHECK;
 
 /* Reads the block digest if `attributes` has no MD5. An invalid digest sets `malformed`. */
 enum status store_read_digest(struct subvolume *sub, int fd, const struct store_op *op,

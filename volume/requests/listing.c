@@ -287,11 +287,8 @@ static enum status read_attributes(struct listing *l, int dir, const char *name,
     const struct disk *disk = subvolume_disk(l->sub);
     int fd = disk->open(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
     if (fd >= 0) {
-        enum status st = store_read_attributes(l->sub, fd, l->op, &details->attributes);
-        if (!st)
-            st = store_read_digest(l->sub, fd, l->op, &details->attributes);
-        if (!st && l->with_headers)
-            st = store_read_headers(l->sub, fd, l->op, &details->attributes, l->headers);
+        enum status st = store_read_attributes(l->sub, fd, l->op, &details->attributes,
+                                               l->with_headers ? l->headers : NULL);
         (void)disk->close(fd);
         return st;
     }
