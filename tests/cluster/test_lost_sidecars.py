@@ -1,7 +1,8 @@
 """A lock or a bucket's settings do not vanish with the last replica of the object that stores them."""
+import glob
 import os
 
-from harness import SLOW, poll
+from harness import SLOW, key_of_path, poll, start_together
 from locks import versioning
 from rebuilds import RebuildTest, tagging
 from s3 import damage, door_of, files_of, text
@@ -127,3 +128,28 @@ class LostSidecars(RebuildTest):
         self.c.wait_idle()
         self.rebuild(self.c)
         self.verify(self.c)
+
+
+class DeletedSidecars(RebuildTest):
+    def test_a_restore_removes_one_that_the_janitor_had_not_reached(self):
+        """The delete is acknowledged before the janitor removes the sidecar or stores its tombstone."""
+        c = self.store(volumes=2, replicas=2)
+        version = self.put()
+        self.ok(self.s3.put(self.k, tagging("changed"), tagging=""))
+        c.settle()
+        c.volumes[0].stop()
+        self.expect(self.s3.delete(self.k, versionId=version), 204)
+        backup, _ = self.backup(c)
+        self.lose_index(c)
+        c.volumes[1].stop()
+        for path in glob.glob(c.volumes[1].dir + "/*/.larder/tombstones/*/*/*"):
+            if key_of_path("/".join(path.split("/")[-3:]))[0].endswith(b"s"):
+                os.remove(path)
+        start_together(c.volumes)
+        self.assertTrue(files_of(c, SIDECARS + self.k))
+
+        self.start_restored(c, backup)
+        self.assertNotIn("uncertain", self.repair(c))
+        c.settle()
+        self.assertEqual(files_of(c, SIDECARS + self.k), [])
+        self.verify(c)

@@ -208,38 +208,41 @@ static void drop_earlier_sidecars(const struct history *history, struct scan_gro
     list->count = kept;
 }
 
-/* Stores the lost sidecar that was held back, if there is one. It is deleted unless its version
- * exists. `next` is the version that follows it in the scan, or NULL. */
-static enum status store_lost(struct history *history, const struct record *next)
+/* Stores the sidecar that was held back, if there is one. It is deleted unless its version exists.
+ * `next` is the version that follows it in the scan, or NULL. */
+static enum status store_sidecar(struct history *history, const struct record *next)
 {
-    struct record *record = &history->lost.record;
+    const struct key *key = &history->sidecar_key;
+    struct record *record = &history->sidecar.record;
     struct version_parts parts;
     enum status st = ST_OK;
-    if (!history->lost_key.len)
+    if (!key->len)
         return ST_OK;
-    (void)version_key_split(history->lost_key.bytes, history->lost_key.len, &parts);
-    if (has_generation(next, parts.id.generation) ||
-        has_generation(&history->own.record, parts.id.generation) ||
-        has_generation(&history->null.record, parts.id.generation))
+    (void)version_key_split(key->bytes, key->len, &parts);
+    if (!has_generation(next, parts.id.generation) &&
+        !has_generation(&history->own.record, parts.id.generation) &&
+        !has_generation(&history->null.record, parts.id.generation))
+        st = record_mark_deleted(record);
+    else if (history->sidecar_is_lost)
         history->lost_count++;
     else
-        st = record_mark_deleted(record);
+        history->report_uncertain(history->arg, key);
     if (!st)
-        st = store(history, (struct history_entry){.key = &history->lost_key, .record = record});
+        st = store(history, (struct history_entry){key, record, .reread = history->sidecar.reread});
     record_free(record);
-    history->lost_key.len = 0;
+    history->sidecar_key.len = 0;
     return st;
 }
 
 enum status history_finish(struct history *history, enum status st)
 {
-    if (!st && !(st = store_lost(history, NULL)))
+    if (!st && !(st = store_sidecar(history, NULL)))
         st = store_held(history);
     record_free(&history->own.record);
     record_free(&history->null.record);
-    record_free(&history->lost.record);
+    record_free(&history->sidecar.record);
     history->own = history->null = (struct held_record){0};
-    history->object.len = history->vacated.len = history->lost_key.len = 0;
+    history->object.len = history->vacated.len = history->sidecar_key.len = 0;
     history->had_null = history->found_newest = false;
     history->first_written_ms = 0;
     return st;
@@ -304,12 +307,17 @@ enum status history_add(struct history *history, struct scan_group *group,
         (void)version_key_object(&history->object, &group->key);
     }
     if (!st)
-        st = store_lost(history, is_sidecar ? NULL : &version.record);
-    if (!st && resolution->lost && is_sidecar) {
-        history->lost_key = group->key;
-        history->lost = version;
+        st = store_sidecar(history, is_sidecar ? NULL : &version.record);
+    /* A delete is acknowledged before its sidecar has a tombstone, so one that may be old often
+     * just has not been removed yet. */
+    if (!st && is_sidecar && (resolution->lost || resolution->may_be_old)) {
+        history->sidecar_key = group->key;
+        history->sidecar = version;
+        history->sidecar_is_lost = resolution->lost;
         return ST_OK;
     }
+    if (!st && resolution->may_be_old)
+        history->report_uncertain(history->arg, &group->key);
     history->lost_count += resolution->lost;
     if (!st && !is_history) {
         history->own = version;

@@ -62,12 +62,14 @@ struct held_record {
 };
 
 /* Turns the versions of a scan into the entries of an index, in constant memory. The caller zeroes
- * the struct and sets the first four members. */
+ * the struct and sets the first five members. */
 struct history {
     struct resolver *resolver;
     const struct shard_map *map; /* Entries of other shards are dropped. It may be NULL. */
     /* Receives each entry that differs from the earlier index, or every entry if there is none. */
     enum status (*store)(void *arg, const struct history_entry *entry);
+    /* Receives each key that is kept although it may be old. A rebuild has none. */
+    void (*report_uncertain)(void *arg, const struct key *key);
     void *arg;
 
     struct key object;            /* The current object's key, or an empty key. */
@@ -77,9 +79,11 @@ struct history {
     uint64_t first_written_ms; /* When the object's generation 0 was written, or 0. */
     /* The version key that must be removed because its record has moved, or an empty key. */
     struct key vacated;
-    /* A lost sidecar, or an empty key. Whether it matters depends on its version, which follows. */
-    struct key lost_key;
-    struct held_record lost;
+    /* A sidecar that is lost or may be old, or an empty key. Whether it matters depends on its
+     * version, which follows. */
+    struct key sidecar_key;
+    struct held_record sidecar;
+    bool sidecar_is_lost;
     uint64_t lost_count; /* The number of lost sidecars and settings that matter. */
 };
 

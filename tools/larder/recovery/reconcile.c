@@ -22,6 +22,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
+#include "common/format/guard_keys.h"
 #include "common/format/json_key.h"
 #include "common/format/key.h"
 #include "common/format/record.h"
@@ -385,12 +386,13 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     buf_free(&key);
 }
 
-static void count_uncertain(struct reconciler *reconciler, const struct scan_group *group)
+static void count_uncertain(void *arg, const struct key *uncertain)
 {
+    struct reconciler *reconciler = arg;
     struct buf key = BUF_INIT;
     if (++reconciler->may_be_old > KEYS_SHOWN)
         return;
-    key_encode(&key, group->key.bytes, group->key.len);
+    key_encode(&key, uncertain->bytes, uncertain->len);
     output_error("%s: kept, but it may be an object that was deleted or overwritten before the "
                  "backup. Check it",
                  buf_text(&key));
@@ -413,10 +415,9 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     bool exists = resolution.change != RESOLVE_SAME || history_find(&group->key, records);
     if (!st && resolution.quarantined)
         count_quarantined(reconciler, group);
-    else if (!st && exists && !resolution.lost)
+    else if (!st && exists && !resolution.lost &&
+             !(resolution.may_be_old && key_is_sidecar(&group->key)))
         reconciler->counts[resolution.change]++;
-    if (!st && resolution.may_be_old)
-        count_uncertain(reconciler, group);
     reconciler->corrupt += resolution.corrupt;
     reconciler->conflicts += resolution.conflict;
     if (st)
@@ -487,7 +488,8 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
                           struct scan *scan)
 {
     reconciler->client = target->client;
-    reconciler->history = (struct history){.store = add_record, .arg = reconciler};
+    reconciler->history = (struct history){
+        .store = add_record, .report_uncertain = count_uncertain, .arg = reconciler};
     reconciler->history.map =
         target->shard ? topology_report(reconciler->options.topology, target->shard)->map : NULL;
     enum status st = make_resolver(reconciler);
