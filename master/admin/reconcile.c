@@ -42,8 +42,9 @@
 enum {
     BODY_MAX = 4 * 1024 * 1024,
     /* How long ?begin waits for other masters to stop using the volumes. A volume still reports a
-     * master as active for one second after that master is killed. */
-    WAIT_MS = 4000,
+     * master as active for one second after that master is killed, or after its own start. If it
+     * then stalls, that report stays in effect until it responds again. */
+    WAIT_MS = 10000,
     POLL_MS = 200,
     LEASE_MS = 60000, /* The lease expires after this long without a request. */
     NAME_MAX_LEN = 64,
