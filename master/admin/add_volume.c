@@ -58,7 +58,8 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    SETTLE_MS = 3000,
+    SETTLE_MS = 8000, /* A volume that registers itself waits 10 seconds for the response. */
+    FOREIGN_MS = 3000,
     SETTLE_POLL_MS = 50,
     /* For one second after a volume starts or gets a health check, it reports the master that owns
      * its disks as active (ACTIVE_MS in the volume's owner.c). This delay must be longer than that
@@ -93,7 +94,7 @@ struct join {
     const char *event; /* The event to log when the change is recorded. */
     struct loop_timer *timer;
     unsigned probes; /* The number of failed checks in join_probed_again(). */
-    uint64_t until_ms;
+    uint64_t recorded_ms;
 };
 
 static probe_handler join_probed, join_probed_old, join_probed_again;
@@ -497,7 +498,7 @@ static void join_recorded(void *arg, enum status st)
         log_event(LOG_INFO, "volumes", "volume=%s event=%s address=%s%s%s", join->change.name,
                   join->event, join->address, join->old_address[0] ? " before=" : "",
                   join->old_address);
-        join->until_ms = loop_now_ms() + SETTLE_MS;
+        join->recorded_ms = loop_now_ms();
         join_settle(join);
     }
 }
@@ -514,14 +515,16 @@ static void join_due(void *arg)
 }
 
 /* Waits until the volume's disks are claimed, so that the client can use the volume as soon as it
- * gets the response. The wait ends after SETTLE_MS, because the disks may be offline or belong to
- * another store. */
+ * gets the response. The wait ends after SETTLE_MS, because the volume may have stalled, and after
+ * FOREIGN_MS if it is known to be the wrong server or to belong to another store. */
 static void join_settle(struct join *join)
 {
     struct volumes *volumes = join->worker->master->volumes;
     const char *name = join->change.name;
     char why[VOLUMES_WHY];
-    if (join->responds && loop_now_ms() < join->until_ms && !volumes_are_claimed(volumes, name))
+    bool pending = join->responds && !volumes_are_claimed(volumes, name);
+    bool foreign = volumes_state(volumes, name) == VOLUME_FOREIGN;
+    if (pending && loop_now_ms() < join->recorded_ms + (foreign ? FOREIGN_MS : SETTLE_MS))
         loop_timer_set(join->timer, SETTLE_POLL_MS);
     else if (join->old_address[0])
         join_finish(join, ST_OK, "the volume %s is now at %s", join->name, join->address);
@@ -529,6 +532,8 @@ static void join_settle(struct join *join)
         join_finish(join, ST_OK, "the volume is added, but not used: %s", why);
     else if (http_request_has(join->req, "replace"))
         join_finish(join, ST_OK, "the replacement volume is accepted");
+    else if (pending)
+        join_finish(join, ST_OK, "the volume is added, but not used yet. See 'larder status'");
     else
         join_finish(join, ST_OK, "the volume is added%s",
                     join->responds ? ""
