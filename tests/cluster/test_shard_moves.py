@@ -119,6 +119,7 @@ class Absences(Filled):
         new.start()
         poll("it is found", 20 * SLOW, lambda: store.at(
             store.master, "GET", key, follow=False).headers.get("location") == new.url + key)
+        store.wait_ready(new)
         self.assert_served(store, [key], [store.master])
 
     def test_an_index_from_before_a_move_serves_nothing(self):
