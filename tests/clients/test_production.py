@@ -26,6 +26,13 @@ def switch_failover(host, option):
     return runbook(host, "Turn failover on or off", **{"--failover": option, "larder status": "true"})
 
 
+def remove_machine(host, address):
+    """Steps 2 and 3 tell the reader to wait, but have no command for that."""
+    wait = f"until said=$(larder status) && [[ $said != *{address}* ]]; do sleep 0.2; done\n"
+    return runbook(host, "Remove a machine", VOLUMES=f"{address}:3001 {address}:3002",
+                   **{"larder status": wait, "systemctl disable": wait + "systemctl disable"})
+
+
 class ProductionTest(MachinesTest):
     SCRIPT_SECONDS = 480
 
@@ -65,7 +72,7 @@ class ProductionTest(MachinesTest):
             + runbook("store1", "Replace a machine", OTHER="store3")
             + await_failover("store1") + on("store1", "larder key list")
             + access_runbooks("/mnt/disk1/larder/security")
-            + runbook("store3", "Remove a machine", VOLUMES="192.0.2.3:3001 192.0.2.3:3002")
+            + remove_machine("store3", "192.0.2.3")
             + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES))
         self.assertIn("hello\nhello\nready\n", said)
         self.assertCountEqual(re.findall(r"192\.0\.2\.(\d):300[12]\S* +there", said), "123")
