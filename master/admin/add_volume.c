@@ -94,7 +94,7 @@ struct join {
     const char *event; /* The event to log when the change is recorded. */
     struct loop_timer *timer;
     unsigned probes; /* The number of failed checks in join_probed_again(). */
-    uint64_t recorded_ms;
+    uint64_t arrived_ms, recorded_ms;
 };
 
 static probe_handler join_probed, join_probed_old, join_probed_again;
@@ -154,6 +154,7 @@ void add_volume_start(struct worker *worker, struct http_request *req, const cha
     }
     join->worker = worker;
     join->req = req;
+    join->arrived_ms = loop_now_ms();
     join->change =
         (struct registry_change){.done = join_recorded, .arg = join, .loop = worker->loop};
     memcpy(join->address, address, strlen(address) + 1);
@@ -515,23 +516,26 @@ static void join_due(void *arg)
 }
 
 /* Waits until the volume's disks are claimed, so that the client can use the volume as soon as it
- * gets the response. The wait ends after SETTLE_MS, because the volume may have stalled, and after
- * FOREIGN_MS if it is known to be the wrong server or to belong to another store. */
+ * gets the response. The wait ends SETTLE_MS after the request arrived, because the volume may have
+ * stalled, and after FOREIGN_MS if it is the wrong server or belongs to another store. */
 static void join_settle(struct join *join)
 {
     struct volumes *volumes = join->worker->master->volumes;
     const char *name = join->change.name;
     char why[VOLUMES_WHY];
-    bool pending = join->responds && !volumes_are_claimed(volumes, name);
-    bool foreign = volumes_state(volumes, name) == VOLUME_FOREIGN;
-    if (pending && loop_now_ms() < join->recorded_ms + (foreign ? FOREIGN_MS : SETTLE_MS))
+    enum volume_state state = volumes_state(volumes, name);
+    bool pending = join->responds && (state == VOLUME_DOWN || !volumes_are_claimed(volumes, name));
+    uint64_t now = loop_now_ms();
+    if (pending && now < join->arrived_ms + SETTLE_MS &&
+        (state != VOLUME_FOREIGN || now < join->recorded_ms + FOREIGN_MS))
         loop_timer_set(join->timer, SETTLE_POLL_MS);
     else if (join->old_address[0])
         join_finish(join, ST_OK, "the volume %s is now at %s", join->name, join->address);
     else if (volumes_refused(volumes, name, why))
         join_finish(join, ST_OK, "the volume is added, but not used: %s", why);
     else if (http_request_has(join->req, "replace"))
-        join_finish(join, ST_OK, "the replacement volume is accepted");
+        join_finish(join, ST_OK, "the replacement volume is accepted%s",
+                    pending ? ", but not used yet. See 'larder status'" : "");
     else if (pending)
         join_finish(join, ST_OK, "the volume is added, but not used yet. See 'larder status'");
     else

@@ -3,11 +3,12 @@ import contextlib
 import http.server
 import os
 import shutil
+import socket
 import subprocess
 import threading
 import unittest
 
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import SLOW, ClusterTest, fetch, free_port, poll
 from healing import wait_state
 from masters import MastersTest
 from timing import real_timeouts
@@ -31,6 +32,22 @@ class WrongAddressTest(OperatorTest):
         for i in range(20):
             self.expect(c.put("/k/%d" % i, "x"), 201)
         self.assertEqual(len(c.list()["keys"]), 20)
+
+    def test_a_volume_that_fails_just_after_the_probe(self):
+        c = self.new_cluster(volumes=1)
+        volume = c.new_volume()
+        listener = socket.create_server(("127.0.0.1", free_port()))
+        self.addCleanup(listener.close)
+
+        def relay_one_request():
+            with listener, listener.accept()[0] as master, \
+                    socket.create_connection(("127.0.0.1", volume.port)) as server:
+                server.sendall(master.recv(65536).replace(b"\r\n", b"\r\nConnection: close\r\n", 1))
+                master.sendall(server.makefile("rb").read())
+
+        address = "127.0.0.1:%d" % listener.getsockname()[1]
+        threading.Thread(target=relay_one_request, daemon=True).start()
+        self.assertIn("added, but not used yet", self.tool(c, 0, "add-volume", address))
 
     def test_a_volume_of_another_store(self):
         """It is neither added silently nor accepted, and can be used as it was afterwards."""
