@@ -131,7 +131,7 @@ class LostSidecars(RebuildTest):
 
 
 class DeletedSidecars(RebuildTest):
-    def test_a_restore_removes_one_that_the_janitor_had_not_reached(self):
+    def restore_with_a_leftover(self):
         """The delete is acknowledged before the janitor removes the sidecar or stores its tombstone."""
         c = self.store(volumes=2, replicas=2)
         version = self.put()
@@ -147,8 +147,17 @@ class DeletedSidecars(RebuildTest):
                 os.remove(path)
         start_together(c.volumes)
         self.assertTrue(files_of(c, SIDECARS + self.k))
-
         self.start_restored(c, backup)
+        return c
+
+    def test_a_restore_without_a_volume_keeps_it(self):
+        """Its version might be on that volume."""
+        c = self.restore_with_a_leftover()
+        self.assertIn("uncertain", self.repair(c, "--without", c.names()[1], status=1))
+        self.assertTrue(files_of(c, SIDECARS + self.k))
+
+    def test_a_restore_removes_one_that_the_janitor_had_not_reached(self):
+        c = self.restore_with_a_leftover()
         self.assertNotIn("uncertain", self.repair(c))
         c.settle()
         self.assertEqual(files_of(c, SIDECARS + self.k), [])

@@ -310,7 +310,8 @@ enum status history_add(struct history *history, struct scan_group *group,
         st = store_sidecar(history, is_sidecar ? NULL : &version.record);
     /* A delete is acknowledged before its sidecar has a tombstone, so one that may be old often
      * just has not been removed yet. */
-    if (!st && is_sidecar && (resolution->lost || resolution->may_be_old)) {
+    bool may_be_leftover = resolution->may_be_old && !history->has_exclusions;
+    if (!st && is_sidecar && (resolution->lost || may_be_leftover)) {
         history->sidecar_key = group->key;
         history->sidecar = version;
         history->sidecar_is_lost = resolution->lost;

@@ -62,7 +62,7 @@ struct held_record {
 };
 
 /* Turns the versions of a scan into the entries of an index, in constant memory. The caller zeroes
- * the struct and sets the first five members. */
+ * the struct and sets the first six members. */
 struct history {
     struct resolver *resolver;
     const struct shard_map *map; /* Entries of other shards are dropped. It may be NULL. */
@@ -71,6 +71,7 @@ struct history {
     /* Receives each key that is kept although it may be old. A rebuild has none. */
     void (*report_uncertain)(void *arg, const struct key *key);
     void *arg;
+    bool has_exclusions; /* Whether the scan leaves out volumes, so that it may miss a version. */
 
     struct key object;            /* The current object's key, or an empty key. */
     struct held_record own, null; /* The entries for that key and for the null version's key. */

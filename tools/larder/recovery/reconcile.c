@@ -490,6 +490,7 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
     reconciler->client = target->client;
     reconciler->history = (struct history){
         .store = add_record, .report_uncertain = count_uncertain, .arg = reconciler};
+    reconciler->history.has_exclusions = inventory_has_exclusions(reconciler->options.inventory);
     reconciler->history.map =
         target->shard ? topology_report(reconciler->options.topology, target->shard)->map : NULL;
     enum status st = make_resolver(reconciler);
