@@ -3,7 +3,6 @@ The final check is that of test_versions."""
 import os
 import shutil
 import subprocess
-import threading
 import unittest
 
 import means  # first: it says where the harness is
@@ -12,11 +11,11 @@ from harness import poll
 from lossy_relay import LossyRelay
 
 import secure
-from ledger import COMPLIANCE
+from ledger import COMPLIANCE, DONE, Version
 from power import disks_for
 from versioned import VersionedStore
 from versioned_test import VersionedTest
-from versioned_workload import BUCKET
+from versioned_workload import BUCKET, VersionWorker
 
 
 class BadDaysTest(VersionedTest):
@@ -77,20 +76,25 @@ class BadDaysTest(VersionedTest):
         self.end(store, "writes fail after reaching one volume", rounds)
 
     def test_lost_responses(self):
-        """`larder rm` loses a response, after other clients have had time to store the key again."""
+        """`larder rm` loses its response after the key has been stored again. If it sent the request a
+        second time, it would add a second delete marker."""
         if secure.ON:
             means.skip("the relay cannot find a request in TLS")
         store = VersionedStore(volumes=1, replicas=1)
         rounds = self.begin(store, 10, 50)
         relay, load = LossyRelay(self, store.port), store.workload(self.seed)
-        load.cli_url, load.hot = relay.address, [BUCKET + "/k00"]
-        load.mix = (40, 25, 0, 0, 0, 10, 0, 0, 0)
+        client, key = VersionWorker(load, load.size), BUCKET + "/k00"
+
+        def store_key():
+            """A native PUT gets 409 while another client writes the key."""
+            poll("the key is stored", 60, lambda: client.put(key) == DONE)
         with load:
             for _ in range(rounds):
-                is_lost = threading.Event()
-                relay.lose("DELETE %s " % load.hot[0],
-                           lambda is_lost=is_lost: (self.work(load, 15), is_lost.set()))
-                poll("a response is lost", 60, is_lost.is_set)
+                self.work(load, 15)
+                store_key()
+                relay.lose("DELETE %s " % key, store_key)
+                client.create(Version(key, None), *client.cli("rm", key, url=relay.address))
+                self.assertGreater(relay.count, 0, "no request has reached the relay")
         self.end(store, "responses to deletes are lost", rounds)
 
     def test_lost_attributes(self):

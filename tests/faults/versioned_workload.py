@@ -98,8 +98,8 @@ class VersionWorker(Worker):
     def native(self, method, path, body=None):
         return self.send(fetch, method, self.master().url + path, body, secure.headers(path), timeout=10)
 
-    def cli(self, *arguments):
-        done = self.store.larder(*arguments, "--master", self.load.cli_url or self.master().url, master=False)
+    def cli(self, *arguments, url=None):
+        done = self.store.larder(*arguments, "--master", url or self.master().url, master=False)
         if b" responded with 404" in done.stderr:
             return MISSING, None
         if b" responded with 409" in done.stderr:
@@ -134,8 +134,8 @@ class VersionWorker(Worker):
         mode = self.random.choice((None, None, GOVERNANCE, GOVERNANCE, COMPLIANCE))
         return mode and (mode, self.random.randrange(2100, 2104))
 
-    def put(self):
-        rng, key = self.random, self.load.key(self.random)
+    def put(self, key=None):
+        rng, key = self.random, key or self.load.key(self.random)
         self.client.writes += 1
         self.uploading = True
         value, expires = "%s.%d" % (self.client.name, self.client.writes), key.startswith(EXPIRING)
@@ -311,7 +311,6 @@ class VersionWorker(Worker):
 class VersionWorkload(Workload):
     worker = VersionWorker
     size = 5
-    cli_url = None  # If this is set, the `larder` command uses it instead of a master.
     mix = (34, 9, 22, 22, 5, 5, 2, 6, 8)  # the weights of the actions in step()
     hot = ()  # These keys get two fifths of the new versions.
 
