@@ -181,11 +181,30 @@ again()
     [[ "$only_failed" && -s "$unfinished/$1" ]]
 }
 
-# unit KIND STEP MAKE...: runs C tests, in a subshell.
-unit()
+# start COMMAND...: runs a step in the background, until wait_for_steps.
+start()
+{
+    in_subshell "$@" &
+    current+=($!)
+}
+
+in_subshell()
 {
     trap stop INT TERM HUP
     current=()
+    "$@"
+}
+
+wait_for_steps()
+{
+    wait
+    current=()
+}
+
+# unit KIND STEP MAKE...: runs C tests.
+# shellcheck disable=SC2317 # called by start
+unit()
+{
     step "$@" "UNIT_JOBS=${UNIT_JOBS:-$((2 * $(nproc)))}" "REPEAT=$repeat" "FAILED=$(again "$2" && echo 1)"
 }
 
@@ -218,20 +237,19 @@ wanted cluster && step needed earlier-releases make -s earlier-releases
 # The analyzer runs faster if malloc uses huge pages. `make soak` gives it ten times as many states.
 step one tidy env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make -k "$jobs" tidy TIDY_NODES=22500
 
-# Test.
-step counted model make model
-step counted fuzz make fuzz FUZZ_SECONDS=fixed
-# These two mostly wait for their slowest program, so they share the cores.
-unit counted unit "${sanitized[@]}" unit &
-current=($!)
-unit one tsan-unit "${threads[@]}" unit-threads &
-current+=($!)
-wait
+# Test. Steps that would leave a core idle while they wait for their slowest program run together.
+start step counted model make model
+start step counted fuzz make fuzz FUZZ_SECONDS=fixed
+wait_for_steps
+start unit counted unit "${sanitized[@]}" unit
+start unit one tsan-unit "${threads[@]}" unit-threads
+wait_for_steps
 suite counted cluster san-address,undefined cluster together
-suite counted cluster-installed release cluster "${unsanitized[@]}"
+start suite counted cluster-installed release cluster "${unsanitized[@]}"
 # These files have the most concurrency. `make tsan` runs all of them.
-suite one tsan-cluster san-thread cluster test_06_overwrite test_07_crash test_shard_lists
-suite counted clients release clients
+start suite one tsan-cluster san-thread cluster test_06_overwrite test_07_crash test_shard_lists
+start suite counted clients release clients
+wait_for_steps
 suite counted faults release faults
 suite counted cluster-alone release cluster alone
 finish
