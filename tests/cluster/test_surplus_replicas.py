@@ -32,6 +32,9 @@ class SurplusTest(ClusterTest):
         self.stop(c, first, third)
         self.expect(c.put(key, b"value"), 201)
         self.assertCountEqual(c.places_with(key), (places[1], places[3]))
+        c.master.kill()
+        c.start_master()
+        c.client.close()
 
         # The repair has no source until both targets are up. Otherwise, it could be content with one.
         self.stop(c, second, fourth)

@@ -84,17 +84,18 @@ class BadDaysTest(VersionedTest):
         rounds = self.begin(store, 10, 50)
         relay, load = LossyRelay(self, store.port), store.workload(self.seed)
         client, key = VersionWorker(load, load.size), BUCKET + "/k00"
+        load.hot, load.mix, stored = [key], (40, 25, 0, 0, 0, 10, 0, 0, 0), []
 
         def store_key():
             """A native PUT gets 409 while another client writes the key."""
-            poll("the key is stored", 60, lambda: client.put(key) == DONE)
+            stored.append(poll("the key is stored", 60, lambda: client.put(key) == DONE))
         with load:
-            for _ in range(rounds):
+            for number in range(1, rounds + 1):
                 self.work(load, 15)
                 store_key()
                 relay.lose("DELETE %s " % key, store_key)
                 client.create(Version(key, None), *client.cli("rm", key, url=relay.address))
-                self.assertGreater(relay.count, 0, "no request has reached the relay")
+                poll("the relay has stored the key", 60, lambda number=number: len(stored) == 2 * number)
         self.end(store, "responses to deletes are lost", rounds)
 
     def test_lost_attributes(self):
