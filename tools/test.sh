@@ -2,10 +2,6 @@
 # Runs every test of correctness, from a bare Debian on. It installs what is missing, compiles and checks
 # the style, and only then runs the tests, with fixed seeds. The last line is "N passed, N failed"; a check
 # of the style or a run under ThreadSanitizer counts as one test. The logs stay in build/logs.
-# Usage: test.sh [--failed] [--repeat N] [--stall] [STEP]...
-#   --failed    run only the steps that failed last time, and in them only the tests that failed
-#   --repeat N  run each unit, cluster, client and fault test N times
-#   --stall     pause the servers of the cluster tests at random
 #
 # A failed test is never retried. The programs have AddressSanitizer and UBSan in them, except in the fault
 # suite, the client tests and the tests that cannot run with a sanitizer. ThreadSanitizer runs the tests
@@ -16,6 +12,12 @@ logs=build/logs
 mkdir -p "$logs" || exit 1
 steps=" format includes scripts pages tidy model unit tsan-unit fuzz faults clients cluster cluster-installed"
 steps+=" tsan-cluster cluster-alone "
+usage="Usage: test.sh [--failed] [--repeat N] [--stall] [STEP]...
+  --failed    run only the tests that failed last time, and the steps that were interrupted
+  --repeat N  run each unit, cluster, client and fault test N times
+  --stall     pause the servers of the cluster tests at random
+$(fmt <<<"The steps are:$steps")
+cluster-installed has the tests that cannot run with a sanitizer. The logs are in $logs."
 only=" " only_failed='' repeat=1 stall=()
 while [ $# -gt 0 ]; do
     if [ "$1" = --failed ]; then
@@ -31,7 +33,7 @@ while [ $# -gt 0 ]; do
         only+="$1 "
     else
         [ "$1" = --help ] || echo "test.sh: '$1' is not a step or a complete option." >&2
-        echo "Usage: test.sh [--failed] [--repeat N] [--stall] [STEP]...; the steps are:$steps" | fmt
+        echo "$usage"
         [ "$1" = --help ] && exit 0 || exit 2
     fi
     shift
@@ -45,7 +47,7 @@ if [ "$only_failed" ]; then
     for name in $only; do
         [ -e "$unfinished/$name" ] || only=${only/ $name / }
     done
-    [ "$only" != " " ] || { echo "No step failed in its last run, so there is nothing to run." && exit 0; }
+    [ "$only" != " " ] || { echo "None of these steps failed in its last run, so there is nothing to run." && exit 0; }
 else
     for name in $only; do
         : >"$unfinished/$name"
@@ -55,7 +57,6 @@ counts=$logs/counts # a line a step: PASSED FAILED
 failures=$logs/failures # what is said once more at the end
 : >"$counts"
 : >"$failures"
-current=() # processes to end with this one
 # A step that takes so long hangs. Its tests have limits of their own, so this is not for slow machines.
 limit=7200
 # The lines that name a failed test and why: of unittest, check, compilers, sanitizers and make.
@@ -65,8 +66,9 @@ errors='^(FAIL|ERROR)|^[A-Za-z.]*(Error|Exception|Interrupt)(:|$)|:[FE]:|(error|
 # shellcheck disable=SC2317 # called by the traps
 stop()
 {
-    [ ${#current[@]} -eq 0 ] || kill -TERM "${current[@]}" 2>/dev/null
+    jobs -pr | xargs -r kill -TERM 2>/dev/null
     wait
+    [ "$BASHPID" != $$ ] || echo "Interrupted. To run the remaining steps: tools/test.sh --failed" >&2
     exit 130
 }
 trap stop INT TERM HUP
@@ -91,10 +93,8 @@ step()
     shift 2
     [ "$kind" = needed ] || wanted "$name" || return
     TEST_STEP=steps/$name timeout --kill-after=20 $((limit * repeat)) "$@" </dev/null >"$log" 2>&1 &
-    current=($!)
-    wait "${current[0]}"
+    wait $!
     code=$?
-    current=()
     passed=$((code == 0)) failed=$((code != 0))
     if [ "$kind" = counted ]; then
         # A run that broke off, or says less than its exit status, is a failure too.
@@ -181,24 +181,13 @@ again()
     [[ "$only_failed" && -s "$unfinished/$1" ]]
 }
 
-# start COMMAND...: runs a step in the background, until wait_for_steps.
+# start COMMAND...: runs a step in the background.
 start()
 {
-    in_subshell "$@" &
-    current+=($!)
-}
-
-in_subshell()
-{
-    trap stop INT TERM HUP
-    current=()
-    "$@"
-}
-
-wait_for_steps()
-{
-    wait
-    current=()
+    {
+        trap stop INT TERM HUP
+        "$@"
+    } &
 }
 
 # unit KIND STEP MAKE...: runs C tests.
@@ -240,16 +229,16 @@ step one tidy env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make -k "$jobs" tidy TID
 # Test. Steps that would leave a core idle while they wait for their slowest program run together.
 start step counted model make model
 start step counted fuzz make fuzz FUZZ_SECONDS=fixed
-wait_for_steps
+wait
 start unit counted unit "${sanitized[@]}" unit
 start unit one tsan-unit "${threads[@]}" unit-threads
-wait_for_steps
+wait
 suite counted cluster san-address,undefined cluster together
 start suite counted cluster-installed release cluster "${unsanitized[@]}"
 # These files have the most concurrency. `make tsan` runs all of them.
 start suite one tsan-cluster san-thread cluster test_06_overwrite test_07_crash test_shard_lists
 start suite counted clients release clients
-wait_for_steps
+wait
 suite counted faults release faults
 suite counted cluster-alone release cluster alone
 finish

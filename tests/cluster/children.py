@@ -71,7 +71,7 @@ def _wait(child, limit):
         return child.communicate()[0] + late
 
 
-def run(script, name, limit, env=None):
+def _run(script, name, limit, env):
     """One file, in at most so many seconds: its counts, what it said, its duration in seconds."""
     began = time.monotonic()
     with tempfile.NamedTemporaryFile(prefix="larder-result.") as result:
@@ -109,11 +109,11 @@ def _scratch():
     return None
 
 
-def run_apart(script, name, limit):
-    """As run(), with a folder of its own for all that it makes."""
-    folder = tempfile.mkdtemp(prefix="larder-tests.", dir=_scratch())
+def run_apart(script, name, limit, on_disk=False):
+    """As _run(), with a folder of its own for all that it makes."""
+    folder = tempfile.mkdtemp(prefix="larder-tests.", dir=None if on_disk else _scratch())
     try:
-        return run(script, name, limit, dict(os.environ, TMPDIR=folder))
+        return _run(script, name, limit, dict(os.environ, TMPDIR=folder))
     finally:
         _sweep(folder)
 
@@ -144,11 +144,15 @@ def in_turns(names, jobs, first, play, report):
         stem = name.split(".")[0]
         return first.index(stem) if stem in first else len(first)
 
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # Either way, the children are cleaned up.
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         try:
             running = {pool.submit(play, n): n for n in sorted(names, key=turn)}
             for ended in concurrent.futures.as_completed(running):
                 report(running[ended], ended.result())
+        except KeyboardInterrupt:
+            end_all()
+            sys.exit(130)
         except BaseException:
             end_all()
             raise

@@ -50,8 +50,7 @@ def main(script, on_disk):
     total = {"passed": 0, "failed": 0, "skipped": 0, "names": []}
 
     def play(name):
-        how = children.run if name.split(".")[0] in on_disk else children.run_apart
-        return how(script, name, LIMIT)
+        return children.run_apart(script, name, LIMIT, name.split(".")[0] in on_disk)
 
     def report(name, result):
         children.tell(name, result, total, os.environ.get("CLUSTER_VERBOSE"))

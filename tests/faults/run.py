@@ -12,7 +12,6 @@ see secure.py
 import glob
 import json
 import os
-import signal
 import sys
 import time
 import unittest
@@ -66,12 +65,7 @@ def run_all(files, limit, total, over):
     children.in_turns(alone, 1, (), play_one, report)
 
 
-def interrupted(*_):
-    raise KeyboardInterrupt
-
-
 def main(names):
-    signal.signal(signal.SIGTERM, interrupted)
     found = sorted(os.path.basename(p)[:-3] for p in glob.glob(HERE + "/test_*.py"))
     options = selection.parse(HERE, names)
     found = [n for n in found if n not in BENCH_ONLY]
@@ -107,7 +101,4 @@ if __name__ == "__main__":
     if len(sys.argv) == 4 and sys.argv[1] == "--here":
         run_here(sys.argv[2], sys.argv[3])
     else:
-        try:
-            sys.exit(main(sys.argv[1:]))
-        except KeyboardInterrupt:
-            sys.exit(130)
+        sys.exit(main(sys.argv[1:]))
