@@ -28,7 +28,8 @@
  * 1. add_volume_start() probes the address.
  * 2. join_probed() determines whether the volume is new, already present, or has moved.
  * 3. join_probed_old() checks whether a moved volume still responds at its old address.
- * 4. If it does, join_probed_again() checks whether both addresses lead to one process.
+ * 4. If it does, join_probed_again() and join_compare_stamps() check whether both addresses lead to
+ *    one process.
  * 5. join_recorded() runs when the change is in the index and in the volume table.
  * 6. join_settle() waits briefly until the master has claimed the volume's disks, which makes it
  *    their owner.
@@ -87,17 +88,18 @@ struct join {
     char name[VOLUME_NAME_MAX + 1]; /* The name of the volume being changed. */
     /* The volume's previous address, or "" if it has not moved. */
     char old_address[VOLUME_NAME_MAX + 1];
+    uint64_t stamp;          /* first_stamp() of the server at `address`. */
     struct zoning requested; /* The values of ?zone and ?weight. */
     bool clears_zone;        /* ?zone is present and empty. */
     struct zoning own;       /* The options of the server at `address`. */
     struct registry_change change;
     const char *event; /* The event to log when the change is recorded. */
     struct loop_timer *timer;
-    unsigned probes; /* The number of failed checks in join_probed_again(). */
+    unsigned probes; /* The number of failed checks; see retry_or_refuse(). */
     uint64_t arrived_ms, recorded_ms;
 };
 
-static probe_handler join_probed, join_probed_old, join_probed_again;
+static probe_handler join_probed, join_probed_old, join_probed_again, join_compare_stamps;
 static void join_recorded(void *arg, enum status st);
 static void join_due(void *arg);
 static void join_settle(struct join *join);
@@ -436,6 +438,23 @@ static void join_probed_old(struct join *join, const struct volume_report *repor
                     join->old_address);
 }
 
+/* Returns the first write stamp of the server's process, or 0. */
+static uint64_t first_stamp(const struct volume_report *report)
+{
+    return report->subvolume_count ? report->subvolumes[0].stamps.first : 0;
+}
+
+static void retry_or_refuse(struct join *join)
+{
+    if (++join->probes < CONTACT_PROBES)
+        loop_timer_set(join->timer, CONTACT_RETRY_MS);
+    else
+        join_finish(join, ST_CONFLICT,
+                    "the volume %s is up at %s with the same identity. Stop one of the two: a copy "
+                    "of a volume's directory cannot be added as a new volume",
+                    join->name, join->old_address);
+}
+
 /*
  * Checks whether the new address leads to the process at the old address. A volume reports its
  * owner as active only if the owner has sent it a request within the last second. This master's
@@ -454,15 +473,21 @@ static void join_probed_again(struct join *join, const struct volume_report *rep
         for (size_t i = 0; report->owners && i < report->subvolume_count; i++)
             same = same || (report->owners[i].active &&
                             strcmp(report->owners[i].owner.epoch.id, epoch.id) == 0);
+    join->stamp = first_stamp(report);
     if (same)
-        move(join);
-    else if (++join->probes < CONTACT_PROBES)
-        loop_timer_set(join->timer, CONTACT_RETRY_MS);
+        probe(join, join->old_address, join_compare_stamps);
     else
-        join_finish(join, ST_CONFLICT,
-                    "the volume %s is up at %s with the same identity. Stop one of the two: a copy "
-                    "of a volume's directory cannot be added as a new volume",
-                    join->name, join->old_address);
+        retry_or_refuse(join);
+}
+
+/* A stall prolongs a copy's first second, so both addresses must report the same stamp too. */
+static void join_compare_stamps(struct join *join, const struct volume_report *report,
+                                enum status st UNUSED)
+{
+    if (report->responded && first_stamp(report) == join->stamp)
+        move(join);
+    else
+        retry_or_refuse(join);
 }
 
 /* --- Finishing --- */
@@ -525,22 +550,20 @@ static void join_settle(struct join *join)
     char why[VOLUMES_WHY];
     enum volume_state state = volumes_state(volumes, name);
     bool pending = join->responds && (state == VOLUME_DOWN || !volumes_are_claimed(volumes, name));
+    const char *caveat = pending ? ", but not used yet. See 'larder status'" : "";
     uint64_t now = loop_now_ms();
     if (pending && now < join->arrived_ms + SETTLE_MS &&
         (state != VOLUME_FOREIGN || now < join->recorded_ms + FOREIGN_MS))
         loop_timer_set(join->timer, SETTLE_POLL_MS);
     else if (join->old_address[0])
-        join_finish(join, ST_OK, "the volume %s is now at %s", join->name, join->address);
+        join_finish(join, ST_OK, "the volume %s is now at %s%s", join->name, join->address, caveat);
     else if (volumes_refused(volumes, name, why))
         join_finish(join, ST_OK, "the volume is added, but not used: %s", why);
     else if (http_request_has(join->req, "replace"))
-        join_finish(join, ST_OK, "the replacement volume is accepted%s",
-                    pending ? ", but not used yet. See 'larder status'" : "");
-    else if (pending)
-        join_finish(join, ST_OK, "the volume is added, but not used yet. See 'larder status'");
+        join_finish(join, ST_OK, "the replacement volume is accepted%s", caveat);
     else
         join_finish(join, ST_OK, "the volume is added%s",
-                    join->responds ? ""
+                    join->responds ? caveat
                                    : ", but does not respond yet. If the address is wrong, run "
                                      "'larder remove-volume --lost HOST:PORT'");
 }

@@ -1,4 +1,5 @@
 """Volumes that come back under another address: their names stay, and with them all records."""
+import concurrent.futures
 import json
 import os
 import shutil
@@ -168,6 +169,23 @@ class RegisteringTest(MovingTest):
         self.assertEqual(self.members(c)[original.address]["address"], original.address)
         copy.stop()
         self.read_all_but(c, values, copy)
+
+    def test_copy_that_stalls_is_refused(self):
+        """A volume server that has just started counts its owner as active, and a stall prolongs that."""
+        c, original = self.c, self.c.volumes[0]
+        original.stop()
+        shutil.copytree(original.dir, c.path("copy"))
+        original.start()
+        c.settle()
+        copy = c.new_volume(directory=c.path("copy"))
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            answer = pool.submit(fetch, "POST", c.url + "/admin/add-volume", copy.url.encode())
+            time.sleep(0.1)
+            copy.pause()
+            time.sleep(2)
+            copy.resume()
+        self.assertEqual(answer.result().status, 409, answer.result())
+        self.assertEqual(self.members(c)[original.address]["address"], original.address)
 
     def read_all_but(self, c, values, server):
         c.volumes.remove(server)
