@@ -236,11 +236,17 @@ class Forwarded(FormTest, ShardsTest):
     @unittest.skipUnless(have_etcd(), "no etcd")
     def test_through_a_follower_to_each_shard_without_credentials(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
+        leader = store.writer()
         follower = next(m for m in store.join_group() if not store.report(m)["writes"])
         follower.stop()
         follower.argv += ["--s3", str(free_port())]
         follower.start()
         poll("it serves", 30 * SLOW, lambda: door_of(follower).put("/ready").status == 200)
+        # Until its first heartbeat, it may forward to a follower of shard 1. When it then learns who leads
+        # that shard, it fails the requests in progress with 503, as after a change of leader.
+        poll("it knows the leader of shard 1", 30 * SLOW, lambda: store.at(
+            follower, "GET", store.key_of(leader), follow=False).headers.get("location", "").startswith(
+                leader.url + "/"))
         self.enter(follower)
         for shard in (1, 2):
             key = next(k for k in map("k{}".format, range(99)) if owner(self.b + "/" + k, [1, 2]) == shard)
