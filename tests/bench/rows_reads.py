@@ -104,8 +104,9 @@ def whole_row(b, name, which, limit):
 
 
 def ranges_row(b, name, gets, s3):
-    what = (f"GETs of random 64 KiB ranges {'through S3' if s3 else 'from a volume'}, {CLIENTS} clients, "
-            f"after {'one whole GET' if gets == 1 else 'repeated whole GETs'}")
+    state = ("of an evicted object", "after one whole GET", "after repeated whole GETs")[gets]
+    source = "through S3" if s3 else "from a volume"
+    what = f"GETs of random 64 KiB ranges {source}, {CLIENTS} clients, {state}"
     return (Row(name, what, "the earlier build", limit_for(b, {"d0d497b": 1.0}, 2 - TOLERANCE), "/s"),
             lambda reader: reader.range_rate(gets, s3))
 
@@ -113,7 +114,8 @@ def ranges_row(b, name, gets, s3):
 def all_rows(b):
     rows = [whole_row(b, "read-first", "the first", 0.4), whole_row(b, "read-again", "a repeated", None),
             ranges_row(b, "read-ranges-warm", 2, False), ranges_row(b, "read-ranges-cold", 1, False),
-            ranges_row(b, "read-ranges-s3-warm", 2, True), ranges_row(b, "read-ranges-s3-cold", 1, True)]
+            ranges_row(b, "read-ranges-s3-warm", 2, True), ranges_row(b, "read-ranges-s3-cold", 1, True),
+            ranges_row(b, "read-ranges-evicted", 0, False), ranges_row(b, "read-ranges-s3-evicted", 0, True)]
     rows = [(row, measure) for row, measure in rows if b.wants(row.name)]
     if not rows:
         return

@@ -61,14 +61,23 @@ def sync_directory(path):
     os.close(fd)
 
 
+def has_journal(folder):
+    """Decides as volume/disk/disk.c does."""
+    device = os.stat(folder).st_dev
+    name = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}").resolve().name
+    task = Path(f"/sys/fs/ext4/{name}/journal_task")
+    return task.read_text()[:1].isdigit() if task.exists() else means.file_system(folder) == "xfs"
+
+
 class BareSyncs:
-    """Makes only the changes and the four syncs that the promises need, each of which must end before the
-    next change: the intent, the file, its final name, and the record. Nothing is sent or hashed. It does
-    not sync the parent of a new directory, which a file system with a journal does not need."""
+    """Makes only the changes and the syncs that the promises need: the intent, the file, its final name,
+    and the record. Without a journal, the parent of a new directory needs a fifth sync. Nothing is sent or
+    hashed."""
 
     def __init__(self, folder):
         self.folder, self.names, self.data = folder, itertools.count(), os.urandom(SIZE)
         os.makedirs(folder + "/tmp")
+        self.has_journal = has_journal(folder)
         for first in range(256):
             os.mkdir(f"{folder}/{first:02x}")
 
@@ -82,10 +91,13 @@ class BareSyncs:
         os.write(fd, self.data)
         os.fsync(fd)
         os.close(fd)
-        with contextlib.suppress(FileExistsError):
+        is_new = not os.path.exists(directory)
+        if is_new:
             os.mkdir(directory)
         os.rename(temp, f"{directory}/{name}")
         sync_directory(directory)
+        if is_new and not self.has_journal:
+            sync_directory(os.path.dirname(directory))
         log.write(self.data[:RECORD_BYTES])
         os.fdatasync(log)
 
@@ -125,8 +137,8 @@ def rate_rows(b, stack):
     minio = puts_at("minio", os.path.dirname(program)) if program else None
     need = None if minio else "minio is not in PATH; see tests/bench/README.md"
     b.row(Row("small-put-minio", what, "MinIO", 1.0, "/s"), larder, minio, need=need)
-    b.row(Row("small-put-syncs", what, "its four syncs alone", None, "/s"), larder, bare_syncs)
-    b.row(Row("small-put-limit", "the four syncs of a PUT alone", "MinIO's whole PUT", None, "/s"),
+    b.row(Row("small-put-syncs", what, "its syncs alone", None, "/s"), larder, bare_syncs)
+    b.row(Row("small-put-limit", "the syncs of a PUT alone", "MinIO's whole PUT", None, "/s"),
           bare_syncs, minio, need=need)
     if b.base:
         b.row(Row("small-put-base", what, "the earlier build", 0.95, "/s"), larder, puts_at("base", b.base))
