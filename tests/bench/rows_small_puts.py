@@ -70,9 +70,9 @@ def has_journal(folder):
 
 
 class BareSyncs:
-    """Makes only the changes and the syncs that the promises need: the intent, the file, its final name,
-    and the record. Without a journal, the parent of a new directory needs a fifth sync. Nothing is sent or
-    hashed."""
+    """Makes only the changes and the syncs that the promises need, in larder's order: the intent, the
+    file, its final name, and the record. Without a journal, the parent of a new directory is synced too.
+    Nothing is sent or hashed."""
 
     def __init__(self, folder):
         self.folder, self.names, self.data = folder, itertools.count(), os.urandom(SIZE)
