@@ -149,15 +149,19 @@ class RegisteringTest(MovingTest):
             self.assertEqual(fetch("GET", on.headers["location"]).body, value)
             poll("the copy is made again", SOON, lambda: os.path.exists(path), every=0.1)
 
-    def test_two_at_once_are_refused(self):
-        c = self.c
-        values = self.fill(c, 10)
-        original = c.volumes[0]
+    def copy_of(self, c, original):
+        """Returns a server on a copy of the volume's directory. It is not started."""
         original.stop()
         shutil.copytree(original.dir, c.path("copy"))
         original.start()
         self.wait_member(c, original.address, original.address)
-        copy = c.new_volume(directory=c.path("copy"), start=False)
+        return c.new_volume(directory=c.path("copy"), start=False)
+
+    def test_two_at_once_are_refused(self):
+        c = self.c
+        values = self.fill(c, 10)
+        original = c.volumes[0]
+        copy = self.copy_of(c, original)
         copy.argv += ["--master", c.url, "--base", copy.url]
         copy.start()
         poll("the copy is refused", SOON, lambda: "status=409" in copy.log_text(), every=0.1)
@@ -173,11 +177,9 @@ class RegisteringTest(MovingTest):
     def test_copy_that_stalls_is_refused(self):
         """A volume server that has just started counts its owner as active, and a stall prolongs that."""
         c, original = self.c, self.c.volumes[0]
-        original.stop()
-        shutil.copytree(original.dir, c.path("copy"))
-        original.start()
+        copy = self.copy_of(c, original)
         c.settle()
-        copy = c.new_volume(directory=c.path("copy"))
+        copy.start()
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             answer = pool.submit(fetch, "POST", c.url + "/admin/add-volume", copy.url.encode())
             time.sleep(0.1)

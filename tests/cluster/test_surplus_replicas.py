@@ -2,25 +2,21 @@
 import unittest
 
 from harness import SLOW, ClusterTest, placement, poll
+from healing import wait_state
 
 
 class SurplusTest(ClusterTest):
-    def wait_state(self, c, volumes, *states):
-        def state(volume):
-            return next(v["state"] for v in c.admin("/admin/volumes")["volumes"]
-                        if v["name"] == volume.address)
-        poll("%s: %s" % ([v.name for v in volumes], " or ".join(states)), 30 * SLOW,
-             lambda: all(state(v) in states for v in volumes), every=0.1)
-
     def stop(self, c, *volumes):
         for volume in volumes:
             volume.kill()
-        self.wait_state(c, volumes, "down")
+        for volume in volumes:
+            wait_state(c, volume, "down")
 
     def start(self, c, *volumes):
         for volume in volumes:
             volume.start()
-        self.wait_state(c, volumes, "up")
+        for volume in volumes:
+            wait_state(c, volume, "up")
 
     def test_copy_that_was_not_seen(self):
         """The repair makes two copies while a third volume is away: nobody can say yet that the fourth is

@@ -5,6 +5,7 @@ import subprocess
 import unittest
 
 from harness import BIN, SLOW, ClusterTest, fetch, poll, start_together
+from healing import wait_state
 from masters import MastersTest
 from s3 import PART, S3Test, with_door
 from shards import Shards
@@ -41,10 +42,6 @@ class Zones(ClusterTest):
         return {"".join(sorted(zoning[place.split("/")[0]][0] for place in c.record(key)["volumes"]))
                 for key in keys}
 
-    def wait_state(self, c, volume, state):
-        poll("the volume is " + state, 20 * SLOW, lambda: any(
-            (v["name"], v["state"]) == (volume.address, state) for v in c.admin("/admin/volumes")["volumes"]))
-
     def assert_balanced(self, c, keys):
         for key in keys:
             record = c.record(key)
@@ -63,7 +60,7 @@ class Zones(ClusterTest):
         self.assertEqual(self.layouts(c, keys), {"abc"})
 
         second.kill()
-        self.wait_state(c, second, "down")
+        wait_state(c, second, "down")
         narrow = self.fill(c)
         self.assertLessEqual(self.layouts(c, narrow), {"aab", "abb"})
         self.assertFalse(any(c.record(key).get("few") for key in narrow))
@@ -72,8 +69,8 @@ class Zones(ClusterTest):
         poll("the replicas move by themselves", 30 * SLOW, lambda: self.layouts(c, narrow) == {"abc"},
              every=0.2)
 
-        self.wait_state(c, first, "up")
-        self.wait_state(c, second, "up")
+        wait_state(c, first, "up")
+        wait_state(c, second, "up")
         self.tool(c, "drain", "--wait", first.address)
         self.assertEqual(self.layouts(c, keys + narrow), {"abc"})
         for key in keys + narrow:
@@ -104,7 +101,7 @@ class Zones(ClusterTest):
 
     def test_new_zones_and_weights(self):
         c = self.store("--zone a", "--zone a", "--zone b", "--zone b", "--zone full --reserve 1000T")
-        self.wait_state(c, c.volumes[0], "up")
+        wait_state(c, c.volumes[0], "up")
         keys = self.fill(c)
         self.assertEqual(self.layouts(c, keys), {"aab", "abb"})
         self.tool(c, "repair", "--wait")
@@ -120,7 +117,7 @@ class Zones(ClusterTest):
         heavy.argv += ["--weight", "1000T"]
         heavy.start()
         poll("the new weight applies", 20 * SLOW, lambda: self.zoning(c)[heavy.address] == ("a", 1000))
-        self.wait_state(c, heavy, "up")
+        wait_state(c, heavy, "up")
         before = sum(heavy.address in c.record(key)["volumes"] for key in keys)
         self.tool(c, "rebalance")
         self.assert_balanced(c, keys)
