@@ -404,13 +404,22 @@ static unsigned choose_pause(struct census *census, bool outdated)
     return outdated || atomic_load(&census->hurried) ? PAUSE_FACTOR_FAST : PAUSE_FACTOR;
 }
 
+/* Returns true if replicas may have been repaired since the last count. Only the leader is told of
+ * each repair by census_invalidate(), so a follower takes any change to the index for one. */
+static bool may_miss_repairs(const struct census *census, uint64_t state)
+{
+    return !master_may_write(census->worker->master) && state != census->reported.state &&
+           (census->report.count.doubtful || census->report.internal.doubtful);
+}
+
 static void census_tick(void *arg)
 {
     struct census *census = arg;
     const struct master *master = census->worker->master;
     uint64_t reach = volumes_version(master->volumes);
     uint64_t list = sharding_of(master->shards).list;
-    bool changed = census->reported.state != index_version(master->index);
+    uint64_t state = index_version(master->index);
+    bool changed = census->reported.state != state;
     if (census->report.complete && list != census->reported.list)
         withdraw_report(census);
     if (census->last.sets && census->last.reach != reach && !census->updating.sets)
@@ -419,7 +428,8 @@ static void census_tick(void *arg)
         key_walk_stop(&census->walk);
     /* Keys that were written around the time of a failure are the likeliest to lack a replica. */
     bool outdated = census->reported.findings != atomic_load(&census->findings) ||
-                    (changed && !census->failed && census->reported.ms < census->volumes_ms);
+                    (changed && !census->failed && census->reported.ms < census->volumes_ms) ||
+                    (!census->failed && may_miss_repairs(census, state));
     bool due = (changed || !census->report.complete) && loop_now_ms() >= census->next_ms;
     census->walk.pause_factor = choose_pause(census, outdated);
     if (!census->walk.running && (outdated || due) && !index_warming(master->index))
@@ -515,7 +525,8 @@ void census_get_report(struct census *census, struct census_report *report)
     if (report->keys < report->count.keys)
         copy_totals(report);
     report->complete &= reach == census->report_reach &&
-                        census->reported.findings == atomic_load(&census->findings);
+                        census->reported.findings == atomic_load(&census->findings) &&
+                        !may_miss_repairs(census, state);
     bool same = report->complete && state == census->reported.state;
     report->age_ms = same || !began_ms ? 0 : loop_now_ms() - began_ms;
     (void)pthread_mutex_unlock(&census->lock);

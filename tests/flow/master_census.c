@@ -110,6 +110,7 @@ static void teardown(void)
 {
     census_free(census);
     census_free(NULL);
+    fake_master.cluster = NULL;
     ck_assert_uint_eq(fake_cursor.open, 0);
 }
 
@@ -216,6 +217,29 @@ START_TEST(a_small_index_that_has_changed_is_counted_again)
     while (!report().complete)
         lives_for(10);
     assert_all_have(2);
+}
+END_TEST
+
+static bool never_leads(struct cluster *cluster UNUSED)
+{
+    return false;
+}
+
+/* A follower sees the leader's repairs only as changes to its index. */
+START_TEST(a_follower_does_not_vouch_for_a_count_from_before_a_repair)
+{
+    fake_worker.master->cluster = (struct cluster *)&census;
+    fake_worker.master->may_write = never_leads;
+    fake_volumes[0].replaced = true;
+    lives_for(1500);
+    ck_assert(report().complete && report().count.doubtful);
+    fake_volumes[0].replaced = false;
+    changes_made++;
+    ck_assert(!report().complete);
+    lives_for(1000);
+    assert_all_have(3);
+    changes_made++;
+    ck_assert(report().complete);
 }
 END_TEST
 
@@ -372,6 +396,7 @@ int main(void)
                                    {volumes_fail_and_return_without_a_new_count, 1},
                                    {the_first_count_continues_after_a_failure, 1},
                                    {a_small_index_that_has_changed_is_counted_again, 1},
+                                   {a_follower_does_not_vouch_for_a_count_from_before_a_repair, 1},
                                    {only_the_first_count_runs_at_full_speed, 1},
                                    {keys_written_during_an_outage_are_not_overlooked, 3},
                                    {counted_again_if_the_counts_cannot_be_updated, 1},
