@@ -15,12 +15,16 @@ check()
         <(sed -n 's/^| \(`-[^|]*\)|.*/\1/p' "$1" | grep -oE -- '--[a-z0-9-]+' | grep -v '^--no-' | sort -u) |
         sed -n "s|^< |$1 lacks |p; s|^> |$1 lists an option that the program lacks: |p" | grep . && bad=1
 }
-commands=$("$bin/larder" help | sed -nE 's/^  ([a-z-]+) .*/\1/p' | grep -vx -e help -e bench -e console -e key -e server)
-check tools/manual/larder.1.md < <(for command in $commands; do "$bin/larder" "$command" --help; done)
-check tools/manual/larder-bench.1.md < <("$bin/larder" bench --help)
-check tools/manual/larder-console.1.md < <("$bin/larder" console --help)
-check tools/manual/larder-key.1.md < <("$bin/larder" key --help)
-check tools/manual/larder-server.8.md < <("$bin/larder" server --help)
+# A command without a page of its own is described in larder(1).
+others=()
+for command in $("$bin/larder" help | sed -nE 's/^  ([a-z-]+) .*/\1/p' | grep -vx help); do
+    if page=$(compgen -G "tools/manual/larder-$command.[18].md"); then
+        check "$page" < <("$bin/larder" "$command" --help)
+    else
+        others+=("$command")
+    fi
+done
+check tools/manual/larder.1.md < <(for command in "${others[@]}"; do "$bin/larder" "$command" --help; done)
 check tools/manual/larder-master.8.md < <("$bin/larder-master" --help)
 check tools/manual/larder-volume.8.md < <("$bin/larder-volume" --help)
 
