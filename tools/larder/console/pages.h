@@ -23,6 +23,8 @@ struct page {
 
 /* Starts a page, up to and including the start tag of <main>. */
 void page_begin(struct page *page, const char *title);
+/* Starts a page and its first section, whose heading is `title` and whose class is `tone`. */
+void page_begin_health(struct page *page, const char *tone, const char *title);
 
 void page_overview(struct page *page, const struct survey *survey);
 void page_error(struct page *page, const char *title, const char *text);
