@@ -48,6 +48,8 @@ static const struct option_spec specs[] = {
      "volumes that can fail together, such as a host (default: none)"},
     {"weight", 0, OPTION_TEXT, &parsed.weight, 0, 0, NULL, "WEIGHT",
      "share of the data, as a number or a size such as 4T (default: 1)"},
+    {"encrypted-disks", 0, OPTION_FLAG, &parsed.encrypted_disks, 0, 0, NULL, NULL,
+     "declare that you have encrypted the disks, for example with LUKS"},
     {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",
      "'none' skips fsync; use it only for benchmarks (default: full)"},
     {"threads", 0, OPTION_UNSIGNED, &parsed.threads, 1, MAX_THREADS, NULL, "N",

@@ -5,6 +5,7 @@
 #ifndef LARDER_VOLUME_CONFIG_H
 #define LARDER_VOLUME_CONFIG_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"
@@ -39,6 +40,7 @@ struct config {
     unsigned scrub_days;          /* days per scrub pass; 0 to scrub only on request */
     char *zone, *weight;          /* as given, or NULL */
     struct zoning zoning;         /* the parsed form of `zone` and `weight` */
+    bool encrypted_disks;         /* the operator's declaration, which is not verified */
 };
 
 /* Parses and validates the options. After OPTIONS_OK, the caller frees `config` with config_free().

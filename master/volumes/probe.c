@@ -128,6 +128,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     if (server && strcmp(server, "larder-volume") == 0) {
         report->kind = VOLUME_LARDER;
         report->has_secret = json_bool(json_member(json, "secret"), false);
+        report->encrypted = json_bool(json_member(json, "encrypted"), false);
         if (id && strlen(id) == IDENTITY_SIZE)
             memcpy(report->id, id, IDENTITY_SIZE + 1);
         if (name && placement_volume_name(name, strlen(name), report->name))

@@ -119,6 +119,7 @@ struct volume_report {
     unsigned claims; /* The number of disks that are about to be claimed. */
     bool recent;     /* This WebDAV volume was just claimed, so garbage must not be removed yet. */
     bool has_secret; /* The volume accepts only signed requests. */
+    bool encrypted;  /* The volume runs with --encrypted-disks. */
     char why[VOLUMES_WHY]; /* The problem, for operators, or "". */
 };
 
@@ -246,6 +247,10 @@ enum volume_kind volumes_kind(struct volumes *volumes, const char *place);
 bool volumes_support(struct volumes *volumes, const char *place, enum feature feature);
 /* Returns true if the location's volume has answered a health check since this master started. */
 bool volumes_has_responded(struct volumes *volumes, const char *place);
+/* Returns true if the store has volumes, and all of them have declared --encrypted-disks. A volume
+ * that is down or foreign keeps its last declaration. One that has not responded since this master
+ * started, or since its address changed, has none. This function takes no lock. */
+bool volumes_all_encrypted(struct volumes *volumes);
 /* Explains why a volume without FEATURE_VERSIONS cannot be used, and what to do. */
 void volume_explain_no_versions(const char *name, enum volume_kind kind, char *why, size_t size);
 

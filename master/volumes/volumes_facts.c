@@ -134,7 +134,9 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
         volumes_set_state(volume, VOLUME_UNKNOWN, "its address has changed");
         volume->lost = false;
         volume->missed_checks = 0;
+        volume->encrypted = false; /* Its files may have been copied to other disks. */
     }
+    volumes_update_encrypted(volumes);
     volumes_update_digest(volumes, volume);
     volumes_zoning_changed(volumes, volume, &before.zoning);
     if (before.removed != facts->removed)

@@ -99,6 +99,7 @@ static void volume_json(const struct volume *volume, struct buf *out)
     json_close_object(out);
     json_put_uint(out, "added", volume->facts.added_ms);
     zoning_json(&volume->facts.zoning, out);
+    json_put_bool(out, "encrypted", volume->encrypted);
     json_put_text(out, "why", volume->why);
     json_close_object(out);
 }

@@ -7,6 +7,7 @@
 #define LARDER_MASTER_VOLUMES_STATE_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "master/volumes/volumes.h"
 
@@ -63,6 +64,7 @@ struct volume {
     struct layout_warning warnings[LAYOUT_WARNINGS];
     bool lacks_shards; /* The server is too old for shards, or rejects their files. */
     bool takes_batches;
+    bool encrypted; /* See volumes_all_encrypted(). */
     bool responded; /* The volume has answered a health check since startup. */
     bool checked;   /* The volume has been checked at least once since startup. */
 };
@@ -83,7 +85,8 @@ struct volumes {
     struct share *shares; /* Working memory for shares_compute(), with `count` entries. */
     bool zoned;    /* There are several zones, and at least one of them has several volumes. */
     bool weighted; /* The effective weights are not all equal. */
-    uint64_t zoning_changes; /* The number of calls of volumes_apply_zoning(). */
+    uint64_t zoning_changes;   /* The number of calls of volumes_apply_zoning(). */
+    atomic_bool all_encrypted; /* It may be read without the lock. */
 };
 
 /* Returns the volume with this name, or NULL. */
@@ -101,6 +104,9 @@ void volumes_add_name(struct volumes *volumes, struct volume *volume);
 /* Updates `keeping_digest`. Call this before releasing the write lock if volumes_keeps_replicas()
  * may have changed for the volume as a whole. */
 void volumes_update_digest(struct volumes *volumes, struct volume *volume);
+/* Updates `all_encrypted`. Call this before releasing the write lock if a volume was added or
+ * removed, or its declaration has changed. */
+void volumes_update_encrypted(struct volumes *volumes);
 /* Sets the volume's state, and logs it if it changed. This requires the write lock. */
 void volumes_set_state(struct volume *volume, enum volume_state state, const char *why);
 

@@ -185,6 +185,23 @@ void volumes_update_digest(struct volumes *volumes, struct volume *volume)
     volumes->keeping_digest ^= hash_bytes(0, volume->name, volume->name_len);
 }
 
+void volumes_update_encrypted(struct volumes *volumes)
+{
+    size_t members = 0, encrypted = 0;
+    for (size_t i = 0; i < volumes->count; i++) {
+        if (volumes->list[i]->facts.removed)
+            continue;
+        members++;
+        encrypted += volumes->list[i]->encrypted;
+    }
+    atomic_store(&volumes->all_encrypted, members && encrypted == members);
+}
+
+bool volumes_all_encrypted(struct volumes *volumes)
+{
+    return atomic_load(&volumes->all_encrypted);
+}
+
 /* --- Queries about a replica location --- */
 
 /* The status of a replica location. A location on an unknown volume is assumed to be usable. */
@@ -609,6 +626,10 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
         struct zoning before = facts->zoning;
         if ((first || facts->fresh) && zoning_merge(&facts->zoning, &report->zoning))
             volumes_zoning_changed(volumes, volume, &before);
+        if (volume->encrypted != report->encrypted) {
+            volume->encrypted = report->encrypted;
+            volumes_update_encrypted(volumes);
+        }
         volumes_set_state(volume, VOLUME_UP, "it responds");
     }
     disks_seen(volume, volume->state == VOLUME_UP ? report : NULL);

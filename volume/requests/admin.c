@@ -10,6 +10,7 @@
  *   directory if it has none.
  * - "secret":true appears with a cluster secret. An unsigned request then gets only `server` and
  *   `secret`, or 403 if it has Larder-Internal.
+ * - "encrypted":true appears with --encrypted-disks.
  * - A disk has "attributes":false if its file system has no extended attributes.
  *
  * ?owners adds `host`, the machine's host name. Each disk gets its `id`, which may be empty, and
@@ -359,6 +360,8 @@ void admin_health_start(struct service *service, struct http_request *req)
     json_put_text(text, "master", master);
     if (secret_is_set())
         json_put_bool(text, "secret", true);
+    if (service->config->encrypted_disks)
+        json_put_bool(text, "encrypted", true);
     add_base_path(text, req);
     features_describe(text, FEATURES);
     zoning_describe(text, &service->config->zoning);
