@@ -65,6 +65,8 @@ enum action_scope {
     X(PutBucketObjectLockConfiguration, BUCKET, RIGHT_ADMIN)                                       \
     X(GetLifecycleConfiguration, BUCKET, 0)                                                        \
     X(PutLifecycleConfiguration, BUCKET, RIGHT_ADMIN)                                              \
+    /* S3 has no quotas. No action allows changing one; see s3_check_quota_change(). */            \
+    X(GetBucketQuota, BUCKET, 0)                                                                   \
     /* The remaining settings are never configured, so deleting one changes nothing. */            \
     X(GetBucketLogging, BUCKET, 0)                                                                 \
     X(PutBucketLogging, BUCKET, RIGHT_WRITE)                                                       \

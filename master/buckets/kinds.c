@@ -9,6 +9,7 @@
 #include "master/buckets/cors_rules.h"
 #include "master/buckets/lifecycle.h"
 #include "master/buckets/object_lock.h"
+#include "master/buckets/quota.h"
 #include "master/buckets/sealed_accounts.h"
 #include "master/buckets/settings.h"
 #include "master/buckets/versioning.h"
@@ -30,6 +31,7 @@ static const struct {
     [SETTING_OBJECT_LOCK] = {"object-lock", &object_lock_kind},
 
     [SETTING_LIFECYCLE] = {"lifecycle", &lifecycle_kind},
+    [SETTING_QUOTA] = {"quota", &quota_kind},
 
     [SETTING_ACCOUNTS] = {"accounts", &sealed_accounts_kind},
 };

@@ -29,6 +29,7 @@ enum setting {
     SETTING_PUBLIC_ACCESS,
     SETTING_OBJECT_LOCK,
     SETTING_LIFECYCLE,
+    SETTING_QUOTA,
     SETTING_ACCOUNTS, /* No bucket has this one; see sealed_accounts.h. */
     SETTING_COUNT
 };

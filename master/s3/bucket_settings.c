@@ -62,10 +62,24 @@ static void changed(void *arg, enum status st, const struct setting_error *error
         pending.then(pending.s3);
 }
 
+bool s3_check_quota_change(struct s3 *s3, const struct settings_change *change)
+{
+    bool cleared = change->clear && s3_settings(s3)->text[SETTING_QUOTA];
+    if ((!cleared && !change->text[SETTING_QUOTA]) ||
+        account_may(s3->signer.account, RIGHT_ADMIN, "/", 1))
+        return true;
+    return s3_check(s3, ST_DENIED,
+                    cleared ? "deleting a bucket that has a quota needs the admin permission for "
+                              "the whole store"
+                            : "changing a quota needs the admin permission for the whole store");
+}
+
 void s3_change_settings_then(struct s3 *s3, const struct settings_change *change,
                              void (*then)(struct s3 *s3))
 {
     char bucket[KEY_BUCKET_MAX + 1];
+    if (!s3_check_quota_change(s3, change))
+        return;
     struct pending *pending = malloc(sizeof *pending);
     enum status st = ST_NO_MEMORY;
     (void)snprintf(bucket, sizeof bucket, "%.*s", (int)s3->bucket_len - 2, s3->key.bytes + 1);

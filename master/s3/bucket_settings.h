@@ -22,6 +22,9 @@ void s3_send_setting(struct s3 *s3, enum setting setting);
  * large or not well-formed, the request is refused instead. This uses s3_state(). */
 void s3_read_setting(struct s3 *s3, enum setting setting,
                      void (*read)(struct s3 *s3, const char *text));
+/* Returns false if it has refused the request, because the change concerns the quota and the sender
+ * is not an admin of the whole store. The next two functions call this one. */
+bool s3_check_quota_change(struct s3 *s3, const struct settings_change *change) MUST_CHECK;
 /* Applies a change, which is copied, and responds with `status` or the error. */
 void s3_change_settings(struct s3 *s3, const struct settings_change *change, int status);
 /* Applies a change, and calls `then` if that succeeds. Otherwise the request is refused. */

@@ -109,6 +109,7 @@ static const struct s3_operation operations[] = {
     {ON_BUCKET, HTTP_PUT, "lifecycle", 0, ACTION_PutLifecycleConfiguration, s3_put_lifecycle, "",
      CHECKSUMS S3_TRANSITION_SIZE "=" S3_TRANSITION_SIZE_DEFAULT " " S3_TRANSITION_SIZE
                                   "=varies_by_storage_class "},
+    {ON_BUCKET, HTTP_PUT, "quota", 0, ACTION_GetBucketQuota, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "notification", 0, ACTION_PutBucketNotification, s3_put_empty_setting, "",
      CHECKSUMS "x-amz-skip-destination-validation "},
     {ON_BUCKET, HTTP_PUT, "logging", 0, ACTION_PutBucketLogging, s3_put_empty_setting, "",

@@ -68,6 +68,7 @@
       "The specified object does not have a ObjectLock configuration")                             \
     X(NoSuchPublicAccessBlockConfiguration, 404,                                                   \
       "The public access block configuration was not found")                                       \
+    X(NoSuchQuotaConfiguration, 404, "The bucket has no quota")                                    \
     X(NoSuchTagSet, 404, "The TagSet does not exist")                                              \
     X(NoSuchUpload, 404,                                                                           \
       "The specified upload does not exist. The upload ID may be invalid, or the upload may "      \

@@ -42,6 +42,7 @@ static const struct unset_setting {
     {"policy", ACTION_GetBucketPolicy, ACTION_DeleteBucketPolicy, .error = S3_NoSuchBucketPolicy},
     {"cors", GET_PUT(BucketCORS), .error = S3_NoSuchCORSConfiguration},
     {"lifecycle", GET_PUT(LifecycleConfiguration), .error = S3_NoSuchLifecycleConfiguration},
+    {"quota", ACTION_GetBucketQuota, ACTION_GetBucketQuota, .error = S3_NoSuchQuotaConfiguration},
     {"website", ACTION_GetBucketWebsite, ACTION_DeleteBucketWebsite,
      .error = S3_NoSuchWebsiteConfiguration},
     {"publicAccessBlock", GET_PUT(BucketPublicAccessBlock),

@@ -1,0 +1,44 @@
+/* Parses the quota of a bucket. */
+#include "master/buckets/quota.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/text.h"
+#include "common/format/xml.h"
+
+#define SPACE " \t\r\n"
+
+uint64_t quota_bytes(const struct bucket_settings *settings)
+{
+    const uint64_t *bytes = settings->parsed[SETTING_QUOTA];
+    return bytes ? *bytes : 0;
+}
+
+static bool read_bytes(const struct xml *root, uint64_t *bytes, struct setting_error *error)
+{
+    if (!xml_has_shape(root, "Bytes"))
+        return setting_refuse(error, "MalformedXML", "<BucketQuota> must contain only one <Bytes>");
+    const char *text = xml_text(root, "Bytes");
+    text += strspn(text, SPACE);
+    size_t len = strcspn(text, SPACE);
+    if (decimal_parse_bytes(text, len, bytes) && !text[len + strspn(text + len, SPACE)] && *bytes &&
+        *bytes <= INT64_MAX)
+        return true;
+    return setting_refuse(error, "InvalidArgument",
+                          "<Bytes> must be a whole number from 1 to 2^63 - 1, without a unit. To "
+                          "remove the quota, send a DELETE");
+}
+
+static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+                  struct setting_error *error)
+{
+    if (!(*parsed = malloc(sizeof(uint64_t))))
+        return setting_refuse(error, "InternalError", "The master is out of memory");
+    struct xml *root = setting_parse_xml("BucketQuota", text, len, error);
+    bool valid = root && read_bytes(root, *parsed, error);
+    xml_free(root);
+    return valid;
+}
+
+const struct setting_kind quota_kind = {.parse = parse, .free = free};

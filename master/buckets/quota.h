@@ -1,0 +1,12 @@
+/* The quota of a bucket, whose document is <BucketQuota><Bytes>N</Bytes></BucketQuota>. */
+#ifndef LARDER_MASTER_BUCKETS_QUOTA_H
+#define LARDER_MASTER_BUCKETS_QUOTA_H
+
+#include "master/buckets/settings.h"
+
+extern const struct setting_kind quota_kind;
+
+/* Returns the number of bytes that the bucket may hold, or 0 if it has no quota. */
+uint64_t quota_bytes(const struct bucket_settings *settings);
+
+#endif
