@@ -1,0 +1,35 @@
+/*
+ * Restores a folder: brings back its deleted and unlinked objects, or gives each key the content
+ * that it had at some time. Objects that did not exist at that time are kept. A restore destroys no
+ * data, and repeating it changes nothing. These functions print nothing.
+ */
+#ifndef LARDER_TOOLS_RESTORE_H
+#define LARDER_TOOLS_RESTORE_H
+
+#include "tools/larder/api/versions.h"
+
+/* Parses a point in time as people write it: a date, a time with or without a zone, or a duration
+ * that has passed since. `utc` says whether a time without a zone is in UTC or in local time.
+ * Returns NULL, or a phrase such as "is in the future" that can follow the quoted text. */
+const char *restore_parse_time(const char *text, bool utc, uint64_t *at_ms) MUST_CHECK;
+
+/* The caller sets the first four members, and zeroes the rest. */
+struct restore {
+    struct client *client;
+    const struct buf *prefix; /* It begins and ends with '/'. */
+    uint64_t at_ms;           /* The point in time, or 0 to bring back what was deleted. */
+    /* Where to continue, as printable ASCII. It is empty at the start, and again at the end. */
+    struct buf position;
+    uint64_t restored;
+    uint64_t kept;    /* Objects that stay as they are, because they have no version that old. */
+    uint64_t refused; /* Keys that could not be restored. `why` names the first, with the reason. */
+    struct buf why;   /* Follows "could not restore", and starts with a space or a colon. */
+};
+
+/* Restores keys for about `ms` milliseconds, and adds to the counts. Call it again, in this or in
+ * another struct, while `position` is not empty. Returns false, and sets `why`, if it cannot
+ * continue. That includes a bucket without versioning, unless it has unlinked keys to restore. */
+bool restore_step(struct restore *restore, unsigned ms) MUST_CHECK;
+void restore_free(struct restore *restore);
+
+#endif

@@ -1,0 +1,38 @@
+/* Makes a URL with which anyone can download one object from the S3 endpoint, until the URL
+ * expires. These functions print nothing. */
+#ifndef LARDER_TOOLS_SHARE_H
+#define LARDER_TOOLS_SHARE_H
+
+#include "common/base/buf.h"
+#include "common/format/key.h"
+#include "common/format/version.h"
+
+struct client;
+
+enum { SHARE_SECONDS_MAX = 7 * 24 * 3600 }; /* This is S3's limit. */
+
+/* The caller sets the members up to `endpoint`, and zeroes the rest. */
+struct share {
+    struct client *client; /* It must sign its requests with the access key below. */
+    const struct key *key;
+    struct version_id version;           /* VERSION_NONE for whichever version is current. */
+    const char *access_key, *secret_key; /* NULL if the user has no access key. */
+    unsigned seconds;                    /* From 1 to SHARE_SECONDS_MAX. */
+    /* The S3 endpoint as recipients reach it, such as "https://s3.example.com". If it is NULL,
+     * LARDER_S3_ENDPOINT names it, or else the master does. */
+    const char *endpoint;
+
+    struct buf url;
+    /* When the URL expires. It is 0 if the store has no credentials, so that the URL is unsigned
+     * and never expires. */
+    uint64_t expires_ms;
+    bool loopback;  /* The URL works only on the machine that it names. */
+    struct buf why; /* The reason for a failure, as from client_why(). */
+};
+
+/* Checks that the object exists and that the access key may read it, and sets `url`. The caller
+ * must call share_free() even if this returns false. */
+bool share_make(struct share *share) MUST_CHECK;
+void share_free(struct share *share);
+
+#endif
