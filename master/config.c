@@ -133,6 +133,8 @@ static const struct option_spec specs[] = {
      "access keys and their permissions (default: open to everyone)"},
     {"credentials-role", 0, OPTION_CHOICE, &parsed.credentials_role, 0, 0, ACCOUNT_SOURCES, "ROLE",
      "separate (default); 'larder server' uses mirror or import"},
+    {"unready-file", 0, OPTION_TEXT, &parsed.unready_file, 0, 0, NULL, "FILE",
+     "fail readiness checks while FILE exists; for 'larder server'"},
     {"previous-secret", 0, OPTION_TEXT, &parsed.previous_secret, 0, 0, NULL, "FILE",
      "former cluster secret, to seal the stored access keys again"},
     {"secret", 0, OPTION_TEXT, &parsed.secret, 0, 0, NULL, "FILE",

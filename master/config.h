@@ -64,6 +64,7 @@ struct config {
     char *credentials;         /* The path of the credentials file, or NULL. */
     char *previous_secret;     /* The path of the former cluster secret, or NULL. */
     char *secret;              /* The path of the cluster secret, or NULL. */
+    char *unready_file;        /* The master is not ready while this exists. It may be NULL. */
     unsigned credentials_role; /* An enum account_source. */
     unsigned log_level;        /* An enum log_level. */
 };

@@ -316,6 +316,8 @@ int server_run(int argc, char **argv)
          "its private key (default: read from the certificate file)"},
         {"tls-ca", 0, OPTION_TEXT, &settings[SETTING_TLS_CA], 0, 0, NULL, "FILE",
          "CA certificates to trust with --tls-cert (default: the system's)"},
+        {"encrypted-disks", 0, OPTION_FLAG, &o.encrypted_disks, 0, 0, NULL, NULL,
+         "declare that you have encrypted this machine's disks"},
         {"overwrite", 0, OPTION_SWITCH, &o.overwrite, 0, 0, NULL, NULL,
          "let a PUT replace an existing object (default: on)"},
         {"relay", 0, OPTION_SWITCH, &o.relay, 0, 0, NULL, NULL,

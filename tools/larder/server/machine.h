@@ -46,7 +46,7 @@ struct server_options {
     bool automatic_replicas;      /* --replicas auto was given. */
     char *name, *trusted_proxies; /* Lists, separated by commas. */
     enum option_switch tls, overwrite, relay, failover;
-    bool rebalance, setup_only, sole_master;
+    bool rebalance, setup_only, sole_master, encrypted_disks;
     const char *log_level;
 };
 

@@ -165,6 +165,8 @@ void programs_volume(const struct machine *machine, const struct disk *disk, str
     add_text(child, "zone", *zone ? zone : host_name);
     if (size)
         child_add(child, "--weight=%" PRIu64 "M", size);
+    if (machine->options->encrypted_disks)
+        child_add(child, "--encrypted-disks");
     add_text(child, "log-level", machine->options->log_level);
     add_text(child, "config", machine->options->volume_config);
     add_listener_options(machine, child, addresses_port(machine, disk));
