@@ -1,6 +1,11 @@
 /*
  * Starts and stops this master's part in a master cluster, appends the index's commits to the log
  * in etcd, and reports the state of the cluster. member.h describes the threads.
+ *
+ * If the leader does not know whether an append succeeded, it resends it unchanged for five
+ * seconds, and then tells the client that the outcome is unknown. The change takes effect if the
+ * append did reach the log. The leader then gives up its lease. If etcd is at its quota, it keeps
+ * the lease and refuses writes until there is space, because nobody else could be elected.
  */
 #include "master/cluster/cluster.h"
 

@@ -4,6 +4,10 @@
  * write makes all members of etcd sync their disks, so only changes are published. The leader
  * deletes the entries that no master needs any more. If there is no leader, the followers do so
  * (larder-design(7), 'Several masters').
+ *
+ * Up to --log-retain bytes are kept for a master that is offline. The leader counts only the
+ * entries written since its process started, so the log can grow to twice that size after a
+ * restart.
  */
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,6 +3,10 @@
  * masters'). The database is the result of applying the log's entries in order. On the leader, the
  * committer appends each entry and then applies it. Followers apply the entries that they fetch. An
  * entry that has already been applied is ignored.
+ *
+ * Entries are applied without a sync. After a restart, a master replays the log from the last
+ * change that LevelDB has written to a table. Every operation sets or removes a key regardless of
+ * its previous value, so a replay gives the same result.
  */
 #include <stdlib.h>
 #include <string.h>
