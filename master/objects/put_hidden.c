@@ -132,9 +132,10 @@ static enum status describe_staged(struct put *put)
 }
 
 /*
- * Returns whether the PUT replaces a hidden object and can use generation 0. There are four cases
+ * Returns whether the PUT replaces a hidden object and can use generation 0. There are five cases
  * in which it cannot:
  *
+ * - The PUT copies the hidden object to bring it back, so a crash must not lose both.
  * - The bucket has versioning.
  * - An object of generation 0 has left a sidecar.
  * - The key has a tombstone. A tombstone marks all generations up to its own as deleted, which
@@ -146,6 +147,7 @@ bool put_should_stage(const struct put *put)
 {
     const struct record *rec = &put->edit.rec;
     if (rec->state != KEY_UNLINKED || rec->has_tombstone || put_is_versioned(put) ||
+        (put->op.original && put->op.original->unlinked) ||
         sidecar_occupies_generation_0(put->edit.worker->master, &put->edit.key))
         return false;
     for (size_t i = 0; i < rec->garbage.count; i++) {

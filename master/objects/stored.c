@@ -101,7 +101,7 @@ static enum status read_record_at(struct index *index, struct stored *object, st
     if (!has_record(st))
         return st;
     bool wanted = !id.kind || version_id_equal(id, stored_version(object));
-    return wanted && object->rec.state == KEY_LIVE ? st : ST_NOT_FOUND;
+    return wanted && object->rec.state == stored_state(object) ? st : ST_NOT_FOUND;
 }
 
 /* A record may move between its two possible keys while they are read, so each is read again. To be

@@ -25,11 +25,12 @@ struct worker;
     "no intact replica is available: its volumes are down, or its replicas are missing or "        \
     "corrupt. Try again later; 'larder status' shows the cause"
 
-/* Before the first lookup, set `key` and possibly the next three members, and zero the others. */
+/* Before the first lookup, set `key` and possibly the next four members, and zero the others. */
 struct stored {
     struct key key;            /* The object's key, even if a noncurrent version is looked up. */
     struct version_id version; /* The version to look up, or VERSION_NONE for the current one. */
     bool find_marker;          /* If the key has no current version, looks for a delete marker. */
+    bool unlinked;             /* Looks for the hidden object of an unlinked key on this shard. */
     /* Makes stored_find_eager() wait for a pending MD5 (repair/late_md5.h). It then ends with
      * ST_BUSY if the MD5 takes too long. */
     bool needs_md5;
@@ -84,10 +85,15 @@ bool stored_awaits_md5(struct master *master, const struct stored *object);
 enum status stored_encode(const struct stored *object, struct buf *out) MUST_CHECK;
 /* Frees the record and the metadata. The struct can then be filled in again. */
 void stored_free(struct stored *object);
-/* Returns whether `rec`, a record of the same key, is live and describes the same version. */
+/* Returns the state that the object's record must have. */
+static inline enum key_state stored_state(const struct stored *object)
+{
+    return object->unlinked ? KEY_UNLINKED : KEY_LIVE;
+}
+/* Returns whether `rec`, a record of the same key, has that state and the same version. */
 static inline bool stored_is_current(const struct stored *object, const struct record *rec)
 {
-    return rec->state == KEY_LIVE && rec->generation == object->rec.generation &&
+    return rec->state == stored_state(object) && rec->generation == object->rec.generation &&
            strcmp(rec->md5, object->rec.md5) == 0;
 }
 /* Returns true if the object has been replaced or removed since it was looked up. Also returns true

@@ -1,0 +1,48 @@
+/* Chooses the host name in the URL of the S3 endpoint; see public_url.h. */
+#include "master/s3/public_url.h"
+
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json_writer.h"
+#include "common/format/address.h"
+#include "common/format/scheme.h"
+#include "common/http/http_request.h"
+#include "master/config.h"
+
+static bool names_other_than_loopback(struct address *address, const char *text)
+{
+    return text && !address_parse(address, text, strlen(text), ADDRESS_PATH) &&
+           !address_is_loopback(address->host) && !address_is_wildcard(address->host);
+}
+
+/* The name that the client has used is known to work, so it is preferred to the advertised one.
+ * Neither applies if the endpoint listens on an address of its own. The result may point into
+ * `address`. */
+static const char *choose_host(const struct config *config, const struct http_request *req,
+                               struct address *address)
+{
+    const char *listen = config->s3_listen;
+    bool everywhere = !*listen || !strcmp(listen, "*") || address_is_wildcard(listen);
+    char own[ADDRESS_URL_SIZE];
+    if (!everywhere && (address_is_loopback(listen) || strcmp(listen, config->listen) != 0))
+        return listen;
+    config_address(config, config->s3_port, own, sizeof own);
+    if (names_other_than_loopback(address, http_request_header(req, "Host")) ||
+        names_other_than_loopback(address, own))
+        return address->host;
+    return everywhere ? "127.0.0.1" : listen;
+}
+
+void s3_public_url_add(struct buf *json, const struct config *config,
+                       const struct http_request *req)
+{
+    char url[ADDRESS_URL_SIZE] = "";
+    struct address address;
+    if (config->s3 && config->s3_port) {
+        char *end = stpcpy(url, url_scheme());
+        (void)address_format(end, sizeof url - (size_t)(end - url),
+                             choose_host(config, req, &address), config->s3_port);
+    }
+    json_put_text(json, "s3", url);
+}
