@@ -290,17 +290,7 @@ void s3_responding(struct http_request *req, void *arg)
     http_latency_record(worker->s3_latency, kind, req);
 }
 
-bool s3_handle_forwarded(struct http_request *req, struct worker *worker)
-{
-    if (!s3_is_wrapped(worker, req))
-        return false;
-    struct s3 *s3 = s3_new(worker, req);
-    if (s3 && s3_unwrap(s3)) {
-        find_target(s3);
-        endpoint_open(s3);
-    }
-    return true;
-}
+/* --- Requests under S3_BUCKETS --- */
 
 /* Makes s3->head the request as it would look on the S3 port. It has no Host header, so that no
  * host name can be mistaken for a bucket. Returns false if the request was refused. */
@@ -318,8 +308,23 @@ static bool remove_buckets_prefix(struct s3 *s3)
     for (size_t i = 0; i < s3->sent->header_count; i++)
         if (strcasecmp(s3->sent->headers[i].name, "Host") != 0)
             head->headers[head->header_count++] = s3->sent->headers[i];
-    s3->head = s3->unwrapped = head;
+    s3->head = head;
+    if (s3->unwrapped)
+        s3->merged = head;
+    else
+        s3->unwrapped = head;
     return true;
+}
+
+static bool is_on_buckets_route(const struct s3_operation *operation)
+{
+    void (*start)(struct s3 *) = operation->start;
+    if (operation->target == ON_OBJECT)
+        return operation->selector && (!strcmp(operation->selector, "tagging") ||
+                                       start == s3_get_retention || start == s3_get_legal_hold);
+    if (operation->method == HTTP_GET)
+        return start == s3_list_buckets || start == s3_get_setting || start == s3_get_bucket_acl;
+    return operation->method == HTTP_PUT || operation->method == HTTP_DELETE;
 }
 
 static void route_buckets(struct s3 *s3)
@@ -329,13 +334,10 @@ static void route_buckets(struct s3 *s3)
     read_target(s3);
     if (!choose_operation(s3))
         return;
-    void (*start)(struct s3 *) = s3->operation->start;
-    if (start != s3_list_buckets && start != s3_create_bucket && start != s3_delete_bucket &&
-        start != s3_get_setting && start != s3_get_bucket_acl && start != s3_get_object_tagging &&
-        start != s3_get_retention && start != s3_get_legal_hold)
+    if (!is_on_buckets_route(s3->operation))
         s3_refuse(s3, S3_NotImplemented,
-                  "This route only lists, creates and deletes buckets, and reads their settings "
-                  "and the tags and locks of objects. Use the S3 port (--s3)");
+                  "This route serves only buckets, their settings, and the tags and locks of "
+                  "objects. Use the S3 port (--s3)");
     else if (!s3_may_be_allowed(s3))
         s3_fail(s3, ST_DENIED, NULL);
     else if (s3_check_version(s3))
@@ -348,9 +350,40 @@ static void open_buckets_again(void *s3)
         route_buckets(s3);
 }
 
+static void open_buckets(struct s3 *s3)
+{
+    if (secret_has_signed(s3->sent) || authenticate(s3, open_buckets_again))
+        route_buckets(s3);
+}
+
 void s3_handle_buckets(struct worker *worker, struct http_request *req)
 {
     struct s3 *s3 = s3_new(worker, req);
-    if (s3 && (secret_has_signed(s3->sent) || authenticate(s3, open_buckets_again)))
-        route_buckets(s3);
+    if (s3)
+        open_buckets(s3);
+}
+
+/* --- Forwarded requests --- */
+
+/* A change of an object's tags goes to the key's shard. No bucket is called "admin". */
+static bool came_by_buckets_route(const struct s3 *s3)
+{
+    return s3->hops && !s3->host_bucket[0] && s3->sent->path_len > strlen(S3_BUCKETS) &&
+           !memcmp(s3->sent->path, S3_BUCKETS "/", strlen(S3_BUCKETS "/"));
+}
+
+bool s3_handle_forwarded(struct http_request *req, struct worker *worker)
+{
+    if (!s3_is_wrapped(worker, req))
+        return false;
+    struct s3 *s3 = s3_new(worker, req);
+    if (!s3 || !s3_unwrap(s3))
+        return true;
+    if (came_by_buckets_route(s3)) {
+        open_buckets(s3);
+    } else {
+        find_target(s3);
+        endpoint_open(s3);
+    }
+    return true;
 }

@@ -22,8 +22,8 @@ void s3_responding(struct http_request *req, void *arg);
 /* Handles an S3 request that another master has forwarded. Returns false, and does nothing, for any
  * other request. */
 bool s3_handle_forwarded(struct http_request *req, struct worker *worker) MUST_CHECK;
-/* Runs ListBuckets, CreateBucket, DeleteBucket, or the read of a bucket's setting or of an object's
- * tags or lock, for a request on the native API's port. The console and the larder command thus
+/* Runs an operation on buckets or their settings, or on an object's tags, or the read of an
+ * object's lock, for a request on the native API's port. The console and the larder command thus
  * need no S3 port. Refuses all other operations. */
 void s3_handle_buckets(struct worker *worker, struct http_request *req);
 

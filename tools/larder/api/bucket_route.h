@@ -1,4 +1,4 @@
-/* Sends S3's read requests to /admin/buckets, where a master serves some of them on the native
+/* Sends S3's requests to /admin/buckets, where a master serves some of them on the native
  * API's port. These functions print nothing. */
 #ifndef LARDER_TOOLS_BUCKET_ROUTE_H
 #define LARDER_TOOLS_BUCKET_ROUTE_H
@@ -16,6 +16,10 @@ struct xml;
  * body of the response if that is XML, or else to NULL. */
 enum status bucket_route_get(struct client *client, const char *name, const char *query,
                              struct xml **root) MUST_CHECK;
+/* Sends a PUT or DELETE for `name`, with `document` as its body unless that is NULL. `query` may be
+ * NULL. Returns whether the request succeeded, and otherwise sets `why` like bucket_route_why(). */
+bool bucket_route_change(struct client *client, const char *method, const char *name,
+                         const char *query, const struct buf *document, struct buf *why) MUST_CHECK;
 /* Returns whether a response means that the master does not serve the request on this route. */
 bool bucket_route_is_too_old(int http, const struct xml *root) MUST_CHECK;
 /* Sets `why` to the reason why the last request failed, in the form that client_why() uses. */
