@@ -143,6 +143,30 @@ static bool read_shards(const struct shard_responses *all, const char *member,
     return true;
 }
 
+bool totals_page_read(struct master *master, const struct shard_responses *all,
+                      struct totals_page *page)
+{
+    if (!all)
+        read_own(master, page);
+    return !all || read_shards(all, NULL, page);
+}
+
+void totals_page_ask_shards(struct worker *worker, const struct totals_page *page,
+                            shards_broadcast_done *done, void *arg)
+{
+    struct buf path = BUF_INIT;
+    buf_adds(&path, "/admin/totals?own&prefix=");
+    key_encode(&path, page->prefix, strlen(page->prefix));
+    buf_adds(&path, "&start=");
+    key_encode(&path, page->start, strlen(page->start));
+    url_put_uint(&path, "figures", page->shown);
+    if (buf_ok(&path))
+        shards_broadcast(worker, "GET", path.data, SHARD_MS, done, arg);
+    else
+        done(arg, NULL);
+    buf_free(&path);
+}
+
 /* --- Writing a page --- */
 
 static void write_figures(const uint64_t *figures, size_t shown, struct buf *out)
@@ -221,12 +245,17 @@ static void refuse(struct totals_request *request, enum status st, const char *w
     request_free(request);
 }
 
+static struct totals_page page_of(const struct totals_request *request)
+{
+    return (struct totals_page){.prefix = buf_text(&request->prefix),
+                                .start = buf_text(&request->start),
+                                .shown = (size_t)request->shown,
+                                .limit = PAGE_ROWS};
+}
+
 static void reply(struct totals_request *request, const struct shard_responses *all)
 {
-    struct totals_page page = {.prefix = buf_text(&request->prefix),
-                               .start = buf_text(&request->start),
-                               .shown = (size_t)request->shown,
-                               .limit = PAGE_ROWS};
+    struct totals_page page = page_of(request);
     struct buf text = BUF_INIT;
     json_begin(&text);
     write_page(request->worker->master, all, NULL, &page, &text);
@@ -249,17 +278,8 @@ static void shards_responded(void *request, const struct shard_responses *all)
 
 static void ask_shards(struct totals_request *request)
 {
-    struct buf path = BUF_INIT;
-    buf_adds(&path, "/admin/totals?own&prefix=");
-    key_encode(&path, request->prefix.data, request->prefix.len);
-    buf_adds(&path, "&start=");
-    key_encode(&path, buf_text(&request->start), request->start.len);
-    url_put_uint(&path, "figures", request->shown);
-    if (buf_ok(&path))
-        shards_broadcast(request->worker, "GET", path.data, SHARD_MS, shards_responded, request);
-    else
-        refuse(request, ST_NO_MEMORY, NULL);
-    buf_free(&path);
+    const struct totals_page page = page_of(request);
+    totals_page_ask_shards(request->worker, &page, shards_responded, request);
 }
 
 static bool is_store_or_bucket(const struct buf *prefix)

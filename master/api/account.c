@@ -61,6 +61,7 @@ static void describe(const struct master *master, struct http_request *req,
     json_begin(&out);
     add_permissions(&out, account, prefix);
     json_put_bool(&out, "admin", account_may(account, RIGHT_ADMIN, "/", 1));
+    json_put_bool(&out, "keys", master->credentials && account_may(account, RIGHT_KEYS, "/", 1));
     json_put_bool(&out, "overwrite", master->config->overwrite);
     if (named)
         json_put_text(&out, "name", account_name(account));
