@@ -65,6 +65,8 @@ enum action_scope {
     X(PutBucketObjectLockConfiguration, BUCKET, RIGHT_ADMIN)                                       \
     X(GetLifecycleConfiguration, BUCKET, 0)                                                        \
     X(PutLifecycleConfiguration, BUCKET, RIGHT_ADMIN)                                              \
+    X(GetEncryptionConfiguration, BUCKET, 0)                                                       \
+    X(PutEncryptionConfiguration, BUCKET, RIGHT_ADMIN)                                             \
     /* S3 has no quotas. No action allows changing one; see s3_check_quota_change(). */            \
     X(GetBucketQuota, BUCKET, 0)                                                                   \
     /* The remaining settings are never configured, so deleting one changes nothing. */            \
@@ -77,9 +79,7 @@ enum action_scope {
     X(GetBucketWebsite, BUCKET, 0)                                                                 \
     X(DeleteBucketWebsite, BUCKET, RIGHT_WRITE)                                                    \
     X(GetReplicationConfiguration, BUCKET, 0)                                                      \
-    X(PutReplicationConfiguration, BUCKET, RIGHT_WRITE)                                            \
-    X(GetEncryptionConfiguration, BUCKET, 0)                                                       \
-    X(PutEncryptionConfiguration, BUCKET, RIGHT_WRITE)
+    X(PutReplicationConfiguration, BUCKET, RIGHT_WRITE)
 
 enum action {
 #define ACTION_ENUM(name, scope, right) ACTION_##name,

@@ -7,6 +7,7 @@
 #include "master/buckets/access_settings.h"
 #include "master/buckets/bucket_tags.h"
 #include "master/buckets/cors_rules.h"
+#include "master/buckets/encryption.h"
 #include "master/buckets/lifecycle.h"
 #include "master/buckets/object_lock.h"
 #include "master/buckets/quota.h"
@@ -32,6 +33,7 @@ static const struct {
 
     [SETTING_LIFECYCLE] = {"lifecycle", &lifecycle_kind},
     [SETTING_QUOTA] = {"quota", &quota_kind},
+    [SETTING_ENCRYPTION] = {"encryption", &encryption_kind},
 
     [SETTING_ACCOUNTS] = {"accounts", &sealed_accounts_kind},
 };

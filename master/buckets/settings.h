@@ -30,6 +30,7 @@ enum setting {
     SETTING_OBJECT_LOCK,
     SETTING_LIFECYCLE,
     SETTING_QUOTA,
+    SETTING_ENCRYPTION,
     SETTING_ACCOUNTS, /* No bucket has this one; see sealed_accounts.h. */
     SETTING_COUNT
 };

@@ -628,6 +628,7 @@ static void document_read(void *state)
 {
     struct complete *complete = state;
     enum status st = compute_etag(complete);
+    complete->s3->stores_data = true;
     if (st)
         s3_fail(complete->s3, st, NULL);
     else if (!part_count(complete) || complete->out_of_order)

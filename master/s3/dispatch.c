@@ -19,6 +19,7 @@
 #include "common/http/allow_list.h"
 #include "master/s3/acls.h"
 #include "master/s3/bucket_settings.h"
+#include "master/s3/encryption.h"
 #include "master/s3/host.h"
 #include "master/s3/lifecycle.h"
 #include "master/s3/operations.h"
@@ -110,6 +111,8 @@ static const struct s3_operation operations[] = {
      CHECKSUMS S3_TRANSITION_SIZE "=" S3_TRANSITION_SIZE_DEFAULT " " S3_TRANSITION_SIZE
                                   "=varies_by_storage_class "},
     {ON_BUCKET, HTTP_PUT, "quota", 0, ACTION_GetBucketQuota, s3_put_setting, "", CHECKSUMS},
+    {ON_BUCKET, HTTP_PUT, "encryption", 0, ACTION_PutEncryptionConfiguration, s3_put_encryption, "",
+     CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "notification", 0, ACTION_PutBucketNotification, s3_put_empty_setting, "",
      CHECKSUMS "x-amz-skip-destination-validation "},
     {ON_BUCKET, HTTP_PUT, "logging", 0, ACTION_PutBucketLogging, s3_put_empty_setting, "",

@@ -16,6 +16,7 @@
 #include "master/objects/stored.h"
 #include "master/s3/allows.h"
 #include "master/s3/checksums.h"
+#include "master/s3/encryption.h"
 #include "master/s3/lifecycle.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
@@ -99,6 +100,7 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
     uint64_t parts = s3->state ? part_cursor_begin(&object->meta).count : 0;
     s3_version_header(s3, stored_version(object));
     s3_property_headers(s3, lines);
+    s3_encryption_header(s3);
     s3_expiration_header(s3, object, lines);
     if (parts)
         http_reply_headerf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);

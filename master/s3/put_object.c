@@ -524,6 +524,7 @@ static struct writing *writing_new(struct s3 *s3, unsigned kind)
 {
     struct writing *writing = s3_state(s3, sizeof *writing, writing_clear);
     if (writing) {
+        s3->stores_data = true;
         writing->kind = kind;
         writing->put = (struct put_operation){.overwrite = true, .placement_key = &s3->key};
     }

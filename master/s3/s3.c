@@ -56,6 +56,7 @@ void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state))
     *state = s3;
     s3->state = state;
     s3->clear = clear;
+    s3->stores_data = false;
     return state;
 }
 

@@ -14,6 +14,7 @@
 #include "master/s3/allows.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/dispatch.h"
+#include "master/s3/encryption.h"
 #include "master/s3/lifecycle.h"
 #include "master/s3/operations.h"
 #include "master/s3/properties.h"
@@ -118,7 +119,8 @@ static void send_configured(struct s3 *s3)
 void s3_get_setting(struct s3 *s3)
 {
     const struct unset_setting *setting = find(s3);
-    if (is_configured(s3)) {
+    bool no_longer_true = s3_setting_of(s3) == SETTING_ENCRYPTION && !s3_is_encrypted(s3);
+    if (is_configured(s3) && !no_longer_true) {
         send_configured(s3);
         return;
     }

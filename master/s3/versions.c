@@ -10,6 +10,7 @@
 #include "master/s3/allows.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/dispatch.h"
+#include "master/s3/encryption.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 #include "master/shards/old_servers.h"
@@ -94,6 +95,8 @@ void s3_changed_headers(const struct s3 *s3)
         s3_version_header(s3, s3->changed.id);
     if (s3->changed.is_marker)
         http_reply_header(s3->req, "x-amz-delete-marker", "true");
+    if (s3->stores_data)
+        s3_encryption_header(s3);
 }
 
 bool s3_bypasses_governance(const struct s3 *s3, const char *key, size_t len)

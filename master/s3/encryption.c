@@ -1,0 +1,31 @@
+/* Reports the encryption of the volumes' disks as S3's server-side encryption. */
+#include "master/s3/encryption.h"
+
+#include "master/buckets/encryption.h"
+#include "master/context.h"
+#include "master/s3/bucket_settings.h"
+#include "master/s3/s3.h"
+#include "master/volumes/volumes.h"
+
+bool s3_is_encrypted(const struct s3 *s3)
+{
+    return volumes_all_encrypted(s3->worker->master->volumes);
+}
+
+void s3_encryption_header(const struct s3 *s3)
+{
+    if (s3_is_encrypted(s3))
+        http_reply_header(s3->req, "x-amz-server-side-encryption", ENCRYPTION_ALGORITHM);
+}
+
+void s3_put_encryption(struct s3 *s3)
+{
+    if (s3_is_encrypted(s3))
+        s3_put_setting(s3);
+    else
+        s3_refuse(s3, S3_NotImplemented,
+                  "larder encrypts nothing itself, and not every volume has declared that its "
+                  "disks are encrypted. If they are, start every machine or volume server with "
+                  "--encrypted-disks, and " ENCRYPTION_ALGORITHM
+                  " is then accepted; see larder-security(7)");
+}
