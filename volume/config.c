@@ -139,6 +139,18 @@ static bool parse_zoning(struct config *c, const char *option, const char *text,
     return !problem;
 }
 
+/* Symbolic links are not resolved, so that operators recognize the path that they gave. */
+static void set_absolute_dir(struct config *c)
+{
+    char cwd[PATH_MAX];
+    const char *dir = c->dir + (strncmp(c->dir, "./", 2) == 0 ? 2 : 0);
+    bool relative = c->dir[0] != '/' && getcwd(cwd, sizeof cwd);
+    int len = snprintf(c->absolute_dir, sizeof c->absolute_dir, "%s%s%s", relative ? cwd : "",
+                       relative && cwd[1] ? "/" : "", dir);
+    if (len < 0 || (size_t)len >= sizeof c->absolute_dir)
+        c->absolute_dir[0] = '\0';
+}
+
 /* Checks the options, and loads the cluster secret and the TLS files. Prints an error and returns
  * false on failure. */
 static bool validate(struct config *c)
@@ -148,6 +160,7 @@ static bool validate(struct config *c)
                       name);
         return false;
     }
+    set_absolute_dir(c);
     if (!parse_zoning(c, "zone", c->zone, zoning_parse_zone) ||
         !parse_zoning(c, "weight", c->weight, zoning_parse_weight))
         return false;

@@ -5,6 +5,7 @@
 #ifndef LARDER_VOLUME_CONFIG_H
 #define LARDER_VOLUME_CONFIG_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -22,14 +23,15 @@ enum { CONFIG_PAUSE_MAX_MS = 24 * 3600 * 1000 };
 struct config {
     unsigned port; /* 0 picks a free port */
     char *listen;
-    char *dir;                  /* as given; never NULL or empty after config_parse() */
-    struct option_list masters; /* "host:port", without a scheme */
-    char *base;                 /* "host:port[/path]", or NULL if --base was not given */
-    const char *base_path;      /* the "/path" within `base`, or "" if there is none */
-    unsigned sync;              /* enum config_sync */
-    unsigned threads;           /* number of event loops */
-    unsigned pool_threads;      /* number of I/O threads per disk */
-    unsigned log_level;         /* enum log_level */
+    char *dir;                   /* as given; never NULL or empty after config_parse() */
+    char absolute_dir[PATH_MAX]; /* `dir` as shown to operators, or "" if it is too long */
+    struct option_list masters;  /* "host:port", without a scheme */
+    char *base;                  /* "host:port[/path]", or NULL if --base was not given */
+    const char *base_path;       /* the "/path" within `base`, or "" if there is none */
+    unsigned sync;               /* enum config_sync */
+    unsigned threads;            /* number of event loops */
+    unsigned pool_threads;       /* number of I/O threads per disk */
+    unsigned log_level;          /* enum log_level */
     struct http_tls_files tls;
     char *secret; /* path of the cluster secret's file, or NULL */
     unsigned max_connections;

@@ -5,7 +5,7 @@
  *   cluster without one.
  * - `text` is the statement that `larder status` prints, and `notes` has the sentences below it.
  * - `machines` is empty without a roster. Each has `address`, `master`, `etcd`, `serves`,
- *   `critical` and `release`; see larder(1), 'status'.
+ *   `critical` and `release`; see larder-status(1).
  */
 #include <stdarg.h>
 #include <stdio.h>

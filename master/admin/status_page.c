@@ -35,7 +35,9 @@
  *
  * `room` has `total`, `free` and `values_estimate`, the size of one replica of every object.
  * `exact` is true if that is the sum of the actual sizes, and `at_most` if it is only an upper
- * bound.
+ * bound. `used` is the space in use, and `usable` is `free` without the reserves. `fits`,
+ * `fits_replicas` and `fits_in_zones` are the members of struct forecast, and are left out if they
+ * are not known.
  *
  * `cluster` has `role`, `address`, `writer`, `term`, `members` and three sequence numbers: `head`
  * is the last change in the log, `applied` the last in this index, and `synced` the last that this
@@ -74,6 +76,7 @@
 #include "master/repair/census.h"
 #include "master/repair/janitor.h"
 #include "master/shards/view.h"
+#include "master/volumes/forecast.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
 
@@ -177,6 +180,7 @@ enum { SAMPLE = 10000, SAMPLE_PART = 10, DEVICES = 4096 };
 
 struct capacity {
     uint64_t total, free;  /* The size and free space of the available volumes, in bytes. */
+    uint64_t used, usable; /* Their space in use, and their free space without the reserves. */
     uint64_t object_bytes; /* The size of one replica of every object. It may be an estimate. */
     bool at_most;          /* `object_bytes` is an upper bound that may include unrelated files. */
     uint64_t devices[DEVICES]; /* The file systems that have been counted. */
@@ -202,6 +206,8 @@ static void add_capacity(struct capacity *capacity, const struct volume *volume,
     if (volume->subvolume_count == 0 || !volume->subvolumes[0].device) {
         capacity->total += volume->total;
         capacity->free += volume->free;
+        capacity->used += volume->used;
+        capacity->usable += volume->usable;
         return;
     }
     for (size_t i = 0; i < volume->subvolume_count; i++) {
@@ -212,6 +218,8 @@ static void add_capacity(struct capacity *capacity, const struct volume *volume,
             continue;
         capacity->total += disk->total;
         capacity->free += disk->free;
+        capacity->used += disk->used;
+        capacity->usable += disk->usable;
     }
 }
 
@@ -286,14 +294,24 @@ static void add_index(struct master *master, struct buf *out)
     json_break(out);
 }
 
-static void add_room(const struct capacity *capacity, bool exact, struct buf *out)
+static void add_room(struct master *master, const struct capacity *capacity, bool exact,
+                     struct buf *out)
 {
+    const struct config *config = master->config;
+    struct forecast forecast;
     json_open_object(out, "room");
     json_put_uint(out, "total", capacity->total);
     json_put_uint(out, "free", capacity->free);
     json_put_uint(out, "values_estimate", capacity->object_bytes);
     json_put_bool(out, "at_most", capacity->at_most);
     json_put_bool(out, "exact", exact);
+    json_put_uint(out, "used", capacity->used);
+    json_put_uint(out, "usable", capacity->usable);
+    if (forecast_space(master->volumes, config->replicas, config->min_replicas, &forecast)) {
+        json_put_uint(out, "fits", forecast.bytes);
+        json_put_uint(out, "fits_replicas", forecast.replicas);
+        json_put_uint(out, "fits_in_zones", forecast.bytes_in_zones);
+    }
     json_close_object(out);
     json_break(out);
 }
@@ -357,7 +375,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     json_put_uint(&text, "settled", settled);
     json_break(&text);
     census_json(&census, config->replicas, &text);
-    add_room(&capacity, census.exact, &text);
+    add_room(master, &capacity, census.exact, &text);
     totals_page_status(master, all, &text);
     if (all)
         status_write_shards(all, &text);

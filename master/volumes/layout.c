@@ -37,14 +37,18 @@ static bool counts(const struct volume *volume, unsigned subvolumes, size_t i)
 /* Adds up the volume's free and total space, counting each file system once. */
 static void sum_space(struct volume *volume, unsigned subvolumes)
 {
-    volume->free = volume->total = 0;
+    volume->free = volume->total = volume->used = volume->usable = 0;
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         bool first = counts(volume, subvolumes, i);
         for (size_t j = 0; j < i && first; j++)
             first = volume->subvolumes[j].device != disk->device || !counts(volume, subvolumes, j);
-        volume->free += first ? disk->free : 0;
-        volume->total += first ? disk->total : 0;
+        if (!first)
+            continue;
+        volume->free += disk->free;
+        volume->total += disk->total;
+        volume->used += disk->used;
+        volume->usable += disk->usable;
     }
 }
 

@@ -82,6 +82,10 @@ static void add_subvolume(void *arg, const char *name, const struct json *json)
     disk->state = parse_state(json_text(json_member(json, "state")));
     disk->free = (uint64_t)json_int(json_member(json, "free"), 0);
     disk->total = (uint64_t)json_int(json_member(json, "total"), 0);
+    uint64_t taken = disk->total > disk->free ? disk->total - disk->free : 0;
+    disk->used = (uint64_t)json_int(json_member(json, "used"), (int64_t)taken);
+    disk->usable = (uint64_t)json_int(json_member(json, "usable"),
+                                      disk->state == VOLUME_FULL ? 0 : (int64_t)disk->free);
     disk->errors = (uint64_t)json_int(json_member(json, "errors"), 0);
     disk->quarantined = (uint64_t)json_int(json_member(json, "quarantined"), 0);
     const char *id = json_text(json_member(json, "id"));
@@ -117,6 +121,13 @@ static void read_sharing(struct sharing *sharing, const struct json *json)
     }
 }
 
+/* A text that is too long is left out, because it could be cut in the middle of a character. */
+static void copy_if_fits(char *out, size_t size, const char *text)
+{
+    if (strlen(text) < size)
+        memcpy(out, text, strlen(text) + 1);
+}
+
 void probe_parse(struct volume_report *report, const char *text, size_t len)
 {
     struct json *json = json_parse(text, len, NULL);
@@ -136,7 +147,8 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
         report->free = (uint64_t)json_int(json_member(json, "free"), 0);
         report->total = (uint64_t)json_int(json_member(json, "total"), 0);
         zoning_read(&report->zoning, json);
-        (void)snprintf(report->host, sizeof report->host, "%s", string_member(json, "host"));
+        copy_if_fits(report->host, sizeof report->host, string_member(json, "host"));
+        copy_if_fits(report->dir, sizeof report->dir, string_member(json, "dir"));
         const struct json *scrub = json_member(json, "scrub");
         report->scrub_objects = (uint64_t)json_int(json_member(scrub, "values"), 0);
         report->scrub_bytes = (uint64_t)json_int(json_member(scrub, "bytes"), 0);

@@ -65,6 +65,9 @@ struct subvolume_report {
     char name[16]; /* A name such as "sv00", or "" for the volume's own directory. */
     enum volume_state state;
     uint64_t free, total, errors;
+    /* The bytes in use, and the free bytes without the reserve. For an older volume server, they
+     * are derived from `free` and `total`. */
+    uint64_t used, usable;
     uint64_t quarantined;       /* The number of objects that were set aside as corrupt. */
     uint64_t stalled_ms;        /* How long the disk's syncs have been stalled, or 0. */
     char id[IDENTITY_SIZE + 1]; /* The disk's identity, or "" if none was reported. */
@@ -90,7 +93,7 @@ struct disk_owner {
     bool other_shard; /* This shard does not own the disk, so `owner` is that of another shard. */
 };
 
-enum { VOLUMES_WHY = 3 * VOLUME_NAME_MAX + 256 };
+enum { VOLUMES_WHY = 3 * VOLUME_NAME_MAX + 256, VOLUME_DIR_SIZE = 1024 };
 
 /* The result of a health check. */
 struct volume_report {
@@ -102,6 +105,7 @@ struct volume_report {
     uint64_t free, total;
     struct zoning zoning;                /* The volume's own --zone and --weight. */
     char host[ZONE_MAX + 1];             /* The machine's host name, or "". */
+    char dir[VOLUME_DIR_SIZE];           /* The path of the volume's directory, or "". */
     uint64_t scrub_objects, scrub_bytes; /* What the current or last scrub has read. */
     struct subvolume_report *subvolumes; /* The disks. volumes_checked() takes over this array. */
     size_t subvolume_count;

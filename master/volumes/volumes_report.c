@@ -7,6 +7,7 @@
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "master/volumes/disks.h"
+#include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
 
 /* Removed volumes count as checked, so that callers do not wait for them. */
@@ -55,7 +56,7 @@ static const char *state_name(const struct volume *volume)
 }
 
 /* Appends a JSON member for each disk. */
-static void subvolumes_json(const struct volume *volume, struct buf *out)
+static void subvolumes_json(const struct volume *volume, unsigned subvolumes, struct buf *out)
 {
     for (size_t j = 0; j < volume->subvolume_count; j++) {
         const struct subvolume_report *sub = &volume->subvolumes[j];
@@ -66,6 +67,10 @@ static void subvolumes_json(const struct volume *volume, struct buf *out)
         json_put_uint(out, "free", sub->free);
         json_put_uint(out, "total", sub->total);
         json_put_uint(out, "errors", sub->errors);
+        json_put_uint(out, "used", sub->used);
+        json_put_uint(out, "usable", sub->usable);
+        if (!layout_holds_objects(volume, subvolumes, sub->name))
+            json_put_bool(out, "unused", true);
         if (sub->stalled_ms && !outdated)
             json_put_bool(out, "stalled", true);
         if (disks_is_given_up(volume, sub->name))
@@ -83,7 +88,7 @@ static void zoning_json(const struct zoning *zoning, struct buf *out)
     json_put_uint(out, "weight_millionths", zoning_weight(zoning));
 }
 
-static void volume_json(const struct volume *volume, struct buf *out)
+static void volume_json(const struct volume *volume, unsigned subvolumes, struct buf *out)
 {
     json_open_object(out, NULL);
     json_put_text(out, "name", volume->name);
@@ -95,10 +100,14 @@ static void volume_json(const struct volume *volume, struct buf *out)
     json_put_uint(out, "total", volume->total);
     json_put_uint(out, "errors", volume->errors);
     json_open_object(out, "subvolumes");
-    subvolumes_json(volume, out);
+    subvolumes_json(volume, subvolumes, out);
     json_close_object(out);
     json_put_uint(out, "added", volume->facts.added_ms);
     zoning_json(&volume->facts.zoning, out);
+    json_put_text(out, "host", volume->host);
+    json_put_text(out, "dir", volume->dir);
+    json_put_uint(out, "used", volume->used);
+    json_put_uint(out, "usable", volume->usable);
     json_put_bool(out, "encrypted", volume->encrypted);
     json_put_text(out, "why", volume->why);
     json_close_object(out);
@@ -113,7 +122,7 @@ void volumes_json(struct volumes *volumes, struct buf *out)
         if (volumes->list[i]->facts.removed)
             continue;
         json_break(out);
-        volume_json(volumes->list[i], out);
+        volume_json(volumes->list[i], volumes->subvolumes, out);
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     json_close_array(out);

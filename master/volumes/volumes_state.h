@@ -38,7 +38,8 @@ struct volume {
     /* In the first volume of a zone: how widely the zone accepted replicas at the last call of
      * volumes_zone_opened(). */
     size_t zone_openness;
-    char host[ZONE_MAX + 1]; /* The host name in the last report, or "" before the first one. */
+    char host[ZONE_MAX + 1];   /* The host name in the last report, or "" before the first one. */
+    char dir[VOLUME_DIR_SIZE]; /* Likewise, the directory. */
     enum volume_state state;
     enum volume_kind kind;
     unsigned features;         /* A combination of enum feature. */
@@ -47,6 +48,7 @@ struct volume {
     uint64_t check_started_ms; /* When the check in progress started (loop_now_ms()), or 0. */
     uint64_t errors;           /* The number of failed requests and checks since startup. */
     uint64_t free, total;      /* The free and total space in bytes. */
+    uint64_t used, usable;     /* As in struct subvolume_report. */
     uint64_t scrub_objects, scrub_bytes;
     unsigned missed_checks;   /* The number of consecutive checks without a response. */
     unsigned claims;          /* The number of disks that are about to be claimed. */

@@ -578,8 +578,10 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     volume->responded = true;
     volume->kind = report->kind;
     memcpy(volume->host, report->host, sizeof volume->host);
-    volume->free = report->free;
+    memcpy(volume->dir, report->dir, sizeof volume->dir);
+    volume->free = volume->usable = report->free;
     volume->total = report->total;
+    volume->used = report->total > report->free ? report->total - report->free : 0;
     volume->scrub_objects = report->scrub_objects;
     volume->scrub_bytes = report->scrub_bytes;
     volume->waits = report->waits;

@@ -265,6 +265,8 @@ bool subvolume_failed(struct subvolume *sub)
     return failed;
 }
 
+static uint64_t usable_space(const struct subvolume *sub);
+
 void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
 {
     (void)pthread_mutex_lock(&sub->lock);
@@ -272,6 +274,7 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
         .state = state_now(sub),
         .free = sub->free,
         .total = sub->total,
+        .usable = usable_space(sub),
         .used = sub->used,
         .files = sub->files,
         .errors = sub->errors,
@@ -328,6 +331,13 @@ static bool is_full(const struct subvolume *sub, uint64_t free)
 {
     uint64_t reserve = reserve_of(sub);
     return free < reserve || free - reserve < reserve / (sub->full ? 16 : 32);
+}
+
+/* Returns how many bytes can be written before is_full() is true. The caller holds the lock. */
+static uint64_t usable_space(const struct subvolume *sub)
+{
+    uint64_t reserve = reserve_of(sub);
+    return sub->full || is_full(sub, sub->free) ? 0 : sub->free - reserve - reserve / 32;
 }
 
 /* Free space is measured only once a second, and a fast client could fill the disk in less time. */

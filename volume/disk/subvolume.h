@@ -47,6 +47,7 @@ struct subvolume_report {
     char name[PATH_SUBVOLUME_NAME];
     enum subvolume_state state;
     uint64_t free, total;       /* bytes */
+    uint64_t usable;            /* bytes that objects can take before the disk is full */
     uint64_t used, files;       /* bytes and inodes in use on the whole file system */
     uint64_t errors;            /* errors since the process started */
     uint64_t quarantined;       /* corrupt replicas in the quarantine */

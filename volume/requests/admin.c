@@ -13,8 +13,10 @@
  * - "encrypted":true appears with --encrypted-disks.
  * - A disk has "attributes":false if its file system has no extended attributes.
  *
- * ?owners adds `host`, the machine's host name. Each disk gets its `id`, which may be empty, and
- * `device`, which is equal for disks on one file system of a machine. These members concern shards:
+ * ?owners adds `host`, the machine's host name, and `dir`, the absolute path of --dir. Each disk
+ * gets its `id`, which may be empty, and `device`, which is equal for disks on one file system of a
+ * machine. It also gets the bytes that are `used`, and those that are `usable`, which is the free
+ * space without the reserve. These members concern shards:
  *
  * - `shards` lists all shards that own some disk, such as [1,2].
  * - A disk's `owner` is the line of the shard that asks, or "". If it has none, `other` is another
@@ -157,15 +159,27 @@ static uint64_t device_id(dev_t device)
     return hash_bytes((uint64_t)device, text, len > 0 ? (size_t)len : 0);
 }
 
-/* Appends the machine's host name, by which a master recognizes zones that are machines. */
-static void add_host(struct buf *text)
+/* Appends a string in which control characters and bytes that are not UTF-8 are replaced by '?'.
+ * The master's parser would reject the whole report for such a byte. */
+static void add_printable(struct buf *text, const char *name, char *value)
 {
-    char host[ZONE_MAX + 1] = "";
+    for (size_t i = 0, len = strlen(value), step; i < len; i += step ? step : 1) {
+        step = text_utf8(value + i, len - i);
+        if (!step || (unsigned char)value[i] < ' ')
+            value[i] = '?';
+    }
+    json_put_text(text, name, value);
+}
+
+/* Appends the host name and the directory, which tell operators where the volume is. By the host
+ * name, a master also recognizes zones that are machines. */
+static void add_location(struct buf *text, const struct config *config)
+{
+    char host[ZONE_MAX + 1] = "", dir[PATH_MAX];
     (void)gethostname(host, sizeof host - 1);
-    for (char *at = host; *at; at++) /* The master's parser rejects bytes that are not UTF-8. */
-        if (*at < ' ' || *at > '~')
-            *at = '?';
-    json_put_text(text, "host", host);
+    add_printable(text, "host", host);
+    memcpy(dir, config->absolute_dir, sizeof dir);
+    add_printable(text, "dir", dir);
 }
 
 /* Appends two JSON members. The first is called `name`, and holds the owner in the format of the
@@ -283,6 +297,8 @@ static void add_ownership(struct health_check *health, const struct subvolume_re
     (void)snprintf(device, sizeof device, "%" PRIx64, device_id(report->device));
     json_put_text(text, "id", report->id);
     json_put_text(text, "device", device);
+    json_put_uint(text, "used", report->used);
+    json_put_uint(text, "usable", report->usable);
     if (other)
         json_put_text(text, "owner", "");
     add_owner(text, other ? "other" : "owner", &owner, heard);
@@ -366,7 +382,7 @@ void admin_health_start(struct service *service, struct http_request *req)
     features_describe(text, FEATURES);
     zoning_describe(text, &service->config->zoning);
     if (health.owners)
-        add_host(text);
+        add_location(text, service->config);
     json_put_text(text, "version", LARDER_VERSION);
     json_open_object(text, "subvolumes");
     subvolumes_each(service->disks, add_health, &health);

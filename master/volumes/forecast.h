@@ -1,0 +1,31 @@
+/*
+ * This module estimates how much more data the store can accept. Dividing the free space by the
+ * number of replicas would overstate that, because the replicas of an object need different
+ * volumes, and because placement follows weights and zones rather than free space.
+ */
+#ifndef LARDER_MASTER_FORECAST_H
+#define LARDER_MASTER_FORECAST_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+
+struct volumes;
+
+struct forecast {
+    /* The replicas that a new object gets. They are fewer than --replicas if too few volumes accept
+     * objects, and 0 if those are even fewer than --min-replicas. */
+    unsigned replicas;
+    uint64_t bytes; /* The total size of the objects that still fit with that many replicas. */
+    /* The part of `bytes` whose replicas span as many zones as they should. */
+    uint64_t bytes_in_zones;
+};
+
+/* `replicas` and `min_replicas` are the master's options of those names. Returns false if a volume
+ * that accepts objects has not reported its file systems, or if memory runs out. The function does
+ * its own locking, and may be called on any thread. */
+bool forecast_space(struct volumes *volumes, unsigned replicas, unsigned min_replicas,
+                    struct forecast *forecast) MUST_CHECK;
+
+#endif
