@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "common/access/credentials.h"
 #include "common/base/buf.h"
@@ -803,6 +804,16 @@ void health_of_master(struct master *master, struct health *health)
     check_clock(master, health);
 }
 
+/* `larder server` deletes the file, so a health check that passes means that clients can begin. It
+ * waits for health_of_master() before it creates the buckets, so that must not include this. */
+static void check_provisions(const struct master *master, struct health *health)
+{
+    const char *path = master->config->unready_file;
+    if (path && access(path, F_OK) == 0)
+        health_add(health, HEALTH_WRITES, "Wait. If this lasts, see the log of 'larder server'",
+                   "'larder server' has yet to confirm its root access key and its buckets");
+}
+
 void health_assess(struct master *master, struct health *health)
 {
     struct census_report census;
@@ -810,6 +821,7 @@ void health_assess(struct master *master, struct health *health)
     char why[SHARDS_WHY];
     census_get_report(master->census, &census);
     health_of_master(master, health);
+    check_provisions(master, health);
     if (shards_view(master->shards, &view) && view.unavailable)
         health_add(health, view.unavailable < view.count ? HEALTH_SOME_KEYS : HEALTH_ALL, NULL,
                    "%s", shards_why(master->shards, view.first_unavailable, why));
