@@ -109,6 +109,16 @@ void json_free(struct json *json)
     json_decref((json_t *)(void *)json);
 }
 
+void json_add_value(struct buf *out, const struct json *value)
+{
+    char *text = json_dumps(unwrap(value), JSON_COMPACT | JSON_ENCODE_ANY);
+    if (text)
+        buf_adds(out, text);
+    else
+        out->failed = true;
+    free(text);
+}
+
 struct json *json_member(const struct json *object, const char *name)
 {
     return wrap(json_object_get(unwrap(object), name));

@@ -31,6 +31,8 @@ struct json *json_parse(const char *text, size_t len, char *error) MUST_CHECK;
  * every escaped surrogate. `error` describes the first attempt. */
 struct json *json_parse_names(const char *text, size_t len, char *error) MUST_CHECK;
 void json_free(struct json *json);
+/* Appends a parsed value as JSON text, on one line. Members keep their order. */
+void json_add_value(struct buf *out, const struct json *value);
 
 /* The accessors accept NULL and values of the wrong type. They then return NULL, false, 0 or
  * `fallback`. */

@@ -242,6 +242,12 @@ const char *xml_text(const struct xml *parent, const char *name)
     return child ? child->text : NULL;
 }
 
+bool xml_has_text(const struct xml *parent, const char *name, const char *text)
+{
+    const char *found = xml_text(parent, name);
+    return found && strcmp(found, text) == 0;
+}
+
 size_t xml_count(const struct xml *parent, const char *name)
 {
     size_t count = 0;

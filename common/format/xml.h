@@ -40,6 +40,8 @@ void xml_free(struct xml *root); /* Accepts NULL. */
 const struct xml *xml_child(const struct xml *parent, const char *name);
 /* Returns the text of the first child with this name, or NULL if there is no such child. */
 const char *xml_text(const struct xml *parent, const char *name);
+/* Returns whether the first child with this name exists, and has this text. */
+bool xml_has_text(const struct xml *parent, const char *name, const char *text) MUST_CHECK;
 /* Returns the number of children with this name. */
 size_t xml_count(const struct xml *parent, const char *name);
 /*

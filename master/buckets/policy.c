@@ -28,7 +28,8 @@ struct statement {
 
 struct policy {
     bool is_public, has_deny;
-    uint64_t read_object; /* The actions that have a condition on the existing object. */
+    uint64_t public_actions; /* The actions that are allowed to everyone. */
+    uint64_t read_object;    /* The actions that have a condition on the existing object. */
     size_t count;
     struct statement statements[];
 };
@@ -270,6 +271,8 @@ static void summarize(struct policy *policy, const struct statement *statement)
                 policy->read_object |= statement->actions & bit(action);
     }
     policy->is_public |= is_public;
+    if (is_public)
+        policy->public_actions |= statement->actions;
     policy->has_deny |= statement->deny;
 }
 
@@ -382,6 +385,16 @@ enum policy_effect policy_evaluate(const struct policy *policy,
 bool policy_is_public(const struct policy *policy)
 {
     return policy && policy->is_public;
+}
+
+bool policy_lets_everyone_write(const struct policy *policy)
+{
+    for (enum action action = 0; policy && action < ACTION_COUNT; action++) {
+        const char *name = actions[action].name;
+        if (policy->public_actions & bit(action) && !strstr(name, ":Get") && !strstr(name, ":List"))
+            return true;
+    }
+    return false;
 }
 
 bool policy_has_deny(const struct policy *policy)

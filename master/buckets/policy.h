@@ -23,6 +23,8 @@ enum policy_effect policy_evaluate(const struct policy *policy,
                                    const struct policy_request *request);
 /* Returns whether the policy allows something to everyone, not only to certain networks. */
 bool policy_is_public(const struct policy *policy);
+/* Returns whether that includes an action that changes something. */
+bool policy_lets_everyone_write(const struct policy *policy);
 bool policy_has_deny(const struct policy *policy);
 /* Returns whether the effect for `action` may depend on the tags of the existing object. */
 bool policy_reads_object(const struct policy *policy, enum action action);

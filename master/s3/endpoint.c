@@ -31,6 +31,7 @@
 #include "master/s3/allows.h"
 #include "master/s3/bucket_cors.h"
 #include "master/s3/bucket_settings.h"
+#include "master/s3/bucket_summary.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/form.h"
 #include "master/s3/host.h"
@@ -323,7 +324,8 @@ static bool is_on_buckets_route(const struct s3_operation *operation)
         return operation->selector && (!strcmp(operation->selector, "tagging") ||
                                        start == s3_get_retention || start == s3_get_legal_hold);
     if (operation->method == HTTP_GET)
-        return start == s3_list_buckets || start == s3_get_setting || start == s3_get_bucket_acl;
+        return operation->target == ON_STORE || start == s3_get_setting ||
+               start == s3_get_bucket_acl;
     return operation->method == HTTP_PUT || operation->method == HTTP_DELETE;
 }
 
@@ -332,7 +334,9 @@ static void route_buckets(struct s3 *s3)
     if (!remove_buckets_prefix(s3))
         return;
     read_target(s3);
-    if (!choose_operation(s3))
+    if (s3->head->path_len == 1 && s3_reads(s3) && s3_has_parameter(s3, "summary"))
+        s3->operation = &s3_bucket_summary;
+    else if (!choose_operation(s3))
         return;
     if (!is_on_buckets_route(s3->operation))
         s3_refuse(s3, S3_NotImplemented,

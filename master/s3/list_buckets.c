@@ -11,6 +11,8 @@
  * before "a/". If the second phase stops at "a-b/", the bucket "a" may still belong in the
  * response.
  */
+#include "master/s3/list_buckets.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,11 +34,6 @@ enum {
     FOLDER_PAGES_MAX = 110
 };
 
-struct bucket {
-    char name[KEY_BUCKET_MAX + 1];
-    uint64_t created_ms; /* The creation time, or 0 if the bucket has no marker. */
-};
-
 struct listing {
     struct s3 *s3;
     struct buf prefix, after;
@@ -51,7 +48,8 @@ struct listing {
     char last[KEY_BUCKET_MAX + 1];
     /* The beginning of the first key or folder that the FOLDERS phase did not read. */
     char stop[KEY_BUCKET_MAX + 2];
-    struct buf found; /* An unsorted array of struct bucket, which may contain duplicates. */
+    struct buf found; /* An unsorted array of struct listed_bucket, with duplicates. */
+    s3_buckets_found *done;
 };
 
 static void listing_clear(void *state)
@@ -73,7 +71,7 @@ static bool matches_request(const struct listing *listing, const char *name)
  * visible to the caller. */
 static void add_bucket(struct listing *listing, const struct catalog_entry *entry)
 {
-    struct bucket bucket = {.created_ms = entry->time_ms};
+    struct listed_bucket bucket = {.created_ms = entry->time_ms};
     char keys[KEY_BUCKET_MAX + 3];
     const char *name = entry->key + strlen(listing->root);
     size_t len = strcspn(name, "/");
@@ -93,49 +91,24 @@ static void add_bucket(struct listing *listing, const struct catalog_entry *entr
  * has the creation time. */
 static int compare_buckets(const void *a, const void *b)
 {
-    const struct bucket *one = a, *other = b;
+    const struct listed_bucket *one = a, *other = b;
     int order = strcmp(one->name, other->name);
     return order ? order : !one->created_ms - !other->created_ms;
 }
 
-static bool has_parameters(const struct s3 *s3)
+static void finish(struct listing *listing)
 {
-    return s3_has_parameter(s3, "prefix") || s3_has_parameter(s3, "max-buckets") ||
-           s3_has_parameter(s3, "continuation-token") || s3_has_parameter(s3, "bucket-region");
-}
-
-static void send_buckets(struct listing *listing)
-{
-    struct s3 *s3 = listing->s3;
-    struct bucket *all = (void *)listing->found.data;
-    size_t count = listing->found.len / sizeof *all, i = 0;
-    bool with_regions = has_parameters(s3); /* As in S3. */
+    struct listed_bucket *all = (void *)listing->found.data;
+    size_t count = listing->found.len / sizeof *all, distinct = 0;
     if (count)
         qsort(all, count, sizeof *all, compare_buckets);
-    s3_xml_begin(s3, "ListAllMyBucketsResult");
-    s3_xml_account(s3, "Owner");
-    buf_adds(&s3->xml, "<Buckets>");
-    for (uint64_t sent = 0; i < count && sent < listing->max_buckets; sent++) {
-        buf_adds(&s3->xml, "<Bucket>");
-        s3_xml(s3, "Name", all[i].name);
-        s3_xml_time(s3, "CreationDate",
-                    all[i].created_ms ? all[i].created_ms
-                                      : index_created_ms(s3->worker->master->index));
-        if (with_regions)
-            s3_xml(s3, "BucketRegion", "us-east-1");
-        buf_adds(&s3->xml, "</Bucket>");
-        do
-            i++;
-        while (i < count && !strcmp(all[i - 1].name, all[i].name));
-    }
-    buf_adds(&s3->xml, "</Buckets>");
-    if (i && i < count)
-        s3_xml(s3, "ContinuationToken", all[i - 1].name);
-    if (s3_has_parameter(s3, "prefix") &&
-        !s3_xml_forbids(buf_text(&listing->prefix), listing->prefix.len))
-        s3_xml(s3, "Prefix", buf_text(&listing->prefix));
-    s3->xml.failed |= !buf_ok(&listing->found);
-    s3_respond(s3, 200);
+    for (size_t i = 0; i < count; i++)
+        if (!distinct || strcmp(all[distinct - 1].name, all[i].name) != 0)
+            all[distinct++] = all[i];
+    bool truncated = distinct > listing->max_buckets;
+    if (s3_check(listing->s3, buf_ok(&listing->found) ? ST_OK : ST_NO_MEMORY, NULL))
+        listing->done(listing->s3, all, truncated ? (size_t)listing->max_buckets : distinct,
+                      truncated);
 }
 
 static void page_read(void *arg, enum status st);
@@ -162,8 +135,7 @@ static void read_first_page(struct listing *listing, const char *prefix, const c
 }
 
 /*
- * Looks up the next bucket that the FOLDERS phase may have missed, or sends the response if none is
- * left.
+ * Looks up the next bucket that the FOLDERS phase may have missed, or finishes if none is left.
  *
  * That phase can miss a bucket whose name is a prefix of `stop`, if the bucket's folder does not
  * sort before `stop`. For example, if `stop` is "a-b/", the phase has read neither "a-b/" nor "a/".
@@ -182,7 +154,7 @@ static void read_shorter_name(struct listing *listing)
             return;
         }
     }
-    send_buckets(listing);
+    finish(listing);
 }
 
 static bool needs_next_page(struct listing *listing)
@@ -222,21 +194,63 @@ static void page_read(void *arg, enum status st)
     }
 }
 
-void s3_list_buckets(struct s3 *s3)
+void s3_find_buckets_eager(struct s3 *s3, const char *prefix, const char *after, uint64_t max,
+                           s3_buckets_found *found)
 {
     struct listing *listing = s3_state(s3, sizeof *listing, listing_clear);
     if (!listing)
         return;
-    listing->max_buckets = UINT64_MAX;
-    if (!s3_parameter(s3, "prefix", &listing->prefix) ||
-        !s3_parameter(s3, "continuation-token", &listing->after) ||
-        !input_number(s3->req, "max-buckets", &listing->max_buckets))
+    listing->max_buckets = max;
+    listing->done = found;
+    if (!s3_parameter(s3, prefix, &listing->prefix) || !s3_parameter(s3, after, &listing->after))
         s3_refuse(s3, S3_InvalidArgument, NULL);
-    else if (!listing->max_buckets ||
-             (listing->max_buckets > MAX_BUCKETS_LIMIT && listing->max_buckets != UINT64_MAX))
-        s3_refuse(s3, S3_InvalidArgument, "max-buckets must be 1 to 10000");
     else if (listing->prefix.len > KEY_BUCKET_MAX || strchr(buf_text(&listing->prefix), '/'))
-        send_buckets(listing); /* No bucket name can have this prefix. */
+        finish(listing); /* No bucket name can have this prefix. */
     else
         read_first_page(listing, buf_text(&listing->prefix), buf_text(&listing->after));
+}
+
+/* --- ListBuckets --- */
+
+static bool has_parameters(const struct s3 *s3)
+{
+    return s3_has_parameter(s3, "prefix") || s3_has_parameter(s3, "max-buckets") ||
+           s3_has_parameter(s3, "continuation-token") || s3_has_parameter(s3, "bucket-region");
+}
+
+static void send_buckets(struct s3 *s3, const struct listed_bucket *buckets, size_t count,
+                         bool truncated)
+{
+    const struct buf *prefix = &((const struct listing *)s3->state)->prefix;
+    bool with_regions = has_parameters(s3); /* As in S3. */
+    s3_xml_begin(s3, "ListAllMyBucketsResult");
+    s3_xml_account(s3, "Owner");
+    buf_adds(&s3->xml, "<Buckets>");
+    for (size_t i = 0; i < count; i++) {
+        buf_adds(&s3->xml, "<Bucket>");
+        s3_xml(s3, "Name", buckets[i].name);
+        s3_xml_time(s3, "CreationDate",
+                    buckets[i].created_ms ? buckets[i].created_ms
+                                          : index_created_ms(s3->worker->master->index));
+        if (with_regions)
+            s3_xml(s3, "BucketRegion", "us-east-1");
+        buf_adds(&s3->xml, "</Bucket>");
+    }
+    buf_adds(&s3->xml, "</Buckets>");
+    if (truncated)
+        s3_xml(s3, "ContinuationToken", buckets[count - 1].name);
+    if (s3_has_parameter(s3, "prefix") && !s3_xml_forbids(buf_text(prefix), prefix->len))
+        s3_xml(s3, "Prefix", buf_text(prefix));
+    s3_respond(s3, 200);
+}
+
+void s3_list_buckets(struct s3 *s3)
+{
+    uint64_t max = UINT64_MAX;
+    if (!input_number(s3->req, "max-buckets", &max))
+        s3_refuse(s3, S3_InvalidArgument, NULL);
+    else if (!max || (max > MAX_BUCKETS_LIMIT && max != UINT64_MAX))
+        s3_refuse(s3, S3_InvalidArgument, "max-buckets must be 1 to 10000");
+    else
+        s3_find_buckets_eager(s3, "prefix", "continuation-token", max, send_buckets);
 }

@@ -75,12 +75,23 @@ bool bucket_route_is_too_old(int http, const struct xml *root)
     return http == 501 || (http == 404 && !root);
 }
 
+bool bucket_route_is_unset(int http, const struct xml *root)
+{
+    return http == 404 ? root && !xml_has_text(root, "Code", "NoSuchBucket")
+                       : http == 200 && root && !root->first;
+}
+
+bool bucket_route_is_denied(int http, const struct xml *root)
+{
+    return http == 403 && xml_has_text(root, "Code", "AccessDenied");
+}
+
 void bucket_route_why(const struct client *client, enum status st, const struct xml *error,
                       struct buf *why)
 {
     buf_clear(why);
     if (!st && bucket_route_is_too_old(client_status(client), error))
-        buf_adds(why, ": the master is too old for bucket settings. Upgrade it");
+        buf_adds(why, ": the master is too old for this request. Upgrade it");
     else if (xml_text(error, "Message"))
         buf_addf(why, ": %s", xml_text(error, "Message"));
     else

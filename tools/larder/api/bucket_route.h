@@ -22,6 +22,10 @@ bool bucket_route_change(struct client *client, const char *method, const char *
                          const char *query, const struct buf *document, struct buf *why) MUST_CHECK;
 /* Returns whether a response means that the master does not serve the request on this route. */
 bool bucket_route_is_too_old(int http, const struct xml *root) MUST_CHECK;
+/* Return whether the response to a GET means that the setting is not configured, or that the access
+ * key may not read it. */
+bool bucket_route_is_unset(int http, const struct xml *root) MUST_CHECK;
+bool bucket_route_is_denied(int http, const struct xml *root) MUST_CHECK;
 /* Sets `why` to the reason why the last request failed, in the form that client_why() uses. */
 void bucket_route_why(const struct client *client, enum status st, const struct xml *error,
                       struct buf *why);

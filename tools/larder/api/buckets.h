@@ -25,6 +25,13 @@ enum bucket_public {
     PUBLIC_BY_OPEN_STORE = 16       /* The store has no access keys. */
 };
 
+enum { BUCKET_PUBLIC_REASONS = 5 };
+
+extern const struct bucket_public_reason {
+    enum bucket_public bit;
+    const char *name, *title; /* For JSON, and for people. */
+} bucket_public_reasons[BUCKET_PUBLIC_REASONS];
+
 struct bucket_summary {
     char name[KEY_BUCKET_MAX + 1];
     /* The bytes are those of one replica. Each of these five may be BUCKET_NO_FIGURE. */
@@ -52,9 +59,11 @@ bool buckets_summarize(struct client *client, const char *name, struct bucket_li
                        struct buf *why) MUST_CHECK;
 void buckets_free(struct bucket_list *list);
 
-/* Appends "no", "?", or a text such as "yes (policy, anonymous account), writable". */
+/* Returns "on", "off" or "suspended", or NULL if the state is not known. */
+const char *buckets_versioning_name(enum bucket_versioning state);
+/* Appends "no", "?", or a text such as "yes, writable (policy; anonymous account)". */
 void buckets_add_public(struct buf *out, const struct bucket_summary *bucket);
-/* Appends a sentence that says why figures are missing or outdated, or nothing if none are. */
+/* Appends sentences that say why figures are missing or outdated, or nothing if none are. */
 void buckets_add_caveat(struct buf *out, const struct bucket_list *list);
 
 /* Sets *exists. A master that is too old to list buckets counts as having none. */

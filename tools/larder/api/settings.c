@@ -20,6 +20,8 @@ static const char *const names[BUCKET_SETTINGS][2] = {
     {"publicAccessBlock", "Public access block"},
     {"cors", "CORS rules"},
     {"tagging", "Tags"},
+    {"quota", "Quota"},
+    {"encryption", "Encryption"},
 };
 
 bool settings_bucket_of(const char *path, char bucket[KEY_BUCKET_MAX + 1])
@@ -27,12 +29,6 @@ bool settings_bucket_of(const char *path, char bucket[KEY_BUCKET_MAX + 1])
     size_t len = strcspn(path + 1, "/");
     (void)snprintf(bucket, KEY_BUCKET_MAX + 1, "%.*s", (int)len, path + 1);
     return len && len <= KEY_BUCKET_MAX && path[len + 1] == '/' && *bucket != '.';
-}
-
-static bool has_text(const struct xml *parent, const char *name, const char *text)
-{
-    const char *found = xml_text(parent, name);
-    return found && strcmp(found, text) == 0;
 }
 
 enum bucket_versioning settings_versioning(struct client *client, const char *path)
@@ -46,9 +42,9 @@ enum bucket_versioning settings_versioning(struct client *client, const char *pa
     if (http == 400 || http == 404 || bucket_route_is_too_old(http, root))
         state = BUCKET_ABSENT;
     else if (http == 200 && root)
-        state = has_text(root, "Status", "Enabled")     ? BUCKET_VERSIONED
-                : has_text(root, "Status", "Suspended") ? BUCKET_SUSPENDED
-                                                        : BUCKET_UNVERSIONED;
+        state = xml_has_text(root, "Status", "Enabled")     ? BUCKET_VERSIONED
+                : xml_has_text(root, "Status", "Suspended") ? BUCKET_SUSPENDED
+                                                            : BUCKET_UNVERSIONED;
     xml_free(root);
     return state;
 }
@@ -87,8 +83,8 @@ static bool is_default_acl(const struct xml *root)
     const struct xml *list = xml_child(root, "AccessControlList");
     const struct xml *grant = xml_child(list, "Grant");
     const char *owner = xml_text(xml_child(root, "Owner"), "ID");
-    return owner && grant && !grant->next && has_text(grant, "Permission", "FULL_CONTROL") &&
-           has_text(xml_child(grant, "Grantee"), "ID", owner);
+    return owner && grant && !grant->next && xml_has_text(grant, "Permission", "FULL_CONTROL") &&
+           xml_has_text(xml_child(grant, "Grantee"), "ID", owner);
 }
 
 static bool fetch_one(struct client *client, const char *bucket, struct shown_setting *setting,
@@ -98,9 +94,9 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
     size_t len;
     enum status st = bucket_route_get(client, bucket, setting->name, &root);
     int http = st ? 0 : client_status(client);
-    bool unset = http == 404 ? root && !has_text(root, "Code", "NoSuchBucket")
-                             : http == 200 && root && !root->first;
-    setting->denied = http == 403 && has_text(root, "Code", "AccessDenied");
+    bool unset = bucket_route_is_unset(http, root);
+    bool too_new = bucket_route_is_too_old(http, root) && !strcmp(setting->name, "quota");
+    setting->denied = bucket_route_is_denied(http, root) || too_new;
     if (unset) {
         buf_adds(&setting->text, "not configured\n");
     } else if (http == 200) {
@@ -112,6 +108,8 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
             add_outline(&setting->text, root);
         else
             add_lines(&setting->text, buf_text(&setting->document));
+    } else if (too_new) {
+        buf_adds(&setting->text, "the master is too old for it\n");
     } else {
         buf_adds(&setting->text, "this access key may not read it\n");
         bucket_route_why(client, st, root, why);

@@ -12,12 +12,12 @@
 
 struct client;
 
-enum { BUCKET_SETTINGS = 9 };
+enum { BUCKET_SETTINGS = 11 };
 
 struct shown_setting {
     const char *name;    /* The query parameter in S3, such as "cors". */
     const char *title;   /* The heading for people, such as "CORS rules". */
-    bool denied;         /* The access key may not read the setting. */
+    bool denied;         /* The access key may not read it, or the master is too old for it. */
     struct buf document; /* S3's XML or JSON document. It is empty if there is none. */
     struct buf text;     /* The setting for people, as lines that each end with a newline. */
 };

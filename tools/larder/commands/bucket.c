@@ -1,35 +1,93 @@
-/* Implements `larder bucket`, which prints a bucket's settings. */
+/* Implements `larder bucket`, which lists, shows, creates, changes and removes buckets. */
 #include <string.h>
 
 #include "common/base/json_writer.h"
+#include "tools/larder/api/bucket_changes.h"
+#include "tools/larder/api/buckets.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
-#include "tools/larder/api/settings.h"
 #include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/bucket_table.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
 struct bucket_options {
     char *master;
-    bool json;
+    bool json, create, remove;
+    char *texts[BUCKET_FIELDS]; /* The value of each field's option, or NULL. */
 };
 
-static void add_text(struct buf *out, const struct shown_settings *settings)
+static const char *const option_names[BUCKET_FIELDS] = {
+    [BUCKET_QUOTA] = "quota",           [BUCKET_VERSIONING] = "versioning",
+    [BUCKET_RETENTION] = "retention",   [BUCKET_EXPIRE] = "expire",
+    [BUCKET_EXPIRE_OLD] = "expire-old", [BUCKET_CORS] = "cors",
+    [BUCKET_PUBLIC] = "public"};
+
+/* The state of one run. Its output is printed before its error. */
+struct job {
+    const struct bucket_options *options;
+    struct client *client;
+    char bucket[KEY_BUCKET_MAX + 1];
+    struct bucket_values wanted;
+    bool has_changes;
+    struct buf out, note, why;
+    const char *action; /* What failed, as in "could not ACTION BUCKET". */
+};
+
+/* --- Listing and showing --- */
+
+static bool list_buckets(struct job *job)
 {
+    struct bucket_list list;
+    job->action = "list the buckets";
+    bool listed = buckets_summarize(job->client, NULL, &list, &job->why);
+    if (listed && list.is_too_old) {
+        buf_adds(&job->why, ": the master is too old for this request. Upgrade it");
+        listed = false;
+    } else if (listed && job->options->json) {
+        bucket_table_add_json(&job->out, &list);
+    } else if (listed) {
+        bucket_table_add(&job->out, &list);
+        buckets_add_caveat(&job->note, &list);
+        if (!list.count)
+            buf_adds(&job->note, "To create a bucket, run 'larder bucket NAME --create'.");
+    }
+    buckets_free(&list);
+    return listed;
+}
+
+/* `summary` is NULL if the master is too old for it, or if the access key may not list the bucket.
+ */
+static void add_text(struct buf *out, const struct shown_settings *settings,
+                     const struct bucket_summary *summary)
+{
+    bool by_account =
+        summary && summary->public_by & (PUBLIC_BY_ANONYMOUS | PUBLIC_BY_ANONYMOUS_PREFIX);
     for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
         const struct shown_setting *setting = &settings->list[i];
         bool configured = setting->document.len > 0;
+        const char *text = buf_text(&setting->text);
+        if (by_account && !strcmp(text, "private\n"))
+            text = "only the owner, but the account 'anonymous' needs no ACL\n";
         buf_addf(out, "%s:%s", setting->title, configured ? "\n" : "");
-        for (const char *line = buf_text(&setting->text), *end; (end = strchr(line, '\n'));
-             line = end + 1)
+        for (const char *line = text, *end; (end = strchr(line, '\n')); line = end + 1)
             buf_addf(out, "%s%.*s\n", configured ? "  " : " ", (int)(end - line), line);
     }
+    buf_adds(out, "Public: ");
+    if (summary && summary->is_public_known)
+        buckets_add_public(out, summary);
+    else
+        buf_adds(out, "not known");
+    buf_addc(out, '\n');
 }
 
-static void add_json(struct buf *out, const char *bucket, const struct shown_settings *settings)
+static void add_json(struct buf *out, const char *bucket, const struct shown_settings *settings,
+                     const struct bucket_summary *summary)
 {
     json_begin(out);
     json_put_text(out, "bucket", bucket);
+    if (summary)
+        bucket_table_put_public(out, summary);
     json_open_object(out, "settings");
     for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
         const struct shown_setting *setting = &settings->list[i];
@@ -47,6 +105,67 @@ static void add_json(struct buf *out, const char *bucket, const struct shown_set
     json_break(out);
 }
 
+static bool show_bucket(struct job *job)
+{
+    struct shown_settings settings;
+    struct bucket_list list = {0};
+    job->action = "read the settings of ";
+    bool fetched = settings_fetch(job->client, job->bucket, &settings);
+    bool listed = fetched && buckets_summarize(job->client, job->bucket, &list, &job->why);
+    const struct bucket_summary *summary = listed && list.count ? list.items : NULL;
+    if (!fetched)
+        buf_adds(&job->why, buf_text(&settings.why));
+    else if (job->options->json)
+        add_json(&job->out, job->bucket, &settings, summary);
+    else
+        add_text(&job->out, &settings, summary);
+    buckets_free(&list);
+    settings_free(&settings);
+    return fetched;
+}
+
+/* --- Changing --- */
+
+/* A name that is taken is an error, because the expiry that was meant for a new bucket would
+ * destroy the objects of the existing one. */
+static bool create_bucket(struct job *job)
+{
+    bool exists;
+    job->action = "create ";
+    if (!buckets_exists(job->client, job->bucket, &exists, &job->why))
+        return false;
+    if (exists)
+        buf_addf(&job->why, ": the bucket already exists%s",
+                 job->has_changes ? ". Nothing was changed; to change it, leave out --create" : "");
+    if (exists || !buckets_make(job->client, job->bucket, &job->why))
+        return false;
+    buf_addf(&job->out, "created the bucket %s\n", job->bucket);
+    return true;
+}
+
+static bool change_bucket(struct job *job)
+{
+    if (job->options->create && !create_bucket(job))
+        return false;
+    job->action = "change ";
+    return !job->has_changes ||
+           bucket_changes_apply(job->client, job->bucket, &job->wanted, &job->out, &job->why);
+}
+
+static bool remove_bucket(struct job *job)
+{
+    job->action = "remove ";
+    bool removed = buckets_remove(job->client, job->bucket, &job->why);
+    if (removed)
+        buf_addf(&job->out, "removed the bucket %s\n", job->bucket);
+    else if (strstr(buf_text(&job->why), "not empty"))
+        buf_addf(&job->why, ". To destroy everything in it, run 'larder rm -r --versions %s/'",
+                 job->bucket);
+    return removed;
+}
+
+/* --- The command line --- */
+
 /* Accepts NAME, /NAME/ and s3://NAME. */
 static bool read_name(const char *text, char bucket[KEY_BUCKET_MAX + 1])
 {
@@ -60,40 +179,102 @@ static bool read_name(const char *text, char bucket[KEY_BUCKET_MAX + 1])
     return good;
 }
 
-static int show_bucket(void *arg, char *const *args, int count UNUSED)
+static bool read_changes(struct job *job)
 {
-    const struct bucket_options *options = arg;
-    char bucket[KEY_BUCKET_MAX + 1];
-    struct client *client = read_name(args[0], bucket) ? client_new(options->master) : NULL;
-    if (!client)
-        return EXIT_TROUBLE;
-    struct shown_settings settings;
-    struct buf out = BUF_INIT;
-    bool fetched = settings_fetch(client, bucket, &settings);
-    if (!fetched)
-        output_error("could not read the settings of %s%s", bucket, buf_text(&settings.why));
-    else if (options->json)
-        add_json(&out, bucket, &settings);
+    for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
+        const char *text = job->options->texts[field];
+        if (text && !bucket_values_parse(&job->wanted, field, text, &job->why)) {
+            output_error("--%s: %s", option_names[field], buf_text(&job->why));
+            return false;
+        }
+        job->has_changes |= text != NULL;
+    }
+    bool valid = bucket_changes_check(&job->wanted, &job->why);
+    if (!valid)
+        output_error("the options contradict each other%s", buf_text(&job->why));
+    return valid;
+}
+
+static bool check_options(const struct job *job, int count)
+{
+    const struct bucket_options *options = job->options;
+    bool changes = options->create || job->has_changes;
+    if (count > 1)
+        output_error("give only one bucket, and put a value that has spaces in quotes. There are "
+                     "no subcommands; an example is 'larder bucket photos --create --quota 10G'");
+    else if (!count && (changes || options->remove))
+        output_error("the bucket's name is missing, as in 'larder bucket photos --create'");
+    else if (options->remove && changes)
+        output_error("--remove cannot be combined with --create or with a setting");
+    else if (options->json && (changes || options->remove))
+        output_error("--json applies only to listing or showing buckets; leave it out");
     else
-        add_text(&out, &settings);
-    bool complete = buf_ok(&out);
+        return true;
+    return false;
+}
+
+static int run_job(struct job *job)
+{
+    const struct bucket_options *options = job->options;
+    bool done = !*job->bucket                         ? list_buckets(job)
+                : options->remove                     ? remove_bucket(job)
+                : options->create || job->has_changes ? change_bucket(job)
+                                                      : show_bucket(job);
+    bool complete = buf_ok(&job->out);
     if (complete)
-        output_bytes(buf_text(&out), out.len);
+        output_bytes(buf_text(&job->out), job->out.len);
     else
         output_error("%s", status_text(ST_NO_MEMORY));
-    buf_free(&out);
-    settings_free(&settings);
-    client_free(client);
-    return output_flush() && fetched && complete ? EXIT_OK : EXIT_FAILED;
+    complete &= output_flush();
+    if (job->note.len)
+        output_note(buf_text(&job->note));
+    if (!done)
+        output_error("could not %s%s%s", job->action, job->bucket, buf_text(&job->why));
+    return done && complete ? EXIT_OK : EXIT_FAILED;
+}
+
+static int run(void *arg, char *const *args, int count)
+{
+    struct job job = {.options = arg};
+    if (read_changes(&job) && check_options(&job, count) &&
+        (!count || read_name(args[0], job.bucket)))
+        job.client = client_new(job.options->master);
+    int status = job.client ? run_job(&job) : EXIT_TROUBLE;
+    client_free(job.client);
+    buf_free(&job.out);
+    buf_free(&job.note);
+    buf_free(&job.why);
+    return status;
+}
+
+/* Lets --versioning and --public stand for "on" if no value follows. */
+static void complete_switches(int argc, char **argv)
+{
+    static char forms[][sizeof "--versioning=on"] = {"--versioning=on", "--public=on"};
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
+        for (size_t j = 0; j < sizeof forms / sizeof *forms; j++)
+            if (strlen(argv[i]) == strcspn(forms[j], "=") &&
+                !strncmp(argv[i], forms[j], strlen(argv[i])) &&
+                (i + 1 == argc || argv[i + 1][0] == '-'))
+                argv[i] = forms[j];
 }
 
 static const char summary[] =
-    "Prints a bucket's versioning state, object lock, lifecycle rules, policy, ACL, ownership\n"
-    "controls, public access block, CORS rules and tags. Use an S3 client to change them.\n\n"
-    "--json prints {\"bucket\":NAME, \"settings\": {\"versioning\":DOCUMENT, ...}}. DOCUMENT is\n"
-    "S3's XML or JSON text as a string, or null if the setting is not configured. Settings\n"
-    "that the access key may not read are left out.\n\n"
-    "Exit status: 0 success, 1 the settings could not be read, 2 usage error.";
+    "Without NAME, lists the buckets with their sizes, and says which are public. With only\n"
+    "NAME, prints that bucket's settings. The other options create, change or remove it.\n"
+    "'off' turns any setting off. Rules and statements that S3 clients have added stay.\n\n"
+    "Expiry also deletes existing objects, for good unless the bucket has versioning.\n"
+    "A retention keeps versioning on for good. In compliance mode, not even an admin can\n"
+    "destroy a version before its time is up.\n\n"
+    "With NAME, --json prints {\"bucket\":NAME, \"settings\": {\"versioning\":DOCUMENT, ...}}.\n"
+    "DOCUMENT is S3's XML or JSON text as a string, or null if the setting is not configured.\n"
+    "Settings that the access key may not read are left out.\n\n"
+    "Exit status: 0 success, 1 failure, 2 usage error.";
+
+/* clang-format off */
+#define FIELD_OPTION(field, argument, help) \
+    {option_names[field], 0, OPTION_TEXT, &bucket.texts[field], 0, 0, NULL, argument, help}
+/* clang-format on */
 
 int bucket_run(int argc, char **argv)
 {
@@ -101,8 +282,18 @@ int bucket_run(int argc, char **argv)
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &bucket.master, 0, 0, NULL, "URL", "address of the master"},
         {"json", 'j', OPTION_FLAG, &bucket.json, 0, 0, NULL, NULL, "print one JSON document"},
+        {"create", 0, OPTION_FLAG, &bucket.create, 0, 0, NULL, NULL, "create the bucket"},
+        {"remove", 0, OPTION_FLAG, &bucket.remove, 0, 0, NULL, NULL, "remove the empty bucket"},
+        FIELD_OPTION(BUCKET_VERSIONING, "on|off", "keep overwritten and deleted objects"),
+        FIELD_OPTION(BUCKET_RETENTION, "PERIOD", "lock new versions: 30d, or compliance:30d"),
+        FIELD_OPTION(BUCKET_EXPIRE, "DAYS", "delete objects of this age"),
+        FIELD_OPTION(BUCKET_EXPIRE_OLD, "DAYS", "destroy old versions after this long"),
+        FIELD_OPTION(BUCKET_PUBLIC, "on|off", "let anyone download objects"),
+        FIELD_OPTION(BUCKET_CORS, "ORIGIN", "allow requests from pages of this origin"),
+        FIELD_OPTION(BUCKET_QUOTA, "SIZE", "limit the bucket's size, such as 10G"),
     };
-    const struct option_program program = {"larder bucket", "NAME", summary, options,
+    const struct option_program program = {"larder bucket", "[NAME]", summary, options,
                                            sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 1, 1, show_bucket, &bucket);
+    complete_switches(argc, argv);
+    return arguments_run(&program, argc, argv, 0, argc, run, &bucket);
 }
