@@ -18,6 +18,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/objects/accounts.h"
+#include "master/s3/public_url.h"
 
 /* Appends the members that say what the account may do with all keys that start with `prefix`. */
 static void add_permissions(struct buf *out, const struct account *account, const char *prefix)
@@ -27,6 +28,7 @@ static void add_permissions(struct buf *out, const struct account *account, cons
     json_put_bool(out, "list", account_may(account, RIGHT_READ, prefix, len));
     json_put_bool(out, "download", account_may(account, RIGHT_DOWNLOAD, prefix, len));
     json_put_bool(out, "write", account_may(account, RIGHT_WRITE, prefix, len));
+    json_put_bool(out, "settings", account_may(account, RIGHT_ADMIN, prefix, len));
 }
 
 static bool names_prefix(const struct account *account, const char *prefix)
@@ -63,6 +65,7 @@ static void describe(const struct master *master, struct http_request *req,
     json_put_bool(&out, "admin", account_may(account, RIGHT_ADMIN, "/", 1));
     json_put_bool(&out, "keys", master->credentials && account_may(account, RIGHT_KEYS, "/", 1));
     json_put_bool(&out, "overwrite", master->config->overwrite);
+    s3_public_url_add(&out, master->config, req);
     if (named)
         json_put_text(&out, "name", account_name(account));
     json_open_array(&out, "prefixes");

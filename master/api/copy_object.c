@@ -2,6 +2,8 @@
  * Handles PUT /KEY?from=SOURCE, which copies an object within the store. The source object is
  * looked up on whichever shard has it. It is then stored under the new key by a PUT whose bytes
  * the volumes copy, or which reads them from the volumes (master/objects/put.c).
+ *
+ * With &unlinked, the source is the key's own hidden object, which brings it back.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -164,12 +166,18 @@ void copy_object_start(struct worker *worker, struct http_request *req, const st
     }
     *copy = (struct copy_request){
         .worker = worker, .req = req, .key = *key, .original.needs_md5 = true};
+    copy->original.unlinked = http_request_has(req, "unlinked");
     const char *md5 = http_request_header(req, "Content-MD5");
     if (!input_key(req, "from", &copy->original.key))
         copy_object_stored(copy, ST_BAD_REQUEST, "from= must be the key of the object to copy",
                            NULL);
     else if (!input_version(req, "versionId", &copy->original.version))
         copy_object_stored(copy, ST_BAD_REQUEST, NULL, NULL);
+    else if (copy->original.unlinked &&
+             (copy->original.version.kind || strcmp(key->bytes, copy->original.key.bytes) != 0))
+        copy_object_stored(
+            copy, ST_BAD_REQUEST,
+            "an unlinked object can be copied only onto its own key, without versionId", NULL);
     else if (md5 && md5_parse(md5, copy->put.md5))
         copy_object_stored(copy, ST_BAD_REQUEST, "Content-MD5 must be an MD5 in hex or base64",
                            NULL);
