@@ -19,6 +19,7 @@
 #include "common/base/buf.h"
 #include "common/base/text.h"
 #include "common/format/key.h"
+#include "common/format/url.h"
 
 #define V4          "AWS4-HMAC-SHA256"
 #define V4_TIME     "%Y%m%dT%H%M%SZ"
@@ -297,32 +298,65 @@ enum status signature_check_chunk(struct signer *signer, bool trailer,
     return matches(signer, given) ? ST_OK : ST_SIGNATURE;
 }
 
+static bool begin_signing(struct signer *s, const char *secret, uint64_t now_ms)
+{
+    bool dated = set_date(s, (time_t)(now_ms / 1000));
+    snprintf(s->scope, sizeof s->scope, "%.*s/us-east-1/s3/aws4_request", DAY_LENGTH, s->date);
+    return dated && derive_key(s, secret);
+}
+
+/* Gives `head` the path and query in `target`, and signs it, but not its body. */
+static bool sign_target(struct signer *s, struct http_head *head, const char *target, char *names,
+                        char hex[SHA256_HEX + 1])
+{
+    head->path = target;
+    head->path_len = strcspn(target, "?");
+    head->query = target[head->path_len] ? target + head->path_len + 1 : "";
+    head->query_len = strlen(head->query);
+    if (sign_head(s, head, &(struct claim){.names = names, .body_hash = UNSIGNED_PAYLOAD}, false))
+        return false;
+    crypto_hex(s->last, hex);
+    return true;
+}
+
 void signature_sign(struct buf *lines, const char *access_key, const char *secret,
                     const char *method, const char *host, const char *target, uint64_t now_ms)
 {
-    char names[] = "host;" HASH_HEADER ";x-amz-date";
-    const struct claim claim = {.names = names, .body_hash = UNSIGNED_PAYLOAD};
+    char names[] = "host;" HASH_HEADER ";x-amz-date", hex[SHA256_HEX + 1];
     struct signer s = {0};
     struct http_head head = {
         .method_name = method,
-        .path = target,
-        .path_len = strcspn(target, "?"),
         .headers = {{"host", host}, {HASH_HEADER, UNSIGNED_PAYLOAD}, {"x-amz-date", s.date}},
         .header_count = 3,
     };
-    head.query = target[head.path_len] ? target + head.path_len + 1 : "";
-    head.query_len = strlen(head.query);
-    bool dated = set_date(&s, (time_t)(now_ms / 1000));
-    snprintf(s.scope, sizeof s.scope, "%.*s/us-east-1/s3/aws4_request", DAY_LENGTH, s.date);
-    if (!dated || !derive_key(&s, secret) || sign_head(&s, &head, &claim, false)) {
+    if (!begin_signing(&s, secret, now_ms) || !sign_target(&s, &head, target, names, hex)) {
         lines->failed = true;
         return;
     }
-    char hex[SHA256_HEX + 1];
-    crypto_hex(s.last, hex);
     buf_addf(lines, "X-Amz-Date: %s\r\nX-Amz-Content-SHA256: %s\r\n", s.date, UNSIGNED_PAYLOAD);
     buf_addf(lines, "Authorization: %s Credential=%s/%s, SignedHeaders=%s, Signature=%s\r\n", V4,
              access_key, s.scope, names, hex);
+}
+
+void signature_presign(struct buf *target, const char *access_key, const char *secret,
+                       const char *host, unsigned seconds, uint64_t now_ms)
+{
+    char names[] = "host", hex[SHA256_HEX + 1];
+    struct signer s = {0};
+    struct http_head head = {.method_name = "GET", .headers = {{"host", host}}, .header_count = 1};
+    struct buf credential = BUF_INIT;
+    bool begun = begin_signing(&s, secret, now_ms);
+    buf_addf(&credential, "%s/%s", access_key, s.scope);
+    url_put_text(target, "X-Amz-Algorithm", V4);
+    url_put_text(target, "X-Amz-Credential", buf_text(&credential));
+    url_put_text(target, "X-Amz-Date", s.date);
+    url_put_uint(target, "X-Amz-Expires", seconds);
+    url_put_text(target, "X-Amz-SignedHeaders", names);
+    if (begun && buf_ok(&credential) && sign_target(&s, &head, buf_text(target), names, hex))
+        url_put_text(target, "X-Amz-Signature", hex);
+    else
+        target->failed = true;
+    buf_free(&credential);
 }
 
 /* --- Version 2 --- */

@@ -28,6 +28,7 @@ struct batch {
     struct workers *workers;   /* NULL during the pass that only counts the items. */
     struct progress *progress; /* NULL unless standard error is a terminal. */
     uint64_t total_items, total_bytes;
+    bool listing_failed;
     _Atomic uint64_t results[BATCH_STORE_ERROR + 1];
     _Atomic uint64_t bytes; /* The total size of the items with the result BATCH_DONE. */
     atomic_uint errors_in_a_row;
@@ -76,6 +77,16 @@ bool batch_omit(struct batch *batch, enum batch_result result, const char *path,
     return should_continue(batch);
 }
 
+void batch_fail_listing(struct batch *batch)
+{
+    batch->listing_failed = true;
+}
+
+struct client *batch_client(const struct batch *batch)
+{
+    return batch->client;
+}
+
 /* Passes every item to batch_add(). Prints an error and returns false if the listing fails, or if
  * no key has the prefix. */
 static bool list_items(struct batch *batch)
@@ -83,7 +94,7 @@ static bool list_items(struct batch *batch)
     const struct batch_plan *plan = batch->plan;
     if (plan->list) {
         plan->list(plan->arg, batch);
-        return true;
+        return !batch->listing_failed;
     }
     struct object_list list = {.client = batch->client, .prefix = plan->prefix, .retry = true};
     struct listed_object object;
@@ -151,10 +162,10 @@ static void job_run(void *state, void *queued)
         job->path = item->path;
         job->share = (struct progress_share){.progress = batch->progress};
         enum batch_result result = plan->work(plan->arg, job);
-        if (result < BATCH_FAILED || !interrupt_seen())
+        if (result == BATCH_DONE && !plan->tallies)
+            batch_tally(job, item->object.size);
+        else if (result != BATCH_DONE && (result < BATCH_FAILED || !interrupt_seen()))
             batch->results[result]++;
-        if (result == BATCH_DONE)
-            batch->bytes += item->object.size;
         if (result != BATCH_STORE_ERROR)
             batch->errors_in_a_row = 0;
         else if (++batch->errors_in_a_row >= ERRORS_IN_A_ROW_MAX)
@@ -178,13 +189,27 @@ enum batch_result batch_fail(const struct batch_job *job, const char *action, co
     return fail(action, &job->object->key, why);
 }
 
+static enum batch_result failure_of(enum status st, int http)
+{
+    return st || http == 401 || http == 403 || http > 500 ? BATCH_STORE_ERROR : BATCH_FAILED;
+}
+
+enum batch_result batch_fail_request(const struct batch_job *job, const char *action,
+                                     const struct buf *why)
+{
+    int http = client_status(job->client);
+    if (should_continue(job->batch))
+        (void)batch_fail(job, action, buf_text(why) + strspn(buf_text(why), ": "));
+    return failure_of(http ? ST_OK : ST_PEER, http);
+}
+
 enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *action,
                                 const struct key *key)
 {
     int http = client_status(job->client);
     if (should_continue(job->batch))
         client_explain(job->client, st, action, key);
-    return st || http == 401 || http == 403 || http > 500 ? BATCH_STORE_ERROR : BATCH_FAILED;
+    return failure_of(st, http);
 }
 
 enum batch_result batch_check_readable(const struct batch_job *job, const struct key *key)
@@ -227,6 +252,12 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
         return BATCH_FAILED;
     job->batch->met_existing_key = true;
     return fail("store", key, known ? "it exists with different content" : "it exists");
+}
+
+void batch_tally(const struct batch_job *job, uint64_t bytes)
+{
+    job->batch->results[BATCH_DONE]++;
+    job->batch->bytes += bytes;
 }
 
 void batch_note_delete(const struct batch_job *job)

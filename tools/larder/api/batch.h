@@ -59,6 +59,7 @@ struct batch_plan {
     /* Words for the progress line and the summary, such as "storing", "stored" and "files". */
     const char *doing, *done, *unit;
     bool moves_bytes; /* Whether progress is measured in bytes instead of items. */
+    bool tallies;     /* Whether the summary counts the calls of batch_tally() instead of items. */
     /* If `list` is NULL, the items are the objects with this prefix. It is an error if there are
      * none. */
     const struct buf *prefix;
@@ -79,11 +80,19 @@ bool batch_add(struct batch *batch, const struct listed_object *object, const ch
 /* Reports a file that the `list` function cannot add. `result` is BATCH_SKIPPED or BATCH_FAILED.
  * Returns false if the listing should stop. */
 bool batch_omit(struct batch *batch, enum batch_result result, const char *path, const char *why);
+/* Records that the `list` function has failed, and has printed an error. */
+void batch_fail_listing(struct batch *batch);
+/* Returns the listing thread's client, for the `list` function. */
+struct client *batch_client(const struct batch *batch);
 
 /* --- Helpers for the plan's `work` function --- */
 
 /* Prints "could not ACTION KEY: WHY" for the job's key, and returns BATCH_FAILED. */
 enum batch_result batch_fail(const struct batch_job *job, const char *action, const char *why);
+/* Prints "could not ACTION KEY" and a reason from client_why(), and returns a failure as
+ * batch_explain() does. */
+enum batch_result batch_fail_request(const struct batch_job *job, const char *action,
+                                     const struct buf *why);
 /* Prints why the last request of the job's client failed, unless the batch is already stopping.
  * Returns BATCH_STORE_ERROR if other items are likely to fail too, and BATCH_FAILED otherwise. */
 enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *action,
@@ -103,6 +112,8 @@ enum batch_result batch_check_readable(const struct batch_job *job, const struct
  * and returns a failure. */
 enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
                                    const struct key *key, const char *md5);
+/* Counts one thing as done, in a plan that tallies. */
+void batch_tally(const struct batch_job *job, uint64_t bytes);
 /* Call this after a successful DELETE. If the object remains as a version, the summary says so. */
 void batch_note_delete(const struct batch_job *job);
 /* Prints the job's key as one line on standard output. */

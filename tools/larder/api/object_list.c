@@ -11,18 +11,52 @@
 
 static const struct json *items_of(const struct object_list *list)
 {
-    return json_member(list->page, list->versions ? "versions" : "values");
+    return json_member(list->page, list->unlinked   ? "keys"
+                                   : list->versions ? "versions"
+                                                    : "values");
+}
+
+/* The list of unlinked keys does not percent-encode them, and writes a byte that is not UTF-8 as
+ * \udcXX, which the JSON parser rejects. This parses it with such bytes and '%' encoded. */
+static struct json *parse_unlinked(const struct client *client)
+{
+    size_t len;
+    const char *body = client_body(client, &len);
+    struct buf text = BUF_INIT;
+    for (size_t i = 0; i < len; i++) {
+        if (len - i >= 4 && !memcmp(body + i, "\\udc", 4)) {
+            buf_addc(&text, '%');
+            i += 3;
+        } else if (body[i] == '\\' && i + 1 < len) {
+            buf_add(&text, body + i++, 2);
+        } else {
+            buf_add(&text, body[i] == '%' ? "%25" : body + i, body[i] == '%' ? 3 : 1);
+        }
+    }
+    struct json *page = buf_ok(&text) ? json_parse(buf_text(&text), text.len, NULL) : NULL;
+    buf_free(&text);
+    return page;
+}
+
+static void add_query(const struct object_list *list, const char *start, struct buf *path)
+{
+    struct key key;
+    url_put_flag(path, list->unlinked ? "unlinked" : "list");
+    if (!list->unlinked)
+        url_put_flag(path, list->versions ? "versions" : "sizes");
+    url_put_uint(path, "limit", 1000);
+    url_put_flag(path, "start=");
+    if (list->unlinked && !key_from_path(&key, start, strlen(start)))
+        key_encode(path, key.bytes, key.len);
+    else
+        buf_adds(path, start);
 }
 
 static enum status fetch_page(struct object_list *list, const char *start)
 {
     struct buf path = BUF_INIT;
     key_encode(&path, list->prefix->data, list->prefix->len);
-    url_put_flag(&path, "list");
-    url_put_flag(&path, list->versions ? "versions" : "sizes");
-    url_put_uint(&path, "limit", 1000);
-    url_put_flag(&path, "start=");
-    buf_adds(&path, start);
+    add_query(list, start, &path);
     enum status st;
     unsigned tries = 0;
     do
@@ -31,7 +65,9 @@ static enum status fetch_page(struct object_list *list, const char *start)
     buf_free(&path);
     object_list_free(list);
     bool ok = !st && client_status(list->client) == 200;
-    list->page = ok ? client_json(list->client) : NULL;
+    list->page = !ok              ? NULL
+                 : list->unlinked ? parse_unlinked(list->client)
+                                  : client_json(list->client);
     if (json_is_list(items_of(list)))
         return ST_OK;
     if (!list->quiet && ok)
@@ -44,7 +80,7 @@ static enum status fetch_page(struct object_list *list, const char *start)
 
 bool object_list_parse(const struct json *item, struct listed_object *object)
 {
-    const char *key = json_text(json_member(item, "key"));
+    const char *key = json_text(json_is_map(item) ? json_member(item, "key") : item);
     const char *md5 = json_text(json_member(item, "md5"));
     object->size = (uint64_t)json_int(json_member(item, "size"), 0);
     object->time_ms = (uint64_t)json_int(json_member(item, "time"), 0);
@@ -66,7 +102,7 @@ enum status object_list_next(struct object_list *list, struct listed_object *obj
         const char *next = json_text(json_member(list->page, "next"));
         if (list->page && !(next && *next))
             return ST_NOT_FOUND;
-        enum status st = fetch_page(list, next ? next : "");
+        enum status st = fetch_page(list, next ? next : list->start ? list->start : "");
         if (st)
             return st;
     }

@@ -13,13 +13,15 @@
 #include "common/format/key.h"
 #include "common/format/version.h"
 
-/* A listing in progress. The caller sets the first five members, and zeroes the rest. */
+/* A listing in progress. The caller sets the members before `page`, and zeroes the rest. */
 struct object_list {
     struct client *client;    /* The client may be used for other requests during the listing. */
     const struct buf *prefix; /* The prefix, which begins with '/'. */
     bool quiet;               /* Do not print an error if a page cannot be fetched. */
     bool retry;               /* Retry after temporary failures, such as a busy master. */
     bool versions;            /* List all versions and delete markers, each key's newest first. */
+    bool unlinked;            /* List the unlinked keys instead, without sizes, times or MD5s. */
+    const char *start;        /* The first key to list, percent-encoded, or NULL. */
     struct json *page;
     size_t index;
 };

@@ -32,4 +32,28 @@ struct restore {
 bool restore_step(struct restore *restore, unsigned ms) MUST_CHECK;
 void restore_free(struct restore *restore);
 
+/* --- The parts of a step, for a caller that restores keys in parallel --- */
+
+/* A listing of a folder's keys: first those with versions, and then the unlinked ones. */
+struct restore_walk {
+    struct object_list list;
+    uint64_t at_ms;
+    enum bucket_versioning versioning;
+    struct key last;
+    bool has_keys, has_history;
+};
+
+/* Starts at the position of `restore`, which must not change before restore_walk_end(). */
+void restore_walk_begin(struct restore_walk *walk, const struct restore *restore);
+/* Reads the newest version of the next key. Returns ST_NOT_FOUND after the last key. */
+enum status restore_walk_next(struct restore_walk *walk, struct listed_object *newest) MUST_CHECK;
+/* Frees a walk whose last result was `st`. Returns false, and appends the reason, if the listing
+ * has failed, or if it has covered the whole folder and found no history to restore from. */
+bool restore_walk_end(struct restore_walk *walk, enum status st, struct buf *why) MUST_CHECK;
+
+/* Returns whether a key from the walk may have to be restored. */
+bool restore_concerns(const struct listed_object *newest, uint64_t at_ms) MUST_CHECK;
+/* Restores such a key. The caller sets `client`, `at_ms` and `dry_run`, and frees `why`. */
+enum undo_result restore_key(struct undo *undo, const struct listed_object *newest) MUST_CHECK;
+
 #endif

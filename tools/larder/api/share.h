@@ -16,7 +16,7 @@ struct share {
     struct client *client; /* It must sign its requests with the access key below. */
     const struct key *key;
     struct version_id version;           /* VERSION_NONE for whichever version is current. */
-    const char *access_key, *secret_key; /* NULL if the user has no access key. */
+    const char *access_key, *secret_key; /* NULL for the process's own, if it has one. */
     unsigned seconds;                    /* From 1 to SHARE_SECONDS_MAX. */
     /* The S3 endpoint as recipients reach it, such as "https://s3.example.com". If it is NULL,
      * LARDER_S3_ENDPOINT names it, or else the master does. */

@@ -7,12 +7,15 @@
 
 #include "common/format/version.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/api/settings.h"
 
 enum { VERSIONS_QUERY = 32 + VERSION_ID_TEXT };
 
 #define VERSIONS_KEPT                                                                              \
     "The bucket keeps versions, and they still take up space. See 'larder ls --versions', "        \
-    "'larder undo' and 'larder rm --version-id'."
+    "'larder undo' and 'larder rm --versions'."
+#define VERSIONS_NO_SUCH   ": there is no such version; see 'larder ls --versions'"
+#define VERSIONS_IS_MARKER ": this version is a delete marker, which has no content"
 
 /* Writes and returns the query that names a version. Returns "" for VERSION_NONE. */
 const char *versions_query(struct version_id version, char query[VERSIONS_QUERY]);
@@ -30,8 +33,26 @@ bool versions_added_marker(const struct client *client) MUST_CHECK;
  * comes after all of that key's versions. */
 bool versions_is_past(size_t len, const struct key *listed) MUST_CHECK;
 
+/* A listing of the versions and delete markers of one key, newest first. It must not be moved. */
+struct version_list {
+    struct buf key;
+    struct object_list objects;
+};
+
+void versions_begin(struct version_list *list, struct client *client, const struct key *key);
+/* Reads the next entry. Returns ST_NOT_FOUND after the last one. */
+enum status versions_next(struct version_list *list, struct listed_object *entry) MUST_CHECK;
+void versions_end(struct version_list *list);
+
+/* Appends why a listing of versions has failed with `st`, as client_why() does. */
+void versions_why_unlisted(const struct client *client, enum status st, struct buf *why);
+/* Appends that undoing needs versioning, and how to turn that on for a key or prefix. */
+void versions_advise(const char *path, enum bucket_versioning state, struct buf *why);
+
 enum undo_result {
     UNDO_DONE,
+    UNDO_NOTHING, /* With `at_ms` or `in_folder`: the key is already as it should be. */
+    UNDO_TOO_NEW, /* With `in_folder`: the object has no version from that time, and was kept. */
     UNDO_REFUSED, /* The object's history does not allow it. */
     UNDO_FAILED   /* A request failed; see client_status(). */
 };
@@ -42,16 +63,27 @@ struct undo {
     /* The version to bring back. If it is VERSION_NONE, versions_undo() sets it to the newest
      * object that is not current. */
     struct version_id version;
+    /* If this is not 0, the version to bring back is the one that was current at this time. No copy
+     * is made if the newest object has the same content and stored headers. */
+    uint64_t at_ms;
+    /* The key is one of a folder. Without `at_ms`, it is then brought back only if it is deleted.
+     */
+    bool in_folder;
+    bool dry_run; /* Finds the result, but changes nothing. */
     /* The version that the user believes to be the newest, or VERSION_NONE for any. */
     struct version_id newest;
     /* The new version that holds a copy, or VERSION_NONE if no copy was needed. */
     struct version_id copy;
-    struct buf why; /* The reason for a failure, as from client_why(). The caller frees it. */
+    uint64_t size;     /* The size of the version that was brought back. */
+    bool was_unlinked; /* The object was unlinked, and has neither a version nor a known size. */
+    struct buf why;    /* The reason for a failure, as from client_why(). The caller frees it. */
 };
 
 /* Makes a version's content current. If only delete markers are newer, it removes them. Otherwise
  * it copies the version onto its key. It destroys no data, and it refuses to replace an object that
- * another client stores meanwhile. */
+ * another client stores meanwhile. A key without versions is brought back if it is unlinked. */
 enum undo_result versions_undo(struct undo *undo) MUST_CHECK;
+/* Brings back a key that is known to be unlinked. */
+enum undo_result versions_undo_unlink(struct undo *undo) MUST_CHECK;
 
 #endif

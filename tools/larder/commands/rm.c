@@ -15,21 +15,21 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/versions.h"
+#include "tools/larder/commands/rm_versions.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 
-enum { TIMEOUT_MS = 300 * 1000 };
+enum { TIMEOUT_MS = 300 * 1000, VERSION_OPTIONS = 4 };
 
 struct verb {
     const char *command, *method, *action, *doing, *done, *would_do;
-    bool takes_version; /* Whether the command has --version-id, which is the last option. */
+    bool takes_version; /* Whether the command has the last VERSION_OPTIONS options. */
 };
 
 struct deletion {
     const struct verb *verb;
-    struct batch_options options;
-    bool recursive, dry_run, all;
+    struct rm_options options;
     char *version_text;
     struct version_id version;
 };
@@ -40,7 +40,7 @@ static int delete_key(const struct deletion *deletion, struct client *client, co
                       const char *fallback)
 {
     struct key key;
-    if (!arguments_key(text, deletion->options.raw, &key))
+    if (!arguments_key(text, deletion->options.batch.raw, &key))
         return EXIT_TROUBLE;
     char query[VERSIONS_QUERY] = "", id[VERSION_ID_TEXT];
     if (deletion->version.kind)
@@ -84,11 +84,11 @@ static int delete_url(const struct deletion *deletion, struct client *client, co
  * precedence over other failures in the exit status. */
 static int delete_keys(const struct deletion *deletion, char *const *args, int count)
 {
-    struct client *client = client_new(deletion->options.master);
+    struct client *client = client_new(deletion->options.batch.master);
     int result = client ? EXIT_OK : EXIT_TROUBLE;
     bool kept = false;
     for (int i = 0; client && i < count; i++) {
-        int key_result = !deletion->options.raw && s3_url_is(args[i])
+        int key_result = !deletion->options.batch.raw && s3_url_is(args[i])
                              ? delete_url(deletion, client, args[i])
                              : delete_key(deletion, client, args[i], NULL);
         result = key_result > result ? key_result : result;
@@ -105,7 +105,7 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
 static enum batch_result delete_item(void *arg, struct batch_job *job)
 {
     const struct deletion *deletion = arg;
-    if (deletion->dry_run) {
+    if (deletion->options.dry_run) {
         batch_print(job);
         return BATCH_DONE;
     }
@@ -118,17 +118,11 @@ static enum batch_result delete_item(void *arg, struct batch_job *job)
     return batch_explain(job, st, deletion->verb->action, &job->object->key);
 }
 
-/* Parses a prefix, or prints an error and returns false. Deleting the whole store requires --all,
- * because an unset shell variable would otherwise select every key. */
 static bool read_folder(const struct deletion *deletion, const char *text, struct buf *prefix)
 {
-    buf_clear(prefix);
-    if (!arguments_folder(text, deletion->options.raw, prefix))
-        return false;
-    if (prefix->len > 1 || deletion->all || deletion->dry_run)
-        return true;
-    output_error("'%s' matches every key in the store; add --all if you mean that", text);
-    return false;
+    const struct rm_options *options = &deletion->options;
+    return arguments_chosen_folder(text, options->batch.raw, options->all || options->dry_run,
+                                   prefix);
 }
 
 /* Deletes the given folders and returns the exit status. Nothing is deleted if any prefix is
@@ -138,16 +132,16 @@ static int delete_folders(void *arg, char *const *args, int count)
     struct deletion *deletion = arg;
     const struct verb *verb = deletion->verb;
     struct buf prefix = BUF_INIT;
-    const struct batch_plan plan = {.options = &deletion->options,
-                                    .doing = deletion->dry_run ? "listing" : verb->doing,
-                                    .done = deletion->dry_run ? verb->would_do : verb->done,
+    const struct batch_plan plan = {.options = &deletion->options.batch,
+                                    .doing = deletion->options.dry_run ? "listing" : verb->doing,
+                                    .done = deletion->options.dry_run ? verb->would_do : verb->done,
                                     .unit = "keys",
                                     .prefix = &prefix,
                                     .work = delete_item,
                                     .arg = deletion};
     int result = EXIT_OK;
-    if (deletion->dry_run)
-        deletion->options.jobs = 1; /* A single thread prints the keys in order. */
+    if (deletion->options.dry_run)
+        deletion->options.batch.jobs = 1; /* A single thread prints the keys in order. */
     for (int i = 0; i < count; i++)
         if (!read_folder(deletion, args[i], &prefix))
             result = EXIT_TROUBLE;
@@ -163,18 +157,24 @@ static int delete_folders(void *arg, char *const *args, int count)
 static int delete_all(void *arg, char *const *args, int count)
 {
     struct deletion *deletion = arg;
-    const struct s3_url_plan plan = {.master = deletion->options.master,
-                                     .raw = deletion->options.raw,
-                                     .others = S3_URL_FOLDER,
-                                     .last = S3_URL_FOLDER};
-    if (!arguments_version(deletion->version_text, count == 1 && !deletion->recursive,
+    struct rm_options *options = &deletion->options;
+    enum s3_url_use use = options->recursive ? S3_URL_FOLDER : S3_URL_KEY;
+    const struct s3_url_plan plan = {
+        .master = options->batch.master, .raw = options->batch.raw, .others = use, .last = use};
+    bool destroys = options->versions || options->old_versions;
+    if (!arguments_version(deletion->version_text, count == 1 && !options->recursive,
                            &deletion->version))
         return EXIT_TROUBLE;
-    if (deletion->recursive)
+    if (options->versions + options->old_versions + (deletion->version_text != NULL) > 1)
+        output_error("use only one of --versions, --old-versions and --version-id");
+    else if (!options->recursive && (options->all || (options->dry_run && !destroys)))
+        output_error("--dry-run and --all require -r");
+    else if (destroys)
+        return s3_url_run(&plan, rm_versions, options, args, count);
+    else if (options->recursive)
         return s3_url_run(&plan, delete_folders, deletion, args, count);
-    if (!deletion->dry_run && !deletion->all)
+    else
         return delete_keys(deletion, args, count);
-    output_error("--dry-run and --all require -r");
     return EXIT_TROUBLE;
 }
 
@@ -182,18 +182,25 @@ static int run(const struct verb *verb, const char *summary, int argc, char **ar
 {
     struct deletion deletion = {.verb = verb};
     const struct option_spec options[] = {
-        BATCH_OPTIONS(deletion.options),
-        {"recursive", 'r', OPTION_FLAG, &deletion.recursive, 0, 0, NULL, NULL,
+        BATCH_OPTIONS(deletion.options.batch),
+        {"recursive", 'r', OPTION_FLAG, &deletion.options.recursive, 0, 0, NULL, NULL,
          "work on all keys under PREFIX/"},
-        {"dry-run", 'n', OPTION_FLAG, &deletion.dry_run, 0, 0, NULL, NULL,
-         "with -r, only print the keys"},
-        {"all", 0, OPTION_FLAG, &deletion.all, 0, 0, NULL, NULL,
+        {"dry-run", 'n', OPTION_FLAG, &deletion.options.dry_run, 0, 0, NULL, NULL,
+         verb->takes_version ? "with -r or --versions, only print what would be deleted"
+                             : "with -r, only print the keys"},
+        {"all", 0, OPTION_FLAG, &deletion.options.all, 0, 0, NULL, NULL,
          "with -r, allow the prefix /, which is the whole store"},
         VERSION_OPTION(deletion.version_text, "destroy this version of KEY for good"),
+        {"versions", 0, OPTION_FLAG, &deletion.options.versions, 0, 0, NULL, NULL,
+         "destroy all versions and delete markers for good"},
+        {"old-versions", 0, OPTION_FLAG, &deletion.options.old_versions, 0, 0, NULL, NULL,
+         "like --versions, but keep the current objects"},
+        {"yes", 'y', OPTION_FLAG, &deletion.options.yes, 0, 0, NULL, NULL,
+         "destroy versions without asking"},
     };
     const struct option_program program = {
         verb->command, "KEY... | -r PREFIX/...", summary, options,
-        sizeof options / sizeof options[0] - !verb->takes_version};
+        sizeof options / sizeof options[0] - (verb->takes_version ? 0 : VERSION_OPTIONS)};
     return arguments_run(&program, argc, argv, 1, argc, delete_all, &deletion);
 }
 
@@ -205,7 +212,8 @@ int rm_run(int argc, char **argv)
         &verb,
         "Deletes objects. If the master runs with --protect, you must 'larder unlink' them first.\n"
         "In a bucket with versioning, the objects remain as versions and take up space until\n"
-        "you delete them with --version-id. 'larder undo' brings them back.\n"
+        "you destroy them. 'larder undo' brings them back. --versions and --old-versions count\n"
+        "the versions and ask first; without a terminal, they need --yes.\n"
         "Exit status: 0 all were deleted, 1 some failed or did not exist, 2 usage error.",
         argc, argv);
 }
@@ -217,7 +225,8 @@ int unlink_run(int argc, char **argv)
     return run(
         &verb,
         "Hides objects from readers (a soft delete). Their data stays on the volumes until you\n"
-        "delete it with 'larder rm'. 'larder ls --unlinked' lists the hidden keys.\n"
+        "delete it with 'larder rm'. 'larder ls --unlinked' lists the hidden keys, and\n"
+        "'larder undo' brings them back.\n"
         "Exit status: 0 all were hidden, 1 some failed or did not exist, 2 usage error.",
         argc, argv);
 }

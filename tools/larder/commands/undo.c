@@ -1,67 +1,195 @@
-/* Implements `larder undo`, which brings back a deleted or overwritten object. */
+/* Implements `larder undo`, which brings back deleted, overwritten or unlinked objects. */
+#include <stdatomic.h>
+
+#include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/restore.h"
 #include "tools/larder/api/s3_url.h"
-#include "tools/larder/api/versions.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/interrupt.h"
 
-struct undo_options {
-    char *master, *version;
-    bool raw;
+struct undo_command {
+    struct batch_options options;
+    char *version_text, *at_text;
+    bool recursive, dry_run, all;
+    struct version_id version;
+    uint64_t at_ms;
+    struct buf prefix;
+    _Atomic uint64_t restored, kept;
 };
+
+/* --- One key --- */
+
+static void print_result(const struct undo *undo, enum undo_result result, const char *name)
+{
+    char id[VERSION_ID_TEXT], copy[VERSION_ID_TEXT];
+    (void)version_id_text(undo->version, id);
+    if (result == UNDO_NOTHING)
+        say("%s: it is already as it was at that time\n", name);
+    else if (undo->was_unlinked)
+        say("%s: the unlinked object %s back\n", name, undo->dry_run ? "would be brought" : "is");
+    else if (undo->dry_run)
+        say("%s: version %s would be brought back\n", name, id);
+    else if (undo->copy.kind)
+        say("%s: version %s was copied to the new current version %s\n", name, id,
+            version_id_text(undo->copy, copy));
+    else
+        say("%s: version %s is current\n", name, id);
+}
 
 static int undo_key(void *arg, char *const *args, int count UNUSED)
 {
-    const struct undo_options *options = arg;
+    const struct undo_command *command = arg;
     struct key key;
-    struct undo undo = {.key = &key};
-    if (!arguments_key(args[0], options->raw, &key) ||
-        !arguments_version(options->version, true, &undo.version) ||
-        !(undo.client = client_new(options->master)))
+    struct undo undo = {.key = &key,
+                        .version = command->version,
+                        .at_ms = command->at_ms,
+                        .dry_run = command->dry_run};
+    if (!arguments_key(args[0], command->options.raw, &key) ||
+        !(undo.client = client_new(command->options.master)))
         return EXIT_TROUBLE;
-    char id[VERSION_ID_TEXT], copy[VERSION_ID_TEXT];
     struct buf name = BUF_INIT;
     key_encode(&name, key.bytes, key.len);
-    bool done = versions_undo(&undo) == UNDO_DONE;
-    if (!done)
-        output_error("could not bring back %s%s", buf_text(&name), buf_text(&undo.why));
-    else if (undo.copy.kind)
-        say("%s: version %s was copied to the new current version %s\n", buf_text(&name),
-            version_id_text(undo.version, id), version_id_text(undo.copy, copy));
+    enum undo_result result = versions_undo(&undo);
+    bool done = result == UNDO_DONE || result == UNDO_NOTHING;
+    if (done)
+        print_result(&undo, result, buf_text(&name));
     else
-        say("%s: version %s is current\n", buf_text(&name), version_id_text(undo.version, id));
+        output_error("could not bring back %s%s", buf_text(&name), buf_text(&undo.why));
     buf_free(&name);
     buf_free(&undo.why);
     client_free(undo.client);
     return output_flush() && done ? EXIT_OK : EXIT_FAILED;
 }
 
-static int resolve_url(void *arg, char *const *args, int count)
+/* --- A folder --- */
+
+static void list_keys(void *arg, struct batch *batch)
 {
-    const struct undo_options *options = arg;
-    const struct s3_url_plan plan = {
-        .master = options->master, .raw = options->raw, .last = S3_URL_KEY};
-    return s3_url_run(&plan, undo_key, arg, args, count);
+    const struct undo_command *command = arg;
+    const struct restore restore = {
+        .client = batch_client(batch), .prefix = &command->prefix, .at_ms = command->at_ms};
+    struct restore_walk walk;
+    struct listed_object newest;
+    struct buf why = BUF_INIT;
+    enum status st;
+    restore_walk_begin(&walk, &restore);
+    while (!(st = restore_walk_next(&walk, &newest)) && !interrupt_seen())
+        if (restore_concerns(&newest, command->at_ms) && !batch_add(batch, &newest, ""))
+            break;
+    key_encode(&why, command->prefix.data, command->prefix.len);
+    if (!restore_walk_end(&walk, st, &why) && !interrupt_seen()) {
+        output_error("could not restore %s", buf_text(&why));
+        batch_fail_listing(batch);
+    }
+    buf_free(&why);
+}
+
+static enum batch_result restore_item(void *arg, struct batch_job *job)
+{
+    struct undo_command *command = arg;
+    struct undo undo = {
+        .client = job->client, .at_ms = command->at_ms, .dry_run = command->dry_run};
+    enum undo_result undone = restore_key(&undo, job->object);
+    enum batch_result result = BATCH_DONE;
+    if (undone == UNDO_REFUSED || undone == UNDO_FAILED)
+        result = batch_fail_request(job, "restore", &undo.why);
+    if (undone == UNDO_DONE && command->dry_run)
+        batch_print(job);
+    if (undone == UNDO_DONE)
+        batch_tally(job, undo.size);
+    command->restored += undone == UNDO_DONE;
+    command->kept += undone == UNDO_TOO_NEW;
+    buf_free(&undo.why);
+    return result;
+}
+
+static void print_notes(const struct undo_command *command, int result)
+{
+    struct buf line = BUF_INIT;
+    if (command->kept)
+        progress_counts(&line, "Kept # object~ without a version from that time.",
+                        &(uint64_t){command->kept});
+    if (result == EXIT_OK && !command->restored)
+        buf_adds(&line,
+                 line.len ? " Nothing else had to be restored." : "Nothing had to be restored.");
+    if (line.len)
+        output_note(buf_text(&line));
+    buf_free(&line);
+}
+
+static int undo_folder(void *arg, char *const *args, int count UNUSED)
+{
+    struct undo_command *command = arg;
+    const struct batch_plan plan = {.options = &command->options,
+                                    .doing = command->dry_run ? "checking" : "restoring",
+                                    .done = command->dry_run ? "would be restored" : "restored",
+                                    .unit = "keys",
+                                    .tallies = true,
+                                    .list = list_keys,
+                                    .work = restore_item,
+                                    .arg = command};
+    if (command->dry_run)
+        command->options.jobs = 1; /* A single thread prints the keys in order. */
+    int result = arguments_chosen_folder(args[0], command->options.raw,
+                                         command->all || command->dry_run, &command->prefix)
+                     ? batch_run(&plan)
+                     : EXIT_TROUBLE;
+    print_notes(command, result);
+    buf_free(&command->prefix);
+    return result;
+}
+
+/* --- The command --- */
+
+static int undo_any(void *arg, char *const *args, int count)
+{
+    struct undo_command *command = arg;
+    const char *at = command->at_text;
+    const char *why = at ? restore_parse_time(at, false, &command->at_ms) : NULL;
+    const struct s3_url_plan plan = {.master = command->options.master,
+                                     .raw = command->options.raw,
+                                     .last = command->recursive ? S3_URL_FOLDER : S3_URL_KEY};
+    if (why)
+        output_error("--at: '%.100s' %s", at, why);
+    else if (at && command->version_text)
+        output_error("--at and --version-id both choose a version; use only one");
+    else if (command->all && !command->recursive)
+        output_error("--all requires -r");
+    else if (arguments_version(command->version_text, !command->recursive, &command->version))
+        return s3_url_run(&plan, command->recursive ? undo_folder : undo_key, arg, args, count);
+    return EXIT_TROUBLE;
 }
 
 static const char summary[] =
-    "Brings back a deleted or overwritten object in a bucket with versioning. A delete is\n"
-    "undone by removing the delete markers. An overwrite is undone by copying the previous\n"
-    "version onto the key, so a second 'larder undo' reverses that. No data is destroyed, and\n"
-    "an object that another client stores meanwhile stays current.\n"
-    "'larder ls --versions KEY' shows the IDs for --version-id.\n"
-    "Exit status: 0 the object is back, 1 it is not, 2 usage error.";
+    "Brings back an unlinked object, or a deleted or overwritten one in a bucket with\n"
+    "versioning. A delete is undone by removing the delete markers. An overwrite is undone by\n"
+    "copying the previous version onto the key, so a second 'larder undo KEY' reverses that.\n"
+    "With -r, it brings back a folder's deleted and unlinked objects, and leaves the others\n"
+    "alone. With --at, each key gets the content that it had then, and newer keys are kept.\n"
+    "Both are safe to repeat. TIME is local unless it has a zone: 2030-01-31, 14:30,\n"
+    "'2030-01-31 14:30:05', 2030-01-31T14:30Z or '2h ago'.\n"
+    "No data is destroyed, and an object that another client stores meanwhile stays current.\n"
+    "'larder ls --versions KEY' shows the times, and the IDs for --version-id.\n"
+    "Exit status: 0 the objects are back, 1 some are not, 2 usage error.";
 
 int undo_run(int argc, char **argv)
 {
-    struct undo_options undo = {0};
+    struct undo_command undo = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &undo.master, 0, 0, NULL, "URL", "address of the master"},
-        {"raw", 0, OPTION_FLAG, &undo.raw, 0, 0, NULL, NULL, "do not percent-decode KEY"},
-        VERSION_OPTION(undo.version, "bring back this version instead of the previous one"),
+        BATCH_OPTIONS(undo.options),
+        {"recursive", 'r', OPTION_FLAG, &undo.recursive, 0, 0, NULL, NULL,
+         "restore all keys under PREFIX/"},
+        {"at", 0, OPTION_TEXT, &undo.at_text, 0, 0, NULL, "TIME",
+         "bring back what was current at this time"},
+        {"dry-run", 'n', OPTION_FLAG, &undo.dry_run, 0, 0, NULL, NULL,
+         "only print what would be brought back"},
+        {"all", 0, OPTION_FLAG, &undo.all, 0, 0, NULL, NULL,
+         "with -r, allow the prefix /, which is the whole store"},
+        VERSION_OPTION(undo.version_text, "bring back this version instead of the previous one"),
     };
-    const struct option_program program = {"larder undo", "KEY", summary, options,
+    const struct option_program program = {"larder undo", "KEY | -r PREFIX/", summary, options,
                                            sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 1, 1, resolve_url, &undo);
+    return arguments_run(&program, argc, argv, 1, 1, undo_any, &undo);
 }

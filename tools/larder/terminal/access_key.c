@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/credentials.h"
 #include "common/access/signature.h"
 #include "common/base/buf.h"
 #include "common/base/durable.h"
@@ -17,6 +18,7 @@
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/http/http_signing.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
 enum { WORD_SIZE = 1024 };
@@ -92,4 +94,50 @@ bool access_key_setup(const char *path)
 bool access_key_is_set(void)
 {
     return *name != 0;
+}
+
+const char *access_key_name(void)
+{
+    return name;
+}
+
+const char *access_key_secret(void)
+{
+    return secret;
+}
+
+/* Keeps the admin of the whole store that is called "admin", or else the first one. */
+static void keep_if_admin(void *arg UNUSED, const struct account_line *line)
+{
+    const struct account *account = line->account;
+    uint64_t expires_ms = account_expires_ms(account);
+    if (account_is_anonymous(account) || !account_may(account, RIGHT_ADMIN, "/", 1) ||
+        (expires_ms && expires_ms <= loop_wall_ms()) ||
+        (*name && strcmp(account_name(account), "admin") != 0))
+        return;
+    (void)snprintf(name, sizeof name, "%s", account_name(account));
+    (void)snprintf(secret, sizeof secret, "%s", account_secret(account));
+}
+
+static void load_local_admin(const char *path)
+{
+    struct buf text = BUF_INIT, why = BUF_INIT;
+    if (durable_read(AT_FDCWD, path, &text) ||
+        credentials_scan_eager(&text, path, keep_if_admin, NULL, &why))
+        *name = *secret = 0;
+    buf_free(&text);
+    buf_free(&why);
+}
+
+static void sign_if_set(void *arg UNUSED, struct buf *lines, const struct http_head *head)
+{
+    if (*name)
+        sign(lines, head);
+}
+
+void access_key_use_alone(void)
+{
+    if (!*name && local_config_accounts())
+        load_local_admin(local_config_accounts());
+    http_signing_override(sign_if_set, NULL);
 }

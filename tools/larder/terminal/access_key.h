@@ -12,5 +12,13 @@
 bool access_key_setup(const char *path) MUST_CHECK;
 /* Returns whether access_key_setup() has loaded an access key. */
 bool access_key_is_set(void);
+/* These return the two halves of the access key, or "" if there is none. */
+const char *access_key_name(void);
+const char *access_key_secret(void);
+
+/* Makes the calling thread sign its requests with the access key alone, and never with the cluster
+ * secret. If the user has given no access key, it loads the admin's from the credentials file of
+ * the local store, if that can be read. Otherwise, the requests are not signed. */
+void access_key_use_alone(void);
 
 #endif

@@ -86,6 +86,17 @@ bool arguments_folder(const char *text, bool raw, struct buf *out)
     return buf_ok(out);
 }
 
+bool arguments_chosen_folder(const char *text, bool raw, bool all, struct buf *out)
+{
+    buf_clear(out);
+    if (!arguments_folder(text, raw, out))
+        return false;
+    if (out->len > 1 || all)
+        return true;
+    output_error("'%s' matches every key in the store; add --all if you mean that", text);
+    return false;
+}
+
 bool arguments_is_folder(const char *text)
 {
     return *text && !*tree_name(text);

@@ -55,6 +55,9 @@ bool arguments_prefix(const char *text, bool raw, struct buf *out) MUST_CHECK;
 
 /* Like arguments_prefix(), but also appends a trailing '/' if there is none. */
 bool arguments_folder(const char *text, bool raw, struct buf *out) MUST_CHECK;
+/* Like arguments_folder(), for a command that changes the folder. It refuses the whole store unless
+ * `all` is set, because an unset shell variable would otherwise select every key. */
+bool arguments_chosen_folder(const char *text, bool raw, bool all, struct buf *out) MUST_CHECK;
 /* Returns whether the text ends in '/'. */
 bool arguments_is_folder(const char *text);
 

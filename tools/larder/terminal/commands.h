@@ -24,6 +24,7 @@ int du_run(int argc, char **argv);
 int rm_run(int argc, char **argv);
 int unlink_run(int argc, char **argv);
 int undo_run(int argc, char **argv);
+int share_run(int argc, char **argv);
 int bucket_run(int argc, char **argv);
 int ls_run(int argc, char **argv);
 int stat_run(int argc, char **argv);

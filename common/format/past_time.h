@@ -1,0 +1,24 @@
+/* Parses a point in the past, as people write it. */
+#ifndef LARDER_COMMON_PAST_TIME_H
+#define LARDER_COMMON_PAST_TIME_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+
+/*
+ * Parses one of these forms into Unix milliseconds, which are never 0:
+ *
+ * - "2030-01-31", which means the start of that day.
+ * - "2030-01-31 14:30", "2030-01-31T14:30:05.2+01:00" or "2030-01-31 14:30:05 UTC". A whole second
+ *   means its end, so that it includes whatever a listing shows with that time.
+ * - "14:30", which is today.
+ * - "2h" or "2 hours ago", counted from `now_ms`.
+ *
+ * A time without a zone is in local time, unless `utc` is set. Returns NULL, or a phrase that the
+ * caller can print after the quoted text.
+ */
+const char *past_time_parse(const char *text, bool utc, uint64_t now_ms, uint64_t *ms) MUST_CHECK;
+
+#endif

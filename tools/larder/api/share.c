@@ -1,0 +1,169 @@
+/* Makes presigned URLs; see share.h. */
+#include "tools/larder/api/share.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/signature.h"
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/format/address.h"
+#include "common/format/scheme.h"
+#include "common/format/url.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/settings.h"
+#include "tools/larder/api/versions.h"
+#include "tools/larder/terminal/access_key.h"
+
+#define NAME_ENDPOINT "with --endpoint or LARDER_S3_ENDPOINT"
+
+static const char needs_access_key[] =
+    ": a URL is signed with an access key, never with the cluster secret. Set LARDER_ACCESS_KEY "
+    "and LARDER_SECRET_KEY, or use --credentials FILE; 'larder key add' creates an access key";
+static const char no_bucket[] =
+    ": S3 serves only keys of the form /BUCKET/NAME, and this key is in no bucket. Copy it into "
+    "one with 'larder cp'";
+static const char no_endpoint[] =
+    ": this master has no S3 endpoint. Restart it with --s3 PORT, or name another master's "
+    "endpoint " NAME_ENDPOINT;
+static const char too_old[] = ": the master is too old to report its S3 endpoint. Upgrade it, or "
+                              "name the endpoint " NAME_ENDPOINT;
+
+static bool refuse(struct share *share, const char *why)
+{
+    buf_adds(&share->why, why);
+    return false;
+}
+
+static bool fail(struct share *share, enum status st)
+{
+    client_why(share->client, st, &share->why);
+    return false;
+}
+
+static bool check_object(struct share *share)
+{
+    char query[VERSIONS_QUERY], bucket[KEY_BUCKET_MAX + 1];
+    const struct key *key = share->key;
+    enum status st =
+        client_key_request(share->client, "HEAD", key,
+                           share->version.kind ? versions_query(share->version, query) : "?relay");
+    int http = st ? 0 : client_status(share->client);
+    if (http == 404)
+        return refuse(share, share->version.kind
+                                 ? ": no object has this version ID; see 'larder ls --versions'"
+                                 : ": there is no such object. A URL cannot share a folder");
+    if (http == 403)
+        return refuse(share, ": the access key may not read it, so the URL would not work");
+    if (http != 200)
+        return fail(share, st);
+    return (settings_bucket_of(key->bytes, bucket) && key->len > strlen(bucket) + 2 &&
+            settings_versioning(share->client, key->bytes) != BUCKET_ABSENT) ||
+           refuse(share, no_bucket);
+}
+
+/* Sets `url` to the endpoint, and `host` to the Host header that a browser sends to it. That is in
+ * lower case and has no default port. */
+static bool begin_url(struct share *share, const char *endpoint, char host[ADDRESS_URL_SIZE])
+{
+    struct address address;
+    const char *why = address_parse(&address, endpoint, strlen(endpoint), ADDRESS_ANY_SCHEME);
+    bool tls = !why && (*address.scheme ? !strcmp(address.scheme, "https") : url_scheme_is_tls());
+    if (!why && !tls && *address.scheme && strcmp(address.scheme, "http") != 0)
+        why = "the scheme must be http or https";
+    if (why) {
+        buf_addf(&share->why, ": the S3 endpoint is invalid: %s. Write it like https://HOST:PORT",
+                 why);
+        return false;
+    }
+    for (char *at = address.host; *at; at++)
+        *at = (char)tolower((unsigned char)*at);
+    (void)address_format(host, ADDRESS_URL_SIZE, address.host, address.port);
+    if (!address.port || address.port == (tls ? 443 : 80))
+        *strrchr(host, ':') = 0;
+    share->loopback = address_is_loopback(address.host) || address_is_wildcard(address.host);
+    buf_addf(&share->url, "%s://%s", tls ? "https" : "http", host);
+    return true;
+}
+
+/* Browsers and curl remove "." and ".." from a path, unless the slash before them is encoded. The
+ * slash after the bucket has to stay, so the one after them is encoded too. */
+static void add_path(struct buf *path, const struct key *key)
+{
+    const char *name = strchr(key->bytes + 1, '/') + 1;
+    key_encode(path, key->bytes, (size_t)(name - key->bytes));
+    bool after_dots = false;
+    for (const char *at = name;; at++) {
+        size_t len = strcspn(at, "/");
+        bool dots = len && len <= 2 && strspn(at, ".") == len;
+        if (at != name)
+            buf_adds(path, dots || after_dots ? "%2F" : "/");
+        key_encode(path, at, len);
+        after_dots = dots;
+        if (!*(at += len))
+            return;
+    }
+}
+
+static bool make_url(struct share *share, const char *endpoint, bool is_open)
+{
+    char host[ADDRESS_URL_SIZE], id[VERSION_ID_TEXT];
+    if (!begin_url(share, endpoint, host))
+        return false;
+    struct buf target = BUF_INIT;
+    add_path(&target, share->key);
+    if (share->version.kind)
+        url_put_text(&target, "versionId", version_id_text(share->version, id));
+    if (!is_open) {
+        uint64_t now_ms = loop_wall_ms();
+        signature_presign(&target, share->access_key, share->secret_key, host, share->seconds,
+                          now_ms);
+        share->expires_ms = (now_ms / 1000 + share->seconds) * 1000;
+    }
+    buf_adds(&share->url, buf_text(&target));
+    bool ok = buf_ok(&target) && buf_ok(&share->url);
+    buf_free(&target);
+    return ok || fail(share, ST_NO_MEMORY);
+}
+
+/* `account` is the response to /admin/account. Only a store without credentials makes an admin of a
+ * caller that has no name. */
+static bool share_as(struct share *share, const struct json *account)
+{
+    bool is_open = !json_member(account, "name") && json_bool(json_member(account, "admin"), false);
+    const char *endpoint = share->endpoint ? share->endpoint : getenv("LARDER_S3_ENDPOINT");
+    if (!endpoint || !*endpoint)
+        endpoint = json_text(json_member(account, "s3"));
+    if (!is_open && !share->access_key)
+        return refuse(share, needs_access_key);
+    if (!endpoint || !*endpoint)
+        return refuse(share, endpoint ? no_endpoint : too_old);
+    return check_object(share) && make_url(share, endpoint, is_open);
+}
+
+bool share_make(struct share *share)
+{
+    if (!share->seconds || share->seconds > SHARE_SECONDS_MAX)
+        return refuse(share, ": a URL can be valid for 1 second to 7 days");
+    if (!share->access_key && access_key_is_set()) {
+        share->access_key = access_key_name();
+        share->secret_key = access_key_secret();
+    }
+    enum status st = client_request(share->client, "GET", "/admin/account");
+    int http = st ? 0 : client_status(share->client);
+    if (http == 404)
+        return refuse(share, ": the master is too old for this. Upgrade it");
+    if (http != 200 && (share->access_key || (http != 401 && http != 403)))
+        return fail(share, st);
+    struct json *account = http == 200 ? client_json(share->client) : NULL;
+    bool ok = share_as(share, account);
+    json_free(account);
+    return ok;
+}
+
+void share_free(struct share *share)
+{
+    buf_free(&share->url);
+    buf_free(&share->why);
+}

@@ -1,0 +1,17 @@
+/* The part of `larder rm` that destroys versions. */
+#ifndef LARDER_TOOLS_RM_VERSIONS_H
+#define LARDER_TOOLS_RM_VERSIONS_H
+
+#include "tools/larder/api/batch.h"
+
+struct rm_options {
+    struct batch_options batch;
+    bool recursive, dry_run, all;
+    bool versions, old_versions, yes;
+};
+
+/* Counts the versions of the keys or folders, asks for a confirmation, and destroys them. `options`
+ * is a struct rm_options. Returns the exit status. */
+int rm_versions(void *options, char *const *args, int count);
+
+#endif
