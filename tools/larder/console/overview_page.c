@@ -1,17 +1,14 @@
 /* This file renders the overview. pages.c explains which elements need an id. */
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/base/json.h"
+#include "tools/larder/api/report.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 #include "tools/larder/console/store.h"
-
-static bool flag(const struct json *object, const char *name)
-{
-    return json_bool(json_member(object, name), false);
-}
 
 static void add_button(struct page *page, const char *action, const char *volume, const char *label)
 {
@@ -21,15 +18,43 @@ static void add_button(struct page *page, const char *action, const char *volume
          action, volume, action, page->token, volume, label);
 }
 
+/* Returns true if the word "key" would mean an access key after the text from `start` to `end`. */
+static bool precedes_access_key(const char *start, const char *end)
+{
+    static const char *const words[] = {"access", "secret", "stored", "'larder", "admin or"};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        size_t len = strlen(words[i]);
+        if ((size_t)(end - start) >= len && strncasecmp(end - len, words[i], len) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Appends one of the master's sentences in place of the only placeholder of `markup`. The master
+ * calls objects "keys", a word that the console keeps for access keys. */
+static void add_statement(struct buf *out, const char *markup, const char *text)
+{
+    struct buf reworded = BUF_INIT;
+    for (const char *word; (word = strstr(text, " key")); text = word + strlen(" key")) {
+        const char *end = word + strlen(" key") + (word[strlen(" key")] == 's');
+        buf_add(&reworded, text, (size_t)(word - text));
+        bool is_object = strchr(" ,.:;", *end) && !precedes_access_key(text, word);
+        buf_adds(&reworded, is_object ? " object" : " key");
+    }
+    buf_adds(&reworded, text);
+    html(out, markup, buf_text(&reworded));
+    buf_free(&reworded);
+}
+
 /* Appends which failures the store survives. Older masters do not report that. */
 static void add_survival(struct buf *out, const struct json *survives)
 {
     const struct json *notes = json_member(survives, "notes");
     if (!survives)
         return;
-    html(out, "<p id=survives><b>Survives: $t.</b><br>", string_member(survives, "text"));
+    add_statement(out, "<p id=survives><b>Survives: $t.</b><br>", string_member(survives, "text"));
     for (size_t i = 0; json_text(json_item(notes, i)); i++)
-        html(out, "$t ", json_text(json_item(notes, i)));
+        add_statement(out, "$t ", json_text(json_item(notes, i)));
     html(out, "</p>");
 }
 
@@ -42,29 +67,37 @@ static void add_availability(struct buf *out, const struct json *availability)
     if (!availability)
         return;
     html(out, "<section id=availability><h2>Availability</h2><div class=card>");
-    html(out, "<div class=work><p><b>$s.</b><br>", string_member(availability, "text"));
+    add_statement(out, "<div class=work><p><b>$s.</b><br>", string_member(availability, "text"));
     for (size_t i = 0; i < json_count(notes); i++)
-        html(out, "$t ", json_text(json_item(notes, i)));
+        add_statement(out, "$t ", json_text(json_item(notes, i)));
     html(out, "</p></div>\n");
     for (size_t i = 0; i < json_count(machines); i++) {
         const struct json *machine = json_item(machines, i);
         const char *master = string_member(machine, "master"),
                    *etcd = string_member(machine, "etcd");
-        const char *tone = flag(machine, "serves") ? "good" : "busy";
+        const char *tone = report_flag(machine, "serves") ? "good" : "busy";
         if (!strcmp(master, "down") || !strcmp(master, "refused") || !strcmp(etcd, "down"))
             tone = "bad";
         html(out, "<div class=work><p><b>$t</b><small>master: $t, etcd: $t</small></p>",
              string_member(machine, "address"), master, etcd);
         html(out, "<span class='state $t'>$t</span></div>\n", tone,
-             flag(machine, "serves") ? "serving" : "not serving");
+             report_flag(machine, "serves") ? "serving" : "not serving");
     }
     html(out, "</div></section>\n");
 }
 
-/* Starts the page with the health summary. The heading says "Your data is safe" only if all keys
- * have been counted and have more than one replica, and no single disk is known to hold all the
- * replicas of a key. */
-static void add_health(struct page *page, const struct json *status)
+/* Appends `text` in place of the only placeholder of `markup`, unless it is empty. Frees `text`. */
+static void add_if_any(struct buf *out, const char *markup, struct buf *text)
+{
+    if (text->len)
+        html(out, markup, buf_text(text));
+    buf_free(text);
+}
+
+/* Starts the page with its heading. That says "Your data is safe" only if all keys have been
+ * counted and have more than one replica, and no single disk is known to hold all the replicas of
+ * a key. */
+static void add_heading(struct page *page, const struct json *status)
 {
     struct buf *out = &page->out;
     const struct json *problems = json_member(status, "problems");
@@ -85,10 +118,11 @@ static void add_health(struct page *page, const struct json *status)
              "<p>A failed disk loses data. To keep more replicas, start <code>larder server</code> "
              "with another directory on a different disk. If you run <code>larder-master</code> "
              "yourself, add volumes and start it with <code>--replicas 3</code>.</p>");
-    } else if (!flag(census, "whole") || json_unsigned(json_member(status, "repair"), "queue")) {
+    } else if (!report_flag(census, "whole") ||
+               json_unsigned(json_member(status, "repair"), "queue")) {
         page_begin_health(page, "busy", "The store works");
         html(out, "<p>Replicas are being $t.</p>",
-             flag(census, "whole") ? "created or moved" : "counted");
+             report_flag(census, "whole") ? "created or moved" : "counted");
     } else if (!json_unsigned(census, "keys")) {
         page_begin_health(page, "good", "The store is ready");
         html(out,
@@ -106,12 +140,27 @@ static void add_health(struct page *page, const struct json *status)
         html(out, "<p>Every object has $n available replicas. Reads and writes work.</p>",
              replicas);
     }
+}
+
+static void add_health(struct page *page, const struct json *status, const struct json *volumes)
+{
+    struct buf *out = &page->out, text = BUF_INIT;
+    const struct json *problems = json_member(status, "problems");
+    add_heading(page, status);
     for (size_t i = 0; i < json_count(problems); i++) {
         const char *advice = string_member(json_item(problems, i), "advice");
-        html(out, *advice ? "<p><b>$s.</b><br>$s.</p>" : "<p><b>$s.</b></p>",
-             string_member(json_item(problems, i), "problem"), advice);
+        if (report_is_repetition(problems, i))
+            continue;
+        add_statement(out, "<p><b>$s.</b>", string_member(json_item(problems, i), "problem"));
+        if (*advice)
+            add_statement(out, "<br>$s.", advice);
+        html(out, "</p>");
     }
-    add_survival(out, survives);
+    report_describe_low_space(&text, volumes);
+    add_if_any(out, "<p id=low-space class='problem care'><b>$s.</b></p>", &text);
+    add_survival(out, json_member(status, "survives"));
+    report_describe_encryption(&text, volumes);
+    add_if_any(out, "<p id=encryption><b>Encryption:</b> $t.</p>", &text);
     html(out, "</section>\n");
     add_availability(out, json_member(status, "availability"));
 }
@@ -119,40 +168,44 @@ static void add_health(struct page *page, const struct json *status)
 /* Appends a bar that shows the used space of the store, a volume or a disk. */
 static void add_space(struct buf *out, const struct json *object)
 {
-    uint64_t total = json_unsigned(object, "total"), left = json_unsigned(object, "free");
-    uint64_t used = total > left ? total - left : 0;
-    if (total)
+    struct report_space space = report_space(object);
+    if (space.known)
         html(out,
-             "<span><progress class=$t aria-label='Space used' value=$i max=$i></progress>"
-             "<small>$b free of $b</small></span>",
-             left < total / 10 ? "care" : "plain", used, total, left, total);
+             "<span><progress class=$t aria-label='Space used' value=$i max=100></progress>"
+             "<small>$n% used, $b free</small></span>",
+             space.percent_used >= REPORT_WARNING_PERCENT ? "care" : "plain", space.percent_used,
+             space.percent_used, space.free);
     else
         html(out, "<small>free space unknown</small>");
 }
 
+static void add_bytes(struct buf *out, uint64_t bytes)
+{
+    html(out, "$b", bytes);
+}
+
 static void add_figures(struct buf *out, const struct json *status)
 {
-    const struct json *census = json_member(status, "census");
     const struct json *room = json_member(status, "room");
-    const struct json *requests = json_member(status, "requests");
-    uint64_t total = json_unsigned(room, "total"), bytes = json_unsigned(room, "values_estimate");
-    html(out, "<section id=figures><div><h2>Keys</h2><strong>$n</strong>",
-         json_unsigned(census, "keys"));
-    if (flag(status, "partial"))
-        html(out, "<small>some shards are missing</small>");
-    else if (!flag(census, "whole"))
-        html(out, "<small>being counted</small>");
-    else if (bytes && json_unsigned(census, "keys"))
-        html(out, "<small>$t $b of objects</small>", flag(room, "at_most") ? "at most" : "about",
+    uint64_t objects = json_unsigned(json_member(status, "census"), "keys");
+    uint64_t bytes = json_unsigned(room, "values_estimate");
+    struct buf text = BUF_INIT;
+    html(out, "<section id=figures><div><h2>Objects</h2><strong>$n</strong>", objects);
+    if (bytes && objects)
+        html(out, "<small>$t $b</small>", report_flag(room, "at_most") ? "at most" : "about",
              bytes);
-    html(out, "</div><div><h2>Space</h2>");
-    if (total)
-        html(out, "<strong>$n% used</strong>", 100 - json_unsigned(room, "free") * 100 / total);
+    report_describe_count(&text, status);
+    add_if_any(out, "<small>$t</small>", &text);
+    html(out, "</div><div><h2>Disk space</h2>");
+    if (json_unsigned(room, "total"))
+        html(out, "<strong>$b</strong>", json_unsigned(room, "total"));
     add_space(out, room);
-    html(out,
-         "</div><div><h2>Requests</h2><strong>$n</strong>"
-         "<small>since the master started</small></div></section>\n",
-         json_unsigned(requests, "total"));
+    html(out, "</div><div><h2>Room for more data</h2>");
+    html(out, json_member(room, "fits") ? "<strong>$b</strong>" : "<strong>unknown</strong>",
+         json_unsigned(room, "fits"));
+    html(out, "<small>");
+    report_describe_fit(out, status, add_bytes);
+    html(out, "</small></div></section>\n");
 }
 
 /* Appends a progress bar, which is indeterminate if `total` is 0. */
@@ -172,17 +225,18 @@ static void add_repair(struct page *page, const struct json *status)
     const struct json *census = json_member(status, "census");
     uint64_t counted = json_unsigned(census, "counted"), below = json_unsigned(census, "below");
     html(out, "<div id=repair class=work><h3>Repair</h3><p>");
-    if (flag(sweep, "running")) {
-        html(out, "Checking for missing replicas: $n key$p so far.", json_unsigned(sweep, "keys"));
+    if (report_flag(sweep, "running")) {
+        html(out, "Checking for missing replicas: $n object$p so far.",
+             json_unsigned(sweep, "keys"));
         add_progress(out, json_unsigned(sweep, "keys"), json_unsigned(census, "keys"));
     } else if (queue) {
-        html(out, "$n key$p waiting for repair.", queue);
+        html(out, "$n object$p waiting for repair.", queue);
         /* Progress is the share of fully replicated keys. */
         add_progress(out, counted - below, below ? counted : 0);
     } else {
         html(out,
-             json_unsigned(sweep, "finished") ? "No key is waiting. Last checked $d."
-                                              : "No key is waiting.",
+             json_unsigned(sweep, "finished") ? "No object is waiting. Last checked $d."
+                                              : "No object is waiting.",
              json_unsigned(sweep, "finished"));
     }
     html(out, "</p>");
@@ -200,9 +254,10 @@ static void add_scrub(struct page *page, const struct survey *survey)
     for (size_t i = 0; i < survey->count; i++) {
         const struct json *scrub = survey->volumes[i].scrub;
         unreported += !scrub;
-        reading += flag(scrub, "running") && flag(scrub, "forced");
+        reading += report_flag(scrub, "running") && report_flag(scrub, "forced");
         bytes += json_unsigned(scrub, "bytes");
-        total += json_unsigned(scrub, flag(scrub, "running") ? "total_bytes_estimate" : "bytes");
+        total +=
+            json_unsigned(scrub, report_flag(scrub, "running") ? "total_bytes_estimate" : "bytes");
         damaged += json_unsigned(scrub, "damaged");
         if (scrub && json_unsigned(scrub, "finished") < oldest)
             oldest = json_unsigned(scrub, "finished");
@@ -211,8 +266,8 @@ static void add_scrub(struct page *page, const struct survey *survey)
     if (reading) {
         html(out, "Checking $n volume$p: $b so far, $n corrupt.", reading, bytes, damaged);
         add_progress(out, bytes, total);
-    } else if (flag(audit, "running") && flag(audit, "forced")) {
-        html(out, "Comparing index and volumes: $n key$p and $n file$p so far.",
+    } else if (report_flag(audit, "running") && report_flag(audit, "forced")) {
+        html(out, "Comparing index and volumes: $n object$p and $n file$p so far.",
              json_unsigned(audit, "keys"), json_unsigned(audit, "files"));
         add_progress(out, 0, 0);
     } else if (oldest && oldest != UINT64_MAX) {
@@ -232,11 +287,11 @@ static void add_drain(struct page *page, const char *name, struct drain_count co
     struct buf *out = &page->out;
     html(out, "<div id='draining:$u' class=work><h3>Drain</h3><p>", name);
     if (count.left < 0)
-        html(out, "Counting the keys on $t.", name);
+        html(out, "Counting the objects on $t.", name);
     else if (count.left)
-        html(out, "$n key$p left on $t.", (uint64_t)count.left, name);
+        html(out, "$n object$p left on $t.", (uint64_t)count.left, name);
     else
-        html(out, "No keys are left. Run <code>larder remove-volume $t</code>.", name);
+        html(out, "No objects are left. Run <code>larder remove-volume $t</code>.", name);
     add_progress(out, count.left ? (uint64_t)(count.peak - count.left) : 1,
                  count.left > 0 ? (uint64_t)count.peak : count.left == 0);
     html(out, "</p>");
@@ -244,44 +299,64 @@ static void add_drain(struct page *page, const char *name, struct drain_count co
     html(out, "</div>\n");
 }
 
-/* Appends the name, zone, state and free space of a volume or disk. */
-static void add_state(struct buf *out, const char *name, const struct json *object)
+/* Appends the state and the free space of a volume or disk. */
+static void add_state(struct buf *out, const char *state, const struct json *object)
 {
-    const char *zone = string_member(object, "zone");
+    static const char *const tones[][2] = {
+        {"up", "good"},       {"draining", "busy"},  {"unknown", "busy"},  {"full", "care"},
+        {"degraded", "care"}, {"read-only", "care"}, {"given-up", "plain"}};
     const char *tone = "bad";
-    if (survey_is(object, "up"))
-        tone = "good";
-    else if (survey_is(object, "draining") || survey_is(object, "unknown"))
-        tone = "busy";
-    else if (survey_is(object, "full") || survey_is(object, "read-only"))
-        tone = "care";
-    html(out, *zone ? "<b>$t <small class=zone>zone $t</small></b>" : "<b>$t</b>", name, zone);
-    html(out, " <span class='state $t'>$t</span> ", tone, string_member(object, "state"));
+    for (size_t i = 0; i < sizeof tones / sizeof *tones; i++)
+        if (strcmp(state, tones[i][0]) == 0)
+            tone = tones[i][1];
+    html(out, " <span class='state $t'>$t</span> ", tone, state);
     add_space(out, object);
 }
 
 static void add_disk(void *arg, const char *name, const struct json *disk)
 {
-    html(arg, "<li>");
-    add_state(arg, *name ? name : "root directory", disk);
+    if (!report_disk_matters(disk))
+        return;
+    html(arg, "<li><b>$t</b>", *name ? name : "root directory");
+    add_state(arg, report_disk_state(disk), disk);
 }
 
-static void add_volume(struct page *page, const struct json *volume)
+static void add_volume_summary(struct buf *out, const struct json *volume)
 {
-    struct buf *out = &page->out;
-    const char *name = string_member(volume, "name"), *why = string_member(volume, "why");
-    html(out, "<details id='volume:$u'><summary>", name);
-    add_state(out, name, volume);
-    html(out, "</summary><ul aria-label=Disks>");
-    /* The disk states of an offline volume are stale. */
-    if (!survey_is(volume, "down") && !survey_is(volume, "lost"))
+    const char *dir = string_member(volume, "dir"), *zone = string_member(volume, "zone");
+    const char *name = string_member(volume, "name");
+    html(out, "<summary><b>$t <small class=volume>$t", *dir ? dir : name, *dir ? name : "");
+    if (*zone)
+        html(out, "$t zone $t", *dir ? "," : "", zone);
+    html(out, "</small></b>");
+    add_state(out, report_volume_state(volume), volume);
+    html(out, "</summary>");
+}
+
+/* Each machine gets a card of its own. */
+static void add_volume(void *arg, const char *machine, bool first, const struct json *volume)
+{
+    struct page *page = arg;
+    struct buf *out = &page->out, text = BUF_INIT;
+    const char *name = string_member(volume, "name");
+    if (first)
+        html(out,
+             "</div></section><section id='machine:$u'><h2>Directories on $t</h2><div class=card>",
+             machine, machine);
+    html(out, "<details id='volume:$u'>", name);
+    add_volume_summary(out, volume);
+    html(out, "<ul aria-label=Disks>");
+    if (!report_is_offline(volume))
         json_each(json_member(volume, "subvolumes"), add_disk, out);
     html(out,
-         "</ul><div class=work><p>A $t volume at $t; $n error$p. $s"
-         "<small>A drain moves all its replicas to other volumes.</small></p>",
-         string_member(volume, "kind"), string_member(volume, "address"),
-         json_unsigned(volume, "errors"), why);
-    if (!survey_is(volume, "draining"))
+         "</ul><div class=work><p>A $t volume at $t; $n request$p without a response since the "
+         "master started. $s",
+         string_member(volume, "kind"), report_address(volume), json_unsigned(volume, "errors"),
+         string_member(volume, "why"));
+    report_describe_removal(&text, volume);
+    add_if_any(out, "<br>$s.", &text);
+    html(out, "<small>A drain moves all its replicas to other volumes.</small></p>");
+    if (!report_is(volume, "draining"))
         add_button(page, "drain", name, "Drain");
     html(out, "</div></details>\n");
 }
@@ -291,21 +366,21 @@ static void add_shards(struct buf *out, const struct json *shards, const struct 
     html(out, "</div></section><section id=shards><h2>Shards</h2><div class=card>");
     for (size_t i = 0; i < json_count(shards); i++) {
         const struct json *shard = json_item(shards, i);
-        const char *address, *tone = survey_is(shard, "up") ? "good" : "busy";
-        if (survey_is(shard, "down") || survey_is(shard, "restored"))
+        const char *address, *tone = report_is(shard, "up") ? "good" : "busy";
+        if (report_is(shard, "down") || report_is(shard, "restored"))
             tone = "bad";
         html(out, "<div class=work><h3>Shard $i</h3><p>", json_unsigned(shard, "name"));
         for (size_t n = 0; (address = json_text(json_item(json_member(shard, "masters"), n))); n++)
             html(out, n ? ", $t" : "$t", address);
         if (json_member(shard, "keys"))
-            html(out, "<small>$n key$p</small>", json_unsigned(shard, "keys"));
+            html(out, "<small>$n object$p</small>", json_unsigned(shard, "keys"));
         html(out, "</p><span class='state $t'>$t</span></div>\n", tone,
              string_member(shard, "state"));
     }
     if (move) {
         struct buf text = BUF_INIT;
         report_describe_move(&text, move);
-        html(out, "<div id=move class=work><h3>Move</h3><p>$s.", buf_text(&text));
+        add_statement(out, "<div id=move class=work><h3>Move</h3><p>$s.", buf_text(&text));
         add_progress(out, json_unsigned(move, "passed"), json_unsigned(move, "total"));
         html(out, "</p></div>\n");
         buf_free(&text);
@@ -315,23 +390,23 @@ static void add_shards(struct buf *out, const struct json *shards, const struct 
 void page_overview(struct page *page, const struct survey *survey)
 {
     struct buf *out = &page->out;
-    add_health(page, survey->status);
+    const struct json *volumes = json_member(survey->page, "volumes");
+    add_health(page, survey->status, volumes);
     add_figures(out, survey->status);
     html(out, "<section id=upkeep><h2>Maintenance</h2><div class=card>");
     for (const struct survey_volume *entry = survey->volumes;
          entry < survey->volumes + survey->count; entry++)
-        if (survey_is(entry->volume, "draining"))
+        if (report_is(entry->volume, "draining"))
             add_drain(page, string_member(entry->volume, "name"), entry->drain);
     add_repair(page, survey->status);
     add_scrub(page, survey);
     const struct json *shards = json_member(survey->status, "shards");
     if (shards)
         add_shards(out, shards, json_member(survey->status, "move"));
-    html(out, "</div></section><section id=volumes><h2>Volumes</h2><div class=card>");
-    for (size_t i = 0; i < survey->count; i++)
-        add_volume(page, survey->volumes[i].volume);
+    report_each_volume(volumes, add_volume, page);
     if (!survey->count)
-        html(out, "<p class=empty>The store has no volumes yet.</p>");
+        html(out, "</div></section><section id=volumes><h2>Volumes</h2><div class=card>"
+                  "<p class=empty>The store has no volumes yet.</p>");
     html(out, "</div></section><footer>larder $t at $t</footer></main>\n",
          string_member(survey->status, "version"), page->master);
 }

@@ -1,0 +1,273 @@
+/* Interprets the master's status for operators; see report.h. */
+#include "tools/larder/api/report.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/address.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/terminal/output.h"
+
+enum { NAMES_MAX = 4 }; /* A sentence names at most this many volumes. */
+
+bool report_flag(const struct json *object, const char *name)
+{
+    return json_bool(json_member(object, name), false);
+}
+
+bool report_is(const struct json *object, const char *state)
+{
+    return strcmp(string_member(object, "state"), state) == 0;
+}
+
+/* --- Problems --- */
+
+bool report_has_said(const struct json *problems, size_t count, const char *text)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strstr(string_member(json_item(problems, i), "problem"), text) ||
+            strstr(string_member(json_item(problems, i), "advice"), text))
+            return true;
+    return !*text;
+}
+
+bool report_is_repetition(const struct json *problems, size_t i)
+{
+    const struct json *problem = json_item(problems, i);
+    return !*string_member(problem, "advice") &&
+           report_has_said(problems, i, string_member(problem, "problem"));
+}
+
+/* --- Where a volume is --- */
+
+const char *report_address(const struct json *volume)
+{
+    return string_member(volume, json_member(volume, "address") ? "address" : "name");
+}
+
+const char *report_directory(const struct json *volume)
+{
+    return *string_member(volume, "dir") ? string_member(volume, "dir") : report_address(volume);
+}
+
+static void host_in_address(const struct json *volume, char host[ADDRESS_HOST_SIZE])
+{
+    struct address address;
+    const char *text = report_address(volume);
+    bool valid = !address_parse(&address, text, strlen(text), ADDRESS_PATH);
+    (void)snprintf(host, ADDRESS_HOST_SIZE, "%s", valid ? address.host : text);
+}
+
+/* Writes the host name of the volume's machine. If the volume has reported none, it uses that of
+ * another volume with the same host in its address, and failing that, this host itself. */
+static void find_machine(const struct json *volumes, const struct json *volume,
+                         char machine[ADDRESS_HOST_SIZE])
+{
+    const char *name = string_member(volume, "host");
+    if (!*name)
+        host_in_address(volume, machine);
+    for (size_t i = 0; !*name && i < json_count(volumes); i++) {
+        char other[ADDRESS_HOST_SIZE];
+        host_in_address(json_item(volumes, i), other);
+        if (strcmp(other, machine) == 0)
+            name = string_member(json_item(volumes, i), "host");
+    }
+    if (*name)
+        (void)snprintf(machine, ADDRESS_HOST_SIZE, "%s", name);
+}
+
+void report_each_volume(const struct json *volumes,
+                        void (*fn)(void *arg, const char *machine, bool first,
+                                   const struct json *volume),
+                        void *arg)
+{
+    size_t count = json_count(volumes);
+    char(*machines)[ADDRESS_HOST_SIZE] = calloc(count + 1, sizeof *machines);
+    for (size_t i = 0; i < count; i++) {
+        if (machines)
+            find_machine(volumes, json_item(volumes, i), machines[i]);
+        else /* Without memory, the volumes are not grouped. */
+            fn(arg, "all machines", i == 0, json_item(volumes, i));
+    }
+    for (size_t first = 0; machines && first < count; first++) {
+        for (size_t i = first; machines[first][0] && i < count; i++) {
+            if (strcmp(machines[i], machines[first]) != 0)
+                continue;
+            fn(arg, machines[first], i == first, json_item(volumes, i));
+            if (i != first)
+                machines[i][0] = '\0';
+        }
+    }
+    free(machines);
+}
+
+/* Appends a volume, as "HOST:DIR" if possible, to a list that has `count` volumes so far. Returns
+ * false if the list is too long to name it. */
+static bool add_to_list(struct buf *out, size_t count, const struct json *volume)
+{
+    if (count == NAMES_MAX)
+        buf_adds(out, " and others");
+    if (count >= NAMES_MAX)
+        return false;
+    buf_adds(out, count ? ", " : "");
+    if (*string_member(volume, "dir"))
+        buf_addf(out, "%s:", string_member(volume, "host"));
+    buf_adds(out, report_directory(volume));
+    return true;
+}
+
+/* --- States --- */
+
+bool report_is_offline(const struct json *volume)
+{
+    return report_is(volume, "down") || report_is(volume, "lost");
+}
+
+const char *report_disk_state(const struct json *disk)
+{
+    if (report_flag(disk, "given_up"))
+        return "given-up";
+    return report_flag(disk, "stalled") ? "stalled" : string_member(disk, "state");
+}
+
+bool report_disk_matters(const struct json *disk)
+{
+    return !report_flag(disk, "unused") || report_is(disk, "down") || report_is(disk, "foreign");
+}
+
+static void combine_states(void *arg, const char *name UNUSED, const struct json *disk)
+{
+    const char **common = arg;
+    const char *state = report_disk_state(disk);
+    if (report_disk_matters(disk))
+        *common = !*common || strcmp(*common, state) == 0 ? state : "degraded";
+}
+
+const char *report_volume_state(const struct json *volume)
+{
+    const char *common = NULL;
+    if (report_is(volume, "up"))
+        json_each(json_member(volume, "subvolumes"), combine_states, (void *)&common);
+    if (!common)
+        return string_member(volume, "state");
+    return strcmp(common, "down") == 0 ? "disk down" : common;
+}
+
+/* --- Space --- */
+
+struct report_space report_space(const struct json *object)
+{
+    uint64_t total = json_unsigned(object, "total"), left = json_unsigned(object, "free");
+    uint64_t used = total > left ? total - left : 0;
+    if (!total || report_is_offline(object))
+        return (struct report_space){0};
+    if (json_member(object, "usable")) {
+        used = json_unsigned(object, "used");
+        left = json_unsigned(object, "usable");
+    }
+    double part = left ? (double)used / ((double)used + (double)left) : 1;
+    return (struct report_space){true, left, (uint64_t)(100 * part)};
+}
+
+void report_describe_fit(struct buf *out, const struct json *status,
+                         void (*add_bytes)(struct buf *out, uint64_t bytes))
+{
+    const struct json *room = json_member(status, "room");
+    uint64_t bytes = json_unsigned(room, "fits"), in_zones = json_unsigned(room, "fits_in_zones");
+    uint64_t replicas = json_unsigned(room, "fits_replicas");
+    uint64_t wanted = json_unsigned(status, "replicas");
+    if (!json_member(room, "fits")) {
+        buf_addf(out, "it is not known how much more data fits, because %s",
+                 json_member(room, "usable") ? "a volume has not reported its disks"
+                                             : "the master is too old");
+        return;
+    }
+    if (!bytes) {
+        buf_adds(out, "no more data fits, because too few volumes are up and have free space");
+        return;
+    }
+    buf_adds(out, "about ");
+    add_bytes(out, bytes);
+    progress_counts(out,
+                    replicas < wanted ? " more data fits, but with only # replica~ instead of #"
+                                      : " more data fits, with # replica~ of each object",
+                    (uint64_t[]){replicas, wanted});
+    if (!in_zones) {
+        buf_adds(out, "; the replicas will span fewer zones than they should");
+    } else if (in_zones < bytes - bytes / 10) {
+        buf_adds(out, "; after the first ");
+        add_bytes(out, in_zones);
+        buf_adds(out, ", the replicas will span fewer zones");
+    }
+}
+
+static void find_fullest(void *arg, const char *name UNUSED, const struct json *disk)
+{
+    uint64_t *highest = arg, percent = report_space(disk).percent_used;
+    if (report_is(disk, "up") && report_disk_matters(disk) && percent > *highest)
+        *highest = percent;
+}
+
+void report_describe_low_space(struct buf *out, const struct json *volumes)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_count(volumes); i++) {
+        const struct json *volume = json_item(volumes, i);
+        uint64_t percent = 0;
+        if (report_is(volume, "up") || report_is(volume, "slow"))
+            json_each(json_member(volume, "subvolumes"), find_fullest, &percent);
+        if (percent < REPORT_WARNING_PERCENT)
+            continue;
+        buf_adds(out, count ? "" : "disk space is running out on ");
+        if (add_to_list(out, count++, volume))
+            buf_addf(out, " (%" PRIu64 "%% used)", percent);
+    }
+    if (count)
+        buf_adds(out, ". Add a disk or delete objects; see larder-disks(7)");
+}
+
+/* --- Other sentences --- */
+
+void report_describe_encryption(struct buf *out, const struct json *volumes)
+{
+    size_t declared = 0, listed = 0;
+    for (size_t i = 0; i < json_count(volumes); i++)
+        declared += report_flag(json_item(volumes, i), "encrypted");
+    if (!declared)
+        return;
+    buf_adds(out, declared == json_count(volumes)
+                      ? "every volume has declared --encrypted-disks"
+                      : "not confirmed to S3 clients, because --encrypted-disks has not been "
+                        "declared by ");
+    for (size_t i = 0; i < json_count(volumes); i++)
+        if (!report_flag(json_item(volumes, i), "encrypted"))
+            (void)add_to_list(out, listed++, json_item(volumes, i));
+}
+
+void report_describe_removal(struct buf *out, const struct json *volume)
+{
+    if (report_is(volume, "foreign"))
+        buf_addf(out, "If this volume was added by mistake, run 'larder remove-volume --lost %s'",
+                 string_member(volume, "name"));
+}
+
+void report_describe_count(struct buf *out, const struct json *status)
+{
+    const struct json *census = json_member(status, "census");
+    uint64_t age = json_unsigned(census, "age_seconds");
+    if (report_flag(status, "partial")) {
+        buf_adds(out, "some shards are missing");
+    } else if (!report_flag(census, "whole")) {
+        buf_adds(out, "being counted");
+    } else if (age) {
+        buf_adds(out, "counted ");
+        progress_duration(out, age * 1000);
+        buf_adds(out, " ago");
+    } else {
+        buf_adds(out, "counted a moment ago");
+    }
+}

@@ -1,0 +1,34 @@
+/* Prints the figures of `larder status`: the progress of background work, and internal counters. */
+#ifndef LARDER_TOOLS_FIGURES_H
+#define LARDER_TOOLS_FIGURES_H
+
+#include <stdint.h>
+
+struct buf;
+struct http_fetcher;
+struct json;
+
+/* Prints the figures that need special formatting, one "NAME VALUE" per line. */
+void figures_print(const struct json *status);
+/* Prints the remaining members of the status under their JSON names. */
+void figures_print_counters(const struct json *status);
+
+/* Appends the value of the line `name`, such as "repair", of figures_print(). */
+void figures_add(struct buf *out, const struct json *status, const char *name);
+/* Appends "1.2G of 3.0T", or only "1.2G" if `total` is 0. */
+void figures_add_bytes_of(struct buf *out, uint64_t bytes, uint64_t total);
+
+/* The master does not track scrubs, so each volume server is asked, within a common deadline. */
+struct scrub_lines {
+    struct http_fetcher *fetcher; /* NULL if it could not be allocated. */
+    uint64_t until_ms;
+};
+
+struct scrub_lines figures_begin_scrubs(void);
+void figures_end_scrubs(struct scrub_lines *scrubs);
+/* Prints a line such as "scrub: ended 0:07 ago: 1.2G of 1.2G read, 0 corrupt". Prints nothing if
+ * the volume server does not respond promptly or is too old. */
+void figures_print_scrub(const struct scrub_lines *scrubs, const struct json *volume,
+                         const char *indent);
+
+#endif

@@ -1,0 +1,23 @@
+/* Prints the parts of `larder status` that both layouts have. */
+#ifndef LARDER_TOOLS_SECTIONS_H
+#define LARDER_TOOLS_SECTIONS_H
+
+#include "common/base/attr.h"
+
+struct buf;
+struct json;
+
+/* Prints a line. If `columns` is not 0, the line is wrapped between words, but not within a
+ * 'quoted command'. Further lines are indented. */
+void section_line(unsigned columns, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Prints `prefix` and `text` as such a line, unless `text` is empty. Frees `text`. */
+void section_remark(unsigned columns, const char *prefix, struct buf *text);
+
+/* Prints the master's summary sentence, each problem with its advice, and what the store survives.
+ * `columns` is 0 for a pipe. Prints nothing if the master is too old to send a summary. */
+void section_health(const struct json *status, unsigned columns);
+
+/* Prints the tables of machines, shards and buckets, if the store has any. */
+void section_tables(const struct json *status);
+
+#endif

@@ -1,0 +1,220 @@
+/* The layout of `larder status` for a terminal. Its rows are machines and their directories. */
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/zoning.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/report.h"
+#include "tools/larder/status/figures.h"
+#include "tools/larder/status/layouts.h"
+#include "tools/larder/status/sections.h"
+#include "tools/larder/terminal/output.h"
+
+#define FIRST_HEADING "MACHINE, DIRECTORY"
+
+/* STATE, USED and FREE take this many columns, with the gaps between all columns. */
+enum { FIXED_COLUMNS = 27 };
+
+struct table {
+    unsigned columns;
+    bool verbose;
+    const struct json *problems;
+    int place_width, name_width, zone_width; /* `zone_width` is 0 if the zones are not shown. */
+    struct scrub_lines scrubs;
+    const struct json *volume; /* The volume whose disks are being listed. */
+};
+
+/* --- The summary --- */
+
+static void add_objects(struct buf *out, const struct json *status)
+{
+    const struct json *room = json_member(status, "room");
+    uint64_t objects = json_unsigned(json_member(status, "census"), "keys");
+    progress_number(out, objects);
+    if (objects && json_unsigned(room, "values_estimate")) {
+        buf_adds(out, report_flag(room, "at_most") ? " (at most " : " (about ");
+        progress_bytes(out, json_unsigned(room, "values_estimate"));
+        buf_addc(out, ')');
+    }
+    buf_adds(out, ", ");
+    report_describe_count(out, status);
+}
+
+static void print_summary(const struct json *status, const struct json *volumes, unsigned columns)
+{
+    struct buf text = BUF_INIT;
+    report_describe_low_space(&text, volumes);
+    section_remark(columns, "warning: ", &text);
+    report_describe_fit(&text, status, progress_bytes);
+    section_remark(columns, "space: ", &text);
+    add_objects(&text, status);
+    section_remark(columns, "objects: ", &text);
+    report_describe_encryption(&text, volumes);
+    section_remark(columns, "encryption: ", &text);
+    if (json_unsigned(json_member(status, "repair"), "queue"))
+        figures_add(&text, status, "repair");
+    section_remark(columns, "repair: ", &text);
+    if (report_flag(json_member(status, "audit"), "behind"))
+        figures_add(&text, status, "audit");
+    section_remark(columns, "audit: ", &text);
+    say("\n");
+}
+
+/* --- The table of volumes --- */
+
+/* Returns the number of characters in UTF-8 text. */
+static int width_of(const char *text)
+{
+    int width = 0;
+    for (; *text; text++)
+        width += ((unsigned char)*text & 0xc0) != 0x80;
+    return width;
+}
+
+static void widen(int *width, int needed)
+{
+    *width = needed > *width ? needed : *width;
+}
+
+static const char *directory_of(const struct json *volume)
+{
+    if (*string_member(volume, "dir"))
+        return string_member(volume, "dir");
+    bool webdav = strcmp(string_member(volume, "kind"), "plain") == 0 &&
+                  !report_is_offline(volume) && !report_is(volume, "unknown") &&
+                  !report_is(volume, "foreign");
+    return webdav ? "(WebDAV server)" : "(not reported)";
+}
+
+/* Zones are shown only if one of them differs from the name of its machine. */
+static void measure(void *arg, const char *machine, bool first UNUSED, const struct json *volume)
+{
+    struct table *table = arg;
+    const char *zone = string_member(volume, "zone");
+    widen(&table->place_width, 2 + width_of(directory_of(volume)));
+    widen(&table->name_width, width_of(string_member(volume, "name")));
+    if (*zone && strcasecmp(zone, machine) != 0)
+        widen(&table->zone_width, 2 + (width_of(zone) > 4 ? width_of(zone) : 4));
+}
+
+/* Prints the columns up to FREE. A place that is too long for its column gets its own line. */
+static void print_row(const struct table *table, int indent, const char *place, const char *name,
+                      const char *state, const struct json *object)
+{
+    struct report_space space = report_space(object);
+    struct buf left = BUF_INIT;
+    int padding = table->place_width - indent - width_of(place);
+    say("%*s%s%s%*s  %-*s  %-9s  ", indent, "", place, padding < 0 ? "\n" : "",
+        padding < 0 ? table->place_width : padding, "", table->name_width, name, state);
+    progress_bytes(&left, space.free);
+    if (space.known)
+        say("%3" PRIu64 "%%  %6s", space.percent_used, buf_text(&left));
+    else
+        say("%4s  %6s", "-", "-");
+    buf_free(&left);
+}
+
+/* Lists a disk if its volume's row does not show that it has a problem, or is nearly full. */
+static void print_disk(void *arg, const char *name, const struct json *disk)
+{
+    const struct table *table = arg;
+    const char *state = report_disk_state(disk), *whole = report_volume_state(table->volume);
+    bool same_state = strcmp(state, strcmp(whole, "disk down") == 0 ? "down" : whole) == 0;
+    bool own_problem = strcmp(state, "up") != 0 && !same_state;
+    bool low = report_space(disk).percent_used >= REPORT_WARNING_PERCENT &&
+               json_unsigned(disk, "total") != json_unsigned(table->volume, "total");
+    if (!report_disk_matters(disk) || !(own_problem || low))
+        return;
+    print_row(table, 4, *name ? name : "(root disk)", "", state, disk);
+    say("\n");
+}
+
+static void count_errors(void *arg, const char *name UNUSED, const struct json *disk)
+{
+    *(uint64_t *)arg += json_unsigned(disk, "errors");
+}
+
+static void print_details(const struct table *table, const struct json *volume)
+{
+    struct buf text = BUF_INIT;
+    struct zoning zoning;
+    char weight[WEIGHT_TEXT];
+    zoning_read(&zoning, volume);
+    buf_addf(&text, "weight %s; ", zoning_weight_text(&zoning, weight));
+    progress_counts(&text, "# request~ without a response since the master started",
+                    (uint64_t[]){json_unsigned(volume, "errors")});
+    section_remark(table->columns, "    ", &text);
+    figures_print_scrub(&table->scrubs, volume, "    ");
+}
+
+static void print_remarks(const struct table *table, const struct json *volume)
+{
+    struct buf text = BUF_INIT;
+    const char *why = string_member(volume, "why");
+    uint64_t errors = 0;
+    if (strcmp(report_address(volume), string_member(volume, "name")) != 0)
+        section_line(table->columns, "    now at %s", report_address(volume));
+    if (!report_has_said(table->problems, json_count(table->problems), why))
+        section_line(table->columns, "    %s", why);
+    report_describe_removal(&text, volume);
+    section_remark(table->columns, "    ", &text);
+    json_each(json_member(volume, "subvolumes"), count_errors, &errors);
+    if (errors)
+        progress_counts(&text, "# I/O error~ since the volume server started", &errors);
+    section_remark(table->columns, "    ", &text);
+}
+
+static void print_volume(void *arg, const char *machine, bool first, const struct json *volume)
+{
+    struct table *table = arg;
+    const char *zone = string_member(volume, "zone");
+    if (first)
+        say("%s\n", machine);
+    print_row(table, 2, directory_of(volume), string_member(volume, "name"),
+              report_volume_state(volume), volume);
+    if (table->zone_width)
+        say("  %s", *zone ? zone : "-");
+    say("\n");
+    table->volume = volume;
+    if (!report_is_offline(volume) && !report_is(volume, "foreign"))
+        json_each(json_member(volume, "subvolumes"), print_disk, table);
+    print_remarks(table, volume);
+    if (table->verbose)
+        print_details(table, volume);
+}
+
+static void print_volumes(struct table *table, const struct json *volumes)
+{
+    table->name_width = width_of("VOLUME");
+    report_each_volume(volumes, measure, table);
+    int available = (int)table->columns - table->name_width - table->zone_width - FIXED_COLUMNS;
+    if (table->place_width > available)
+        table->place_width = available;
+    widen(&table->place_width, width_of(FIRST_HEADING));
+    say("%-*s  %-*s  %-9s  %4s  %6s%s\n", table->place_width, FIRST_HEADING, table->name_width,
+        "VOLUME", "STATE", "USED", "FREE", table->zone_width ? "  ZONE" : "");
+    table->scrubs = figures_begin_scrubs();
+    report_each_volume(volumes, print_volume, table);
+    figures_end_scrubs(&table->scrubs);
+    say("\n");
+}
+
+void layout_for_terminal(const struct json *status, const struct json *volumes, unsigned columns,
+                         bool verbose)
+{
+    struct table table = {
+        .columns = columns, .verbose = verbose, .problems = json_member(status, "problems")};
+    section_health(status, columns);
+    print_summary(status, volumes, columns);
+    if (json_count(volumes))
+        print_volumes(&table, volumes);
+    section_tables(status);
+    if (!verbose)
+        return;
+    figures_print(status);
+    say("\n");
+    figures_print_counters(status);
+}
