@@ -10,10 +10,10 @@
  * also proves that the bucket exists. Such a key is called a witness. It saves a request to the
  * other shard, and keeps the bucket usable while that shard is down.
  */
-#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/format/bucket_name.h"
 #include "common/format/xml.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
@@ -35,8 +35,6 @@
 #include "master/s3/removal.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
-
-#define LOWER "abcdefghijklmnopqrstuvwxyz0123456789"
 
 enum {
     WITNESSES = 61, /* The number of witnesses that each event loop caches. */
@@ -272,16 +270,11 @@ void s3_head_bucket(struct s3 *s3)
 
 /* --- CreateBucket, DeleteBucket --- */
 
-/* Returns whether the bucket's name follows S3's rules, which make it usable in a host name. */
 static bool is_valid_name(const struct s3 *s3)
 {
     char name[KEY_BUCKET_MAX + 1] = "";
-    struct in_addr address;
-    size_t len = s3->bucket_len - 2;
-    memcpy(name, s3->key.bytes + 1, len);
-    return len >= 3 && strspn(name, LOWER ".-") == len && strchr(LOWER, name[0]) &&
-           strchr(LOWER, name[len - 1]) && !strstr(name, "..") && !strstr(name, ".-") &&
-           !strstr(name, "-.") && inet_pton(AF_INET, name, &address) != 1;
+    memcpy(name, s3->key.bytes + 1, s3->bucket_len - 2);
+    return !bucket_name_check(name);
 }
 
 struct creation {
@@ -575,7 +568,8 @@ static void delete_empty(struct s3 *s3, enum status st)
 
 void s3_delete_bucket(struct s3 *s3)
 {
-    search_contents(s3, delete_empty);
+    if (s3_check_quota_change(s3, &(struct settings_change){.clear = true}))
+        search_contents(s3, delete_empty);
 }
 
 static void absence_recorded(void *s3, enum status st, const char *why, const char *md5 UNUSED)

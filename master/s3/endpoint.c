@@ -33,6 +33,7 @@
 #include "master/s3/bucket_settings.h"
 #include "master/s3/bucket_summary.h"
 #include "master/s3/dispatch.h"
+#include "master/s3/encryption.h"
 #include "master/s3/form.h"
 #include "master/s3/host.h"
 #include "master/s3/operations.h"
@@ -201,11 +202,12 @@ static void warn_of_encryption(const struct s3 *s3)
 {
     static atomic_flag warned = ATOMIC_FLAG_INIT;
     const char *algorithm = s3_reads(s3) ? NULL : s3_header(s3, "x-amz-server-side-encryption");
-    if (algorithm && *algorithm && !atomic_flag_test_and_set(&warned))
+    if (algorithm && *algorithm && !s3_is_encrypted(s3) && !atomic_flag_test_and_set(&warned))
         log_event(LOG_WARN, "s3",
                   "request=%s warning=\"A client asked for server-side encryption (AES256), but "
                   "nothing is encrypted: larder stores objects as they are sent. Use encrypted "
-                  "disks, or encrypt in the client. This is logged only once.\"",
+                  "disks and declare them with --encrypted-disks, or encrypt in the client. This "
+                  "is logged only once.\"",
                   http_request_id(s3->req));
 }
 

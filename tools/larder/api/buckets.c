@@ -115,8 +115,7 @@ static bool read_page(struct listing *listing, struct bucket_list *list, bool *m
     struct xml *error;
     bool fetched = listing->only ? request(listing, "summary&name=", listing->only, &error)
                                  : request(listing, "summary&after=", listing->last, &error);
-    /* The oldest masters that have the route ignore an unknown parameter. */
-    list->is_too_old = error && (fetched || client_status(listing->client) == 501);
+    list->is_too_old = error && client_status(listing->client) == 501;
     xml_free(error);
     struct json *json = fetched ? client_json(listing->client) : NULL;
     const struct json *buckets = json_member(json, "buckets");
