@@ -6,8 +6,8 @@
 #include "tools/larder/api/buckets.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
+#include "tools/larder/commands/bucket_table.h"
 #include "tools/larder/terminal/arguments.h"
-#include "tools/larder/terminal/bucket_table.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 

@@ -1,5 +1,5 @@
 /* Formats a list of buckets; see bucket_table.h. */
-#include "tools/larder/terminal/bucket_table.h"
+#include "tools/larder/commands/bucket_table.h"
 
 #include <string.h>
 
