@@ -35,17 +35,33 @@ asyncio.run(serve())
 END
 }
 
+# Starts `larder server` with the arguments in $1.
+launch()
+{
+    PATH=$PWD/bin:$PATH unshare --net --mount --uts --pid --fork sh -ec "
+        ip link set lo up; ip address add 192.0.2.1 dev lo; hostname larder; mount -t tmpfs none /var/lib
+        mount -t proc none /proc
+        exec unshare --map-user=900 --map-group=900 larder server $1" &>container.log &
+    engine=$!
+}
+
+# Like `docker compose up --wait`: launches $1, and returns once the other arguments succeed in the container.
+compose_up()
+{
+    launch "$1"
+    until container=$(pgrep --parent $engine larder-server) && in_container "${@:2}"; do
+        kill -0 $engine
+        sleep 0.05
+    done
+}
+
 docker()
 {
     case $1 in
     build) ;;
     run)
         local words="$*"
-        PATH=$PWD/bin:$PATH unshare --net --mount --uts --pid --fork sh -ec "
-            ip link set lo up; ip address add 192.0.2.1 dev lo; hostname larder; mount -t tmpfs none /var/lib
-            mount -t proc none /proc
-            exec unshare --map-user=900 --map-group=900 larder server ${words#*larder server}" &>container.log &
-        engine=$!
+        launch "${words#*larder server}"
         until grep -qs 'Try it' container.log; do
             kill -0 $engine
             sleep 0.05

@@ -124,6 +124,27 @@ class InstallTest(CloneTest):
             "docker stop larder"]))
         self.assertIn((self.clone / "README.md").read_text() + "ready\n", said)
 
+    def test_the_compose_service_that_replaces_minio(self):
+        page = (self.clone / "tools/manual/larder-migration.7.md").read_text()
+        lines = re.search(r"(?s)```yaml\n(.*?)```", page)[1].splitlines()
+        service = "".join(line[lines[0].index("# After"):] + "\n" for line in lines)
+        command = " ".join(re.search(r"command: >\n  larder server(.*\n(?:  .*\n)*)", service)[1].split())
+        check = re.search(r"test: \[CMD, (.*)\]", service)[1].replace(",", "")
+        self.env.update(re.findall(r"(LARDER_\w+): (.*)", service))
+        self.assertIn('volumes: ["data:/var/lib/larder"]', service)
+        said = self.apart("\n".join([
+            ". " + shlex.quote(os.path.join(ROOT, "tests/clients/container.sh")),
+            "compose_up %s %s" % (shlex.quote(command), check),
+            "publish " + re.search(r'ports: \["(\d+):\1"\]', service)[1],
+            "s3() { curl -fsS --retry 30 --retry-connrefused --aws-sigv4 aws:amz:us-east-1:s3"
+            ' -H "x-amz-content-sha256: UNSIGNED-PAYLOAD"'
+            ' -u "$LARDER_ROOT_USER:$LARDER_ROOT_PASSWORD" "$@"; }',
+            "s3 http://127.0.0.1:9000/reports/file -T LICENSE",
+            "s3 http://127.0.0.1:9000/reports/file | cmp LICENSE",
+            "s3 http://127.0.0.1:9000/",
+            "docker stop larder"]))
+        self.assertEqual(re.findall("<Name>(.*?)<", said), sorted(self.env["LARDER_BUCKETS"].split(",")))
+
     def test_get_where_only_the_master_knows_the_volume_as_with_compose(self):
         self.apart("""
             echo '127.0.0.1 volume1' >hosts; echo 'me for-this-test admin' >keys

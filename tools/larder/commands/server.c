@@ -12,7 +12,6 @@
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/banner.h"
 #include "tools/larder/server/directories.h"
-#include "tools/larder/server/etcd_program.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/join.h"
 #include "tools/larder/server/master_client.h"
@@ -100,7 +99,7 @@ static int run_machine(struct machine *machine)
     if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine))
         return EXIT_FAILED;
     if (!shared_options_read(machine) || !join_load_token(machine) || !apply_settings(machine) ||
-        !security_check_files(machine->members))
+        !security_check_files(machine->members) || !provisions_choose(machine))
         return EXIT_TROUBLE;
     if (!addresses_choose(machine))
         return EXIT_FAILED;
@@ -109,7 +108,7 @@ static int run_machine(struct machine *machine)
     if (!addresses_check_ports(machine) ||
         (machine->is_new && machine->members->joined && !join_contact_master(machine)) ||
         !directories_initialize(machine) || !security_prepare(machine) ||
-        !master_client_open(machine) ||
+        !provisions_prepare(machine) || !master_client_open(machine) ||
         (machine->options->sole_master && !sole_master_begin(machine)))
         return EXIT_FAILED;
     state_file_create(machine);
@@ -127,28 +126,15 @@ static int run_machine(struct machine *machine)
     return exits[supervisor_run(machine)];
 }
 
-/* The variables are meant for commands that the user types. They must not redirect the programs
- * that run here, or lend them an access key. */
-static void clear_environment(void)
-{
-    static const char *const names[] = {
-        "LARDER_MASTER", "LARDER_STORE",      "LARDER_TLS_CA",     "LARDER_CREDENTIALS",
-        "LARDER_PROXY",  "LARDER_ACCESS_KEY", "LARDER_SECRET_KEY", "LARDER_SECRET_FILE"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        (void)unsetenv(names[i]);
-    (void)setenv("LARDER_CONFIG_DIR", "", 1);
-    etcd_program_clear_environment();
-}
-
 static int run(const struct server_options *options)
 {
     int result = EXIT_AGAIN;
-    clear_environment();
     while (result == EXIT_AGAIN) {
         struct machine machine = {.options = options, .port = options->port};
         result = run_machine(&machine);
         master_client_close(&machine);
         security_free(&machine);
+        provisions_free(&machine);
         shared_options_free(&machine);
         directories_close(&machine);
         if (result == EXIT_AGAIN)
@@ -265,7 +251,7 @@ int server_run(int argc, char **argv)
     struct server_options o = {
         .port = 3000, .s3_port = 9000, .console_port = 3080, .rebalance = true};
     char *s3 = NULL, *console = NULL, *replicas = NULL, **settings = o.settings;
-    struct option_list names = {0}, proxies = {0};
+    struct option_list names = {0}, proxies = {0}, buckets = {0};
     unsigned level = 2;
     const struct option_spec options[] = {
         {"dir", 0, OPTION_LIST, &o.dirs, 0, 0, NULL, "DIR",
@@ -302,6 +288,12 @@ int server_run(int argc, char **argv)
          "port of the S3 endpoint (default: 9000)"},
         {"console", 0, OPTION_TEXT, &console, 0, 0, NULL, "PORT|off",
          "port of the console (default: 3080)"},
+        {"root-user", 0, OPTION_TEXT, &o.root_user, 0, 0, NULL, "NAME",
+         "access key with all permissions (default: LARDER_ROOT_USER)"},
+        {"root-password-file", 0, OPTION_TEXT, &o.root_password_file, 0, 0, NULL, "FILE",
+         "file with its secret key (default: LARDER_ROOT_PASSWORD has it)"},
+        {"buckets", 0, OPTION_LIST, &buckets, 0, 0, NULL, "LIST",
+         "buckets to create if missing (default: LARDER_BUCKETS)"},
         {"credentials", 0, OPTION_TEXT, &settings[SETTING_CREDENTIALS], 0, 0, NULL, "FILE",
          "your own credentials file"},
         {"secret", 0, OPTION_TEXT, &settings[SETTING_SECRET], 0, 0, NULL, "FILE",
@@ -345,6 +337,7 @@ int server_run(int argc, char **argv)
               parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas) &&
               check_names(&names) && join_list(&program, "name", &names, &o.name) &&
               join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
+              join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
               (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {
         output_error("server: give at least one directory, as in 'larder server data'; see "
@@ -357,6 +350,8 @@ int server_run(int argc, char **argv)
     /* NOLINTBEGIN(clang-analyzer-unix.Malloc): options_free() frees the directories. */
     int result = ok ? run(&o) : parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     options_free(&program);
+    variables_free(o.variables);
+    free(o.buckets);
     free(o.name);
     free(o.trusted_proxies);
     return result;

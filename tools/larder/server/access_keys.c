@@ -153,6 +153,21 @@ void access_keys_sync(struct machine *machine)
     json_free(state);
 }
 
+bool access_keys_merge(struct machine *machine, struct buf *accounts, struct buf *why)
+{
+    if (!machine->access_keys.has_synced) {
+        buf_addf(why, "the store has not received %s yet", machine->paths.credentials);
+        return false;
+    }
+    struct mirror mirror = {
+        .source = SOURCE_MIRROR, .post = post, .arg = machine, .content = *accounts};
+    *accounts = (struct buf)BUF_INIT;
+    bool ok = mirror_merge(&mirror, accounts);
+    buf_adds(why, buf_text(&mirror.why));
+    mirror_free(&mirror);
+    return ok;
+}
+
 void access_keys_free(struct access_keys *keys)
 {
     buf_free(&keys->seen);

@@ -34,6 +34,10 @@ void access_keys_add_options(const struct machine *machine, struct child *child)
 /* Sends the file's changes to the store, and the store's to the mirror. Call it every second or so.
  * If nothing has changed, it reads the file and makes one small request. */
 void access_keys_sync(struct machine *machine);
+/* Merges `accounts` into the store as if it were a mirror, and replaces it with the result. An
+ * empty text just fetches the accounts. It fails until access_keys_sync() has succeeded, so that
+ * the machine's file cannot undo the change. On failure, it only appends the reason to `why`. */
+bool access_keys_merge(struct machine *machine, struct buf *accounts, struct buf *why) MUST_CHECK;
 void access_keys_free(struct access_keys *keys);
 
 #endif

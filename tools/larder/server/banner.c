@@ -60,6 +60,9 @@ static void say_state(const struct machine *machine, const struct json *status, 
         disks, plural(disks), replicas, plural(replicas));
     if (strcmp(verdict, "ready") != 0)
         say("Status: %s. 'larder status' has the details.\n", verdict);
+    if (machine->provisions.is_pending)
+        say("The root access key and the buckets will be confirmed once the store accepts "
+            "writes.\n");
     if (role_of(members) == ROLE_MEMBER)
         say("Failover is on: every machine serves clients.\n");
     if (replicas == 1)
@@ -100,6 +103,8 @@ static void say_security(const struct machine *machine)
     }
     say("\n  Credentials %s%s\n", paths->credentials,
         machine->created_credentials ? " (new, with the access key 'admin')" : "");
+    if (machine->root_key.name)
+        say("  Root key    the access key in %s\n", machine->root_key.origin);
     say("  Secret      %s\n", paths->secret);
     if (paths->ca[0])
         say("  CA          %s (give this certificate to clients)\n", paths->ca);
@@ -150,7 +155,8 @@ void banner_print(const struct machine *machine, const struct json *status, bool
 
 void banner_print_setup(const struct machine *machine)
 {
-    say("The directories are ready. Start the store without --setup-only.\n\n");
+    say("The directories are ready. Start the store without --setup-only.%s\n\n",
+        machine->provisions.buckets.len ? " That start creates the buckets." : "");
     say_disks(machine);
     if (!machine->members->joined)
         say_security(machine);

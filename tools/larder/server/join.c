@@ -114,6 +114,7 @@ static bool start_record(struct machine *machine)
     memcpy(members->store, machine->token.store, sizeof members->store);
     members->replicas = machine->token.replicas;
     members->fixed_replicas = machine->token.fixed_replicas;
+    members->minio_root = machine->token.minio_root;
     members->joined = true;
     members->tls = machine->token.tls;
     adopt_roster(machine);

@@ -14,6 +14,7 @@
  * 5. supervisor.c runs the programs, with the command lines from programs.c. Meanwhile, monitor.c
  *    keeps the record and the master's list of volumes in agreement, and roster_client.c follows
  *    the roster. planner.c decides on failover, and services.c carries that out.
+ *    provisions.c creates the root access key and the buckets that the start was given.
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
@@ -28,7 +29,10 @@
 #include "tools/larder/server/access_keys.h"
 #include "tools/larder/server/membership.h"
 #include "tools/larder/server/network.h"
+#include "tools/larder/server/provisions.h"
+#include "tools/larder/server/root_key.h"
 #include "tools/larder/server/token.h"
+#include "tools/larder/server/variables.h"
 
 enum {
     FILE_PATH_SIZE = DISK_PATH_SIZE + 64, /* Large enough for a file in one of the directories. */
@@ -43,8 +47,10 @@ struct server_options {
     unsigned port, volume_port;     /* These have their defaults filled in. */
     unsigned s3_port, console_port; /* 0 means that the service is turned off. */
     unsigned replicas;
-    bool automatic_replicas;      /* --replicas auto was given. */
-    char *name, *trusted_proxies; /* Lists, separated by commas. */
+    bool automatic_replicas; /* --replicas auto was given. */
+    char *root_user, *root_password_file;
+    char *variables[VARIABLES];
+    char *name, *trusted_proxies, *buckets; /* Lists, separated by commas. */
     enum option_switch tls, overwrite, relay, failover;
     bool rebalance, setup_only, sole_master, encrypted_disks;
     const char *log_level;
@@ -97,6 +103,8 @@ struct machine {
     struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */
     bool created_credentials;
     struct access_keys access_keys;
+    struct root_key root_key;
+    struct provisions provisions;
 
     struct http_fetcher *fetcher; /* The client for requests to the master, or NULL. */
 };

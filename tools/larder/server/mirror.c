@@ -100,7 +100,7 @@ static bool write_back(struct mirror *mirror, const struct buf *stored)
     return ok;
 }
 
-static bool merge_remotely(struct mirror *mirror, struct buf *stored)
+bool mirror_merge(struct mirror *mirror, struct buf *stored)
 {
     struct buf path = BUF_INIT, body = BUF_INIT, response = BUF_INIT;
     buf_adds(&path, ACCOUNTS_PATH);
@@ -131,7 +131,7 @@ bool mirror_read(struct mirror *mirror)
 bool mirror_exchange(struct mirror *mirror)
 {
     struct buf stored = BUF_INIT;
-    bool ok = merge_remotely(mirror, &stored);
+    bool ok = mirror_merge(mirror, &stored);
     mirror->revision = account_table_stamp(buf_text(&stored));
     if (ok && mirror->source == SOURCE_MIRROR && mirror->revision)
         ok = write_back(mirror, &stored);

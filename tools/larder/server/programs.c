@@ -103,6 +103,7 @@ void programs_master(const struct machine *machine, struct child *child)
         child_add(child, "--s3=%u", options->s3_port);
     add_text(child, "advertise", machine->own);
     access_keys_add_options(machine, child);
+    provisions_add_options(machine, child);
     add_text(child, "log-level", options->log_level);
     add_text(child, "config", options->master_config);
     add_listener_options(machine, child, machine->port);

@@ -158,11 +158,15 @@ static bool prepare_secret(struct machine *machine)
 }
 
 /* `is_first` says that the store is only now being secured. Later, a missing file is a lost mirror,
- * which the store fills again. */
+ * which the store fills again. A root key takes the place of 'admin'. If a full disk keeps it out
+ * of an existing mirror, the running store still gets it. */
 static bool prepare_credentials(struct machine *machine, bool is_first)
 {
     const char *given = machine->members->settings[SETTING_CREDENTIALS];
     set_path(machine, machine->paths.credentials, given, CREDENTIALS);
+    if (machine->root_key.name)
+        return root_key_write(machine) ||
+               (exists(machine, CREDENTIALS) && !machine->options->setup_only);
     machine->created_credentials = is_first && !*given && !exists(machine, CREDENTIALS);
     return !machine->created_credentials ||
            create_random(machine, CREDENTIALS, "admin ", SECRET_KEY_BYTES,
@@ -328,6 +332,7 @@ static void write_token(struct machine *machine)
     (void)snprintf(token.master, sizeof token.master, "%s", role_founder(machine));
     token.roster = members->roster;
     token.tls = members->tls;
+    token.minio_root = members->minio_root;
     token.replicas = members->replicas;
     token.fixed_replicas = members->fixed_replicas;
     token.volumes = members->volumes;

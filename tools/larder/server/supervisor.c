@@ -164,8 +164,10 @@ static struct observation check_store(struct supervisor *supervisor)
     struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
     struct observation seen = monitor_check(machine);
-    if (seen.responded)
+    if (seen.responded) {
         access_keys_sync(machine);
+        provisions_apply(machine);
+    }
     if (seen.has_grown) {
         supervisor->rebalance_due_ms = loop_now_ms() + SETTLE_MS;
         supervisor->retry_ms = 0;
@@ -201,11 +203,15 @@ static bool await_store(struct supervisor *supervisor)
     struct machine *machine = supervisor->machine;
     uint64_t until_ms = loop_now_ms() + READY_MS;
     for (;;) {
+        size_t created = machine->provisions.created;
         struct observation seen = check_store(supervisor);
+        if (machine->provisions.created > created)
+            until_ms = loop_now_ms() + READY_MS;
         struct json *status = master_client_get(machine, "/admin/status");
         /* A restored index is not ready until the operator has run `larder verify --repair`. */
-        bool settled = json_bool(json_member(status, "ready"), false) ||
-                       (seen.all_up && json_bool(json_member(status, "restored"), false));
+        bool settled =
+            (json_bool(json_member(status, "ready"), false) && !machine->provisions.is_pending) ||
+            (seen.all_up && json_bool(json_member(status, "restored"), false));
         /* The status is newer than `seen`, so a volume that was pending may be up by now. */
         size_t disks = seen.usable + seen.pending;
         bool done = (seen.disks_up && settled && supervisor->failover.is_settled &&

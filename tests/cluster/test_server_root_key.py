@@ -1,0 +1,169 @@
+"""`larder server` with a root access key and buckets from its options or its environment."""
+import pathlib
+
+from access import basic
+from failover import FailoverTest
+from harness import fetch
+from s3 import texts
+from supervised import Endpoint, ServerTest, snapshot
+
+OWNER = ("ops+s3@example.com", "#p@ss:w/rd+=$&%'\\é")
+
+
+def variables(account, buckets="", prefix="LARDER"):
+    return [f"{prefix}_ROOT_USER={account[0]}", f"{prefix}_ROOT_PASSWORD={account[1]}",
+            f"LARDER_BUCKETS={buckets}"]
+
+
+class Checks:
+    def buckets(self, machine, account):
+        response = Endpoint(machine.settings["s3"], account).request("GET", "/")
+        return texts(self.expect(response, 200), "Buckets/Bucket/Name")
+
+    def assert_rejected(self, machine, account):
+        self.expect(Endpoint(machine.settings["s3"], account).request("GET", "/"), 403)
+
+    def access_keys(self, machine):
+        return [line.split()[0] for line in machine.larder("key", "list").splitlines()[1:]]
+
+
+class RootKeyTest(Checks, ServerTest):
+    def await_probe(self, machine):
+        """Returns as soon as a health check passes, without waiting for the banner."""
+        machine.settings = {"s3": f"http://{machine.host}:{machine.port + 10}"}
+
+        def is_ready():
+            assert machine.running(), machine.output()
+            try:
+                return fetch("GET", machine.settings["s3"] + "/minio/health/ready").status == 200
+            except OSError:
+                return False
+        machine.until("the probe passes", is_ready)
+
+    def test_every_start_applies_the_variables(self):
+        store = self.local_machine()
+        many = [f"b{number:02}" for number in range(40)]
+        store.launch("a", env=[line + "\r" for line in variables(OWNER, " one, two\tone;" + " ".join(many))])
+        self.await_probe(store)
+        self.assertEqual(self.buckets(store, OWNER), [*many, "one", "two"])
+        store.await_banner()
+        (store / "a/pending").touch()
+        self.assertIn("has yet to confirm", store.larder("status", status=1))
+        (store / "a/pending").unlink()
+        self.assertEqual(self.access_keys(store), [OWNER[0]])
+        self.expect(fetch("GET", store.url + "/admin/accounts", None, basic(":".join(OWNER))), 200)
+        self.expect(fetch("GET", store.url + "/one/key"), 401)
+        for child in store.children():
+            for name in "environ", "cmdline":
+                self.assertNotIn(OWNER[1].encode(), pathlib.Path(f"/proc/{child}/{name}").read_bytes())
+
+        self.fill(store, {"/one/key": b"kept"})
+        self.expect(store.s3().request("DELETE", "/two"), 204)
+        store.larder("key", "add", "app", "--bucket", "one", "--expires", "1d")
+        store.larder("key", "add", OWNER[0], "--update", "--permissions", "read", "--force")
+        store.stop()
+        rotated = (OWNER[0], "minio123")
+        store.start("a", env=variables(rotated, "one,two"))
+        self.assertIn("two", self.buckets(store, rotated))
+        self.assert_rejected(store, OWNER)
+        self.assert_readable(store, {"/one/key": b"kept"})
+        store.stop()
+
+        # Options override the variables. An old mirror cannot change the store's accounts by itself.
+        (store / "a/security/credentials").write_text("stale secret read\n#revision=1\n")
+        (store / "password").write_bytes("from-a-file\r\n".encode("utf-16"))
+        said = store.start("a", "--root-user", "app", "--root-password-file", "password",
+                           "--buckets", "three", env=variables(rotated, "four"))
+        self.assertIn("the former root access key was removed", said)
+        self.assertIn("--root-user names an existing access key", said)
+        self.assertEqual(self.buckets(store, ("app", "from-a-file"))[-3:], ["one", "three", "two"])
+        self.assert_rejected(store, rotated)
+        store.stop()
+
+        said = store.start("a", env=variables(("", "")) + variables(("minioadmin",) * 2, prefix="MINIO"))
+        self.assertIn("are ignored, because the store was not created with them", said)
+        self.assert_rejected(store, ("minioadmin",) * 2)
+        self.assertIn("one", self.buckets(store, ("app", "from-a-file")))
+        for secret in OWNER[1], "minio123", "from-a-file", "minioadmin":
+            self.assertNotIn(secret, store.logs())
+
+    def test_minio_variables_and_setup_only(self):
+        store = self.local_machine()
+        default, changed = ("minioadmin", "minioadmin"), ("minio", "password")
+        store.env = [*variables(default, "uploads", "MINIO"), "MINIO_DEFAULT_BUCKETS=other"]
+        self.assertIn("MINIO_DEFAULT_BUCKETS is ignored", store.run("a", "--setup-only"))
+        store.env = []
+        store.start("a")
+        self.assertEqual(self.buckets(store, default), ["uploads"])
+        self.expect(store.s3().request("DELETE", "/uploads"), 204)
+        store.stop()
+        self.assertNotIn("ignored", store.start("a", env=variables(changed, prefix="MINIO")))
+        self.assertEqual(self.buckets(store, changed), [])
+        self.assert_rejected(store, default)
+        self.assertNotIn("minioadmin", store.logs())
+
+    def test_an_open_store_gets_buckets_and_declares_encryption(self):
+        store = self.local_machine()
+        said = store.start("a", "b", "--buckets", "one two", "--encrypted-disks")
+        self.assertIn("open to every user", said)
+        self.assertEqual(self.buckets(store, None), ["one", "two"])
+        self.assertEqual([volume["encrypted"] for volume in store.volumes()], [True, True])
+        store.stop()
+        store.start("a", "b", env=variables(OWNER))
+        self.assert_rejected(store, None)
+        self.assertEqual(self.buckets(store, OWNER), ["one", "two"])
+        self.assertEqual([volume["encrypted"] for volume in store.volumes()], [False, False])
+
+    def test_your_own_credentials_file_is_not_written(self):
+        store = self.local_machine()
+        (store / "accounts").write_text("mine my-secret admin\n")
+        store.options += ["--credentials", "accounts"]
+        store.env = variables(("mine", "other"))
+        self.assert_refused(store, ["a"], "accounts defines too", status=2)
+        store.env = variables(OWNER, "one")
+        self.assert_refused(store, ["a", "--setup-only"], "cannot store the root access key", status=2)
+        store.start("a")
+        for account in OWNER, ("mine", "my-secret"):
+            self.assertEqual(self.buckets(store, account), ["one"])
+        self.assertEqual((store / "accounts").read_text(), "mine my-secret admin\n")
+
+    def test_bad_values_create_nothing(self):
+        store = self.local_machine()
+        for env, args, message in (
+                (variables(("app", "")), [], "LARDER_ROOT_PASSWORD is empty or not set"),
+                (variables(("", "hidden")), [], "LARDER_ROOT_USER is empty or not set"),
+                (["MINIO_ROOT_PASSWORD=hidden"], [], "MINIO_ROOT_USER is empty or not set"),
+                (variables(("a b", "hidden")), [], "LARDER_ROOT_USER is not valid: a name must"),
+                (variables(("Anonymous", "hidden")), [], "stands for unsigned requests"),
+                (variables(("app", "hidden words")), [], "cannot have spaces"),
+                (variables(("app", "hidden\nx y admin")), [], "line breaks"),
+                (variables(("app", '"hidden"')), [], "without quotes"),
+                (variables(("app", "hidden" * 50)), [], "at most 256 bytes"),
+                ([], ["--root-user", "app", "--root-password", "hidden"], "must name a file"),
+                *((["LARDER_BUCKETS=good," + name], [], f"LARDER_BUCKETS: '{name[:64]}' cannot be a bucket")
+                  for name in ("Uploads", "my_files", "admin", "media:public", "ab", "x" * 100))):
+            store.env = env
+            self.assertIn(message, store.run("a", *args, status=2))
+            self.assertEqual(snapshot(store.top), {})
+        self.assertNotIn("hidden", store.logs())
+
+
+class MachinesTest(Checks, FailoverTest):
+    def test_machines_that_join_and_restart(self):
+        first, second, third = machines = self.new_hosts(3)
+        for number, machine in enumerate(machines):
+            machine.env = variables(OWNER, f"shared bucket{number}", "MINIO")
+        self.found(first)
+        for machine in second, third:
+            self.assertNotIn("ignored", self.join(machine, first))
+        self.await_cluster(*machines)
+        self.assertEqual(self.buckets(third, OWNER), ["bucket0", "bucket1", "bucket2", "shared"])
+
+        renamed = ("renamed", "another")
+        second.env = variables(renamed, "later", "MINIO")
+        second.restart("a")
+        self.await_cluster(*machines)
+        for machine in machines:
+            self.assertIn("later", self.buckets(machine, renamed))
+            self.assert_rejected(machine, OWNER)
+        first.until("the mirror follows", lambda: first.account() == renamed)

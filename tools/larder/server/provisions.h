@@ -1,0 +1,39 @@
+/*
+ * Provides what a start was asked for: the root access key (root_key.h) and the buckets.
+ *
+ * The file DIR/pending exists until the running store has confirmed both. Meanwhile, this machine's
+ * master reports that it is not ready. The file lists the buckets, so those of --setup-only are
+ * created by the next start.
+ */
+#ifndef LARDER_TOOLS_PROVISIONS_H
+#define LARDER_TOOLS_PROVISIONS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+
+struct child;
+struct machine;
+
+struct provisions {
+    struct buf buckets; /* The names, each followed by a newline. */
+    size_t created;     /* The length of the part of `buckets` that has been handled. */
+    bool has_any;       /* This start has something to provide. */
+    bool is_pending;    /* The store has yet to confirm it. */
+    uint64_t failing_since_ms;
+    bool has_reported; /* A failure has been printed. */
+};
+
+/* Checks the options and variables. It writes nothing. */
+bool provisions_choose(struct machine *machine) MUST_CHECK;
+/* Writes DIR/pending, or takes the buckets from it if this start was given none. */
+bool provisions_prepare(struct machine *machine) MUST_CHECK;
+/* Adds the master's option that delays its readiness. */
+void provisions_add_options(const struct machine *machine, struct child *child);
+/* Does some of the pending work, if the store accepts writes. Call it at every check. */
+void provisions_apply(struct machine *machine);
+void provisions_free(struct machine *machine);
+
+#endif

@@ -1,0 +1,240 @@
+/* The mirror and the stored accounts get the same edit, as the text of a credentials file. */
+#include "tools/larder/server/root_key.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/access/account_text.h"
+#include "common/access/credentials.h"
+#include "common/access/credentials_edit.h"
+#include "common/base/file_advice.h"
+#include "common/base/text.h"
+#include "tools/larder/files/edited_file.h"
+#include "tools/larder/server/machine.h"
+#include "tools/larder/server/mirror.h"
+#include "tools/larder/terminal/output.h"
+
+#define ROOT_MARK     "#root-user"
+#define PASSWORD_FILE "--root-password-file"
+
+/* --- Choosing the key --- */
+
+/* The message omits the path, because "--root-password SECRET" abbreviates the option. */
+static bool read_password_file(const char *path, struct buf *secret)
+{
+    struct buf content = BUF_INIT, text = BUF_INIT;
+    enum status st = durable_read(AT_FDCWD, path, &content);
+    const char *why = st == ST_CORRUPT ? "it is too large"
+                      : st             ? file_advice_unreadable(path, errno)
+                                       : NULL;
+    if (!why && (!text_decode(&text, buf_text(&content), content.len) ||
+                 strlen(buf_text(&text)) != text.len))
+        why = "it is not text";
+    if (why)
+        output_error(PASSWORD_FILE " must name a file that contains the secret key, but that file "
+                                   "cannot be read: %s",
+                     why);
+    else if (text.len)
+        buf_adds(secret, text_trim(text.data));
+    buf_free(&content);
+    buf_free(&text);
+    return !why;
+}
+
+/* `secret_origin` names the source of the secret key, and `has_secret` says whether it is set. */
+static bool check_key(const struct root_key *key, const char *secret_origin, bool has_secret)
+{
+    const char *why = NULL;
+    if (!key->name || !has_secret)
+        output_error("%s is set, but %s is empty or not set. The root access key needs both",
+                     key->name ? key->origin : secret_origin,
+                     key->name ? secret_origin : key->origin);
+    else if (strcasecmp(key->name, ANONYMOUS) == 0)
+        output_error("%s is not valid: that name stands for unsigned requests", key->origin);
+    else if ((why = account_text_check_name(key->name)))
+        output_error("%s is not valid: %s", key->origin, why);
+    else if ((why = buf_ok(&key->secret) ? account_text_check_secret(buf_text(&key->secret))
+                                         : status_text(ST_NO_MEMORY)))
+        output_error("%s is not valid: %s", secret_origin, why);
+    else
+        return true;
+    return false;
+}
+
+/* An option overrides its variable. */
+static bool read_key(const struct server_options *options, enum variable user,
+                     enum variable password, struct root_key *key)
+{
+    const char *file = options->root_password_file, *secret = options->variables[password];
+    key->name = options->root_user ? options->root_user : options->variables[user];
+    key->origin = options->root_user ? "--root-user" : variable_names[user];
+    if (file)
+        return read_password_file(file, &key->secret) && check_key(key, PASSWORD_FILE, true);
+    buf_adds(&key->secret, secret ? secret : "");
+    return check_key(key, variable_names[password], secret != NULL);
+}
+
+/* Both would set the account's secret key, and which one applies would depend on the order of the
+ * changes. */
+static bool check_own_file(const struct machine *machine)
+{
+    const struct root_key *key = &machine->root_key;
+    struct mirror own = {.path = machine->members->settings[SETTING_CREDENTIALS]};
+    struct account_table table = {0};
+    bool has_name = *own.path && mirror_read(&own) &&
+                    !account_table_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
+                    account_table_line(&table, key->name);
+    bool cannot_store = *own.path && machine->options->setup_only;
+    if (has_name)
+        output_error("%s names an access key that %s defines too. Remove one of the two",
+                     key->origin, own.path);
+    else if (cannot_store)
+        output_error("--setup-only cannot store the root access key, because larder never writes "
+                     "your own credentials file. Give %s to the next start instead",
+                     key->origin);
+    account_table_free(&table);
+    mirror_free(&own);
+    return !has_name && !cannot_store;
+}
+
+/* A store that has run without MinIO's variables must not get an admin key, possibly a well-known
+ * one, just because they are in the environment. */
+bool root_key_choose(struct machine *machine)
+{
+    const struct server_options *options = machine->options;
+    struct membership *members = machine->members;
+    char *const *values = options->variables;
+    bool has_own = options->root_user || options->root_password_file || values[LARDER_ROOT_USER] ||
+                   values[LARDER_ROOT_PASSWORD];
+    bool has_minio = values[MINIO_ROOT_USER] || values[MINIO_ROOT_PASSWORD];
+    if (machine->is_new && !options->token)
+        members->minio_root = has_minio && !has_own;
+    if (has_minio && (has_own || !members->minio_root))
+        output_error("MINIO_ROOT_USER and MINIO_ROOT_PASSWORD are ignored, because %s",
+                     has_own ? "larder's own variables or options set the root access key"
+                             : "the store was not created with them. Use LARDER_ROOT_USER and "
+                               "LARDER_ROOT_PASSWORD");
+    if (!has_own && !(has_minio && members->minio_root))
+        return true;
+    members->secured = true;
+    return read_key(options, has_own ? LARDER_ROOT_USER : MINIO_ROOT_USER,
+                    has_own ? LARDER_ROOT_PASSWORD : MINIO_ROOT_PASSWORD, &machine->root_key) &&
+           check_own_file(machine);
+}
+
+/* --- Editing the accounts --- */
+
+struct survey {
+    const struct root_key *key;
+    unsigned own_line, former_line; /* The numbers of these lines, or 0. */
+    bool is_marked, is_current;     /* These describe the key's own line. */
+};
+
+static void survey_account(void *arg, const struct account_line *line)
+{
+    struct survey *survey = arg;
+    const struct account *account = line->account;
+    bool is_marked = strcmp(line->comment, ROOT_MARK) == 0;
+    if (strcmp(account_name(account), survey->key->name) != 0) {
+        survey->former_line = is_marked ? line->number : survey->former_line;
+        return;
+    }
+    survey->own_line = line->number;
+    survey->is_marked = is_marked;
+    survey->is_current = is_marked && account_may(account, RIGHT_KEYS, "/", 1) &&
+                         !account_expires_ms(account) &&
+                         strcmp(account_secret(account), survey->key->secret.data) == 0;
+}
+
+static bool replace_line(struct buf *content, unsigned number, const char *line, struct buf *why)
+{
+    struct buf edited = BUF_INIT;
+    bool ok = credentials_edit_line(&edited, content, number, line);
+    if (!ok)
+        buf_adds(why, status_text(ST_NO_MEMORY));
+    buf_free(content);
+    *content = edited;
+    return ok;
+}
+
+/* What an edit has done. */
+struct outcome {
+    bool has_changed, has_removed, has_taken_over;
+};
+
+static bool edit_accounts(const struct root_key *key, struct buf *content, struct outcome *outcome,
+                          struct buf *why)
+{
+    struct survey survey;
+    do {
+        survey = (struct survey){.key = key};
+        if (credentials_scan_eager(content, MIRROR_NAME, survey_account, &survey, why) ||
+            (survey.former_line && !replace_line(content, survey.former_line, NULL, why)))
+            return false;
+        outcome->has_removed |= survey.former_line != 0;
+    } while (survey.former_line);
+    outcome->has_changed = outcome->has_removed || !survey.is_current;
+    outcome->has_taken_over = survey.own_line && !survey.is_marked;
+    struct buf line = BUF_INIT;
+    buf_addf(&line, "%s %s admin " CREDENTIALS_KEYS_MARK " " ROOT_MARK, key->name,
+             key->secret.data);
+    content->failed |= !buf_ok(&line);
+    bool ok = buf_ok(content) &&
+              (survey.is_current || replace_line(content, survey.own_line, line.data, why));
+    buf_free(&line);
+    return ok;
+}
+
+static void report(struct root_key *key, const struct outcome *outcome)
+{
+    if (key->has_reported)
+        return;
+    if (outcome->has_removed)
+        output_error("%s has changed, so the former root access key was removed", key->origin);
+    if (outcome->has_taken_over)
+        output_error("%s names an existing access key, which now has the given secret key and all "
+                     "permissions",
+                     key->origin);
+    key->has_reported = outcome->has_removed || outcome->has_taken_over;
+}
+
+bool root_key_write(struct machine *machine)
+{
+    struct root_key *key = &machine->root_key;
+    if (!key->name || machine->members->settings[SETTING_CREDENTIALS][0])
+        return true;
+    struct edited_file file;
+    struct outcome outcome = {0};
+    struct buf why = BUF_INIT;
+    bool ok = edited_file_open(&file, machine->paths.credentials, true, &why) &&
+              edit_accounts(key, &file.content, &outcome, &why) &&
+              (!outcome.has_changed || edited_file_replace(&file, &file.content, &why));
+    if (ok)
+        report(key, &outcome);
+    else
+        output_error("cannot save the root access key: %s", buf_text(&why));
+    edited_file_close(&file);
+    buf_free(&why);
+    return ok;
+}
+
+/* The store applies an edit only to the accounts that nobody has changed since they were fetched,
+ * so the result is checked again. */
+bool root_key_store(struct machine *machine, struct buf *why)
+{
+    struct root_key *key = &machine->root_key;
+    struct buf accounts = BUF_INIT;
+    struct outcome first = {0}, second = {0};
+    bool ok = access_keys_merge(machine, &accounts, why) &&
+              edit_accounts(key, &accounts, &first, why) &&
+              (!first.has_changed || (access_keys_merge(machine, &accounts, why) &&
+                                      edit_accounts(key, &accounts, &second, why)));
+    if (second.has_changed)
+        buf_adds(why, "the access keys were changed at the same time");
+    else if (ok)
+        report(key, &first);
+    buf_free(&accounts);
+    return ok && !second.has_changed;
+}

@@ -1,0 +1,36 @@
+/*
+ * Gives the store its root access key, whose name and secret key come from options or variables.
+ *
+ * The account's line has a comment that marks it as the root key. If the name changes, the old key
+ * is found by that mark and removed, so that a default such as minioadmin does not stay valid.
+ *
+ * No message contains the name, because it often equals the secret key.
+ */
+#ifndef LARDER_TOOLS_ROOT_KEY_H
+#define LARDER_TOOLS_ROOT_KEY_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+
+struct machine;
+
+struct root_key {
+    const char *name;   /* NULL if this start was given no root key. */
+    const char *origin; /* The option or variable that gave the name. */
+    struct buf secret;
+    bool has_reported; /* The user has been told of a key that was removed or taken over. */
+};
+
+/* Chooses and checks the key, and notes in the record that the store needs credentials. It writes
+ * nothing. */
+bool root_key_choose(struct machine *machine) MUST_CHECK;
+/* Puts the key into the machine's mirror, so that it applies from the master's first request. The
+ * operator's own credentials file is left alone. */
+bool root_key_write(struct machine *machine) MUST_CHECK;
+/* Makes sure that the running store has the key, which an outdated mirror cannot achieve. On
+ * failure, it prints nothing, and appends the reason to `why`. */
+bool root_key_store(struct machine *machine, struct buf *why) MUST_CHECK;
+
+#endif

@@ -1,0 +1,32 @@
+/*
+ * The environment variables that `larder server` reads. They are taken out of the environment, so
+ * that no child process inherits a secret key.
+ */
+#ifndef LARDER_TOOLS_VARIABLES_H
+#define LARDER_TOOLS_VARIABLES_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+enum variable {
+    LARDER_ROOT_USER,
+    LARDER_ROOT_PASSWORD,
+    LARDER_BUCKETS,
+    MINIO_ROOT_USER,
+    MINIO_ROOT_PASSWORD,
+    /* The remaining variables are only reported as ignored. */
+    MINIO_ROOT_PASSWORD_FILE,
+    MINIO_ACCESS_KEY,
+    MINIO_SECRET_KEY,
+    MINIO_DEFAULT_BUCKETS,
+    VARIABLES
+};
+extern const char *const variable_names[VARIABLES];
+
+/* Fills a zeroed array with the values, without surrounding white space. A variable that is unset
+ * or blank stays NULL. Call variables_free() even after a failure. */
+bool variables_take(char *values[VARIABLES]) MUST_CHECK;
+void variables_free(char *values[VARIABLES]);
+
+#endif
