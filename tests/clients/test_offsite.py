@@ -1,0 +1,102 @@
+"""The procedures of larder-offsite(7), as written, between stores of `larder server`."""
+import gzip
+import os
+import pathlib
+import re
+import subprocess
+import time
+
+import procedures
+from harness import BIN, ROOT, SLOW, patience, poll
+from s3 import texts
+from store import ODD_NAMES
+from supervised import ServerTest
+
+PAGE = "tools/manual/larder-offsite.7.md"
+SETUP, RESTORE = "Set up the copy", "Restore the objects"
+HEADERS = {"Content-Type": "application/x-ledger", "Cache-Control": "max-age=60", "x-amz-meta-owner": "Ann"}
+GZIPPED = "/files/page.js"
+OBJECTS = {"/photos/empty": b"", "/photos/2030/large": os.urandom(300000), "/files/deleted": b"confidential",
+           "/files/overwritten": b"confidential", GZIPPED: gzip.compress(b"script"),
+           **{"/files/" + name: name.encode() for name in ODD_NAMES if len(name) < 100}}
+
+
+def headers_of(key):
+    return {**HEADERS, "Content-Encoding": "gzip"} if key == GZIPPED else HEADERS
+
+
+class OffsiteTest(ServerTest):
+    def store(self):
+        machine = self.local_machine()
+        machine.start("a", env=["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"])
+        return machine
+
+    def follow(self, lines, machine=None):
+        """Runs lines of the page. `larder` uses the machine's store, and the units are not installed."""
+        script = "\n".join(self.job if line == "systemctl start larder-offsite" else line for line in lines
+                           if not re.fullmatch(r"systemctl (en|dis)able --now larder-offsite.timer", line))
+        self.assertNotIn("systemctl", script)
+        script = re.sub(r"(?<==)[A-Z_]+\b", lambda word: self.values[word[0]], script)
+        env = {"HOME": str(self.home), "PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
+               "LARDER_STORE": str(machine.home) if machine else ""}
+        done = subprocess.run(["bash", "-ec", script], env=env, stdin=subprocess.DEVNULL, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              timeout=180 * SLOW * patience())
+        self.assertEqual(done.returncode, 0, script + "\n" + done.stdout)
+        return done.stdout
+
+    def create_key(self, lines, machine, url, secret):
+        self.values[secret] = re.search(r"Secret key: +(\S+)", self.follow(lines, machine))[1]
+        self.values[url] = machine.settings["s3"]
+
+    def contents(self, machine):
+        s3 = machine.s3()
+        keys = [f"/{bucket}/{key}" for bucket in texts(s3.request("GET", "/"), "Buckets/Bucket/Name")
+                for key in texts(s3.request("GET", "/" + bucket), "Contents/Key")]
+        return {key: self.expect(s3.request("GET", key), 200).body for key in keys}
+
+    def next_second(self):
+        """Returns a time that is after everything so far, and before everything that follows."""
+        moment = int(time.time()) + 1
+        poll("that time has passed", 10, lambda: time.time() > moment + 1)
+        return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
+
+    def test_the_copy_survives_damage_to_the_store(self):
+        self.assertEqual(procedures.headings(PAGE), [SETUP, RESTORE])
+        source, offsite, new = self.store(), self.store(), self.store()
+        self.home, self.values = offsite.root, {"PASSPHRASE": "for-this-test"}
+        units = dict(re.findall(r"(?s)```ini\n +# (\S+)\n(.*?)```", pathlib.Path(ROOT, PAGE).read_text()))
+        for name, text in units.items():
+            (self.home / name).write_text(text)
+        self.assertNotIn("offsite", self.follow(["cd; systemd-analyze verify ./larder-offsite.*"]))
+        self.job = re.search(r"ExecStart=(.*)", units["larder-offsite.service"])[1]
+        s3 = source.s3()
+        for bucket in "/photos", "/files":
+            self.expect(s3.request("PUT", bucket), 200)
+        for key, body in OBJECTS.items():
+            self.expect(s3.request("PUT", key, body, headers_of(key)), 200)
+
+        reader, writer, remotes, _, first_copy = procedures.steps(PAGE, SETUP)
+        self.create_key(reader, source, "STORE_URL", "READER_SECRET")
+        self.create_key(writer, offsite, "OFFSITE_URL", "WRITER_SECRET")
+        self.assertIn(" 0 differences found", self.follow(remotes + first_copy))
+        copy = self.contents(offsite)
+        self.assertEqual(len(copy), len(OBJECTS))
+        self.assertNotRegex(repr(copy), "confidential|overwritten")
+
+        self.values["TIME"] = self.next_second()
+        self.expect(s3.request("DELETE", "/files/deleted"), 204)
+        self.expect(s3.request("PUT", "/files/overwritten", b"pay a ransom"), 200)
+        self.expect(s3.request("PUT", "/files/README", b"pay a ransom"), 200)
+        self.assertIn(" 0 differences found", self.follow(first_copy))
+
+        stop, restorer, restore = procedures.steps(PAGE, RESTORE)
+        self.create_key(stop + restorer, new, "NEW_URL", "RESTORER_SECRET")
+        self.assertIn(" 0 differences found", self.follow(restore))
+        self.assertEqual(self.contents(new), OBJECTS)
+        for key in OBJECTS:
+            found = new.s3().request("HEAD", key).headers
+            self.assertEqual({name: found.get(name.lower()) for name in headers_of(key)}, headers_of(key))
+
+        self.follow(line for line in restore if not line.startswith("export "))
+        self.assertEqual(self.contents(new), {**self.contents(source), "/files/deleted": b"confidential"})
