@@ -51,8 +51,40 @@ START_TEST(pages)
 }
 END_TEST
 
+static void declare(size_t i, bool encrypted, bool foreign)
+{
+    struct volume_report report = {.address = volumes_name(volumes, i),
+                                   .responded = true,
+                                   .encrypted = encrypted,
+                                   .foreign = foreign};
+    (void)volumes_checked(volumes, i, &report);
+}
+
+START_TEST(every_member_must_declare_encryption)
+{
+    struct volume_facts facts;
+    declare(0, true, false);
+    declare(1, true, false);
+    ck_assert(!volumes_all_encrypted(volumes));
+    declare(2, true, true); /* A foreign server does not speak for the volume. */
+    ck_assert(!volumes_all_encrypted(volumes));
+    declare(2, true, false);
+    volumes_failed(volumes, "a:1");
+    ck_assert(volumes_all_encrypted(volumes));
+    ck_assert(!volumes_facts(volumes, "new:1", &facts));
+    ck_assert_int_eq(volumes_set(volumes, "new:1", &facts), ST_OK);
+    ck_assert(!volumes_all_encrypted(volumes));
+    facts.removed = true;
+    ck_assert_int_eq(volumes_set(volumes, "new:1", &facts), ST_OK);
+    ck_assert(volumes_all_encrypted(volumes));
+    declare(0, false, false);
+    ck_assert(!volumes_all_encrypted(volumes));
+}
+END_TEST
+
 int main(void)
 {
-    const struct played tests[] = {{tallies, 1}, {pages, 1}, {NULL, 0}};
+    const struct played tests[] = {
+        {tallies, 1}, {pages, 1}, {every_member_must_declare_encryption, 1}, {NULL, 0}};
     return play_all("master_volumes_report", tests, three_volumes, no_volumes);
 }
