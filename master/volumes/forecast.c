@@ -163,7 +163,9 @@ static unsigned possible_replicas(const struct model *model, unsigned wanted)
 static void divide(double total, struct receiver *list, size_t count)
 {
     double low = 1e-18, high = 1e6; /* The bounds of the share for each unit of weight. */
-    for (int step = 0; step < 24; step++) {
+    if (count == 1)
+        list->share = fmin(total, list->most);
+    for (int step = 0; count > 1 && step < 24; step++) {
         double middle = sqrt(low * high), sum = 0;
         for (size_t i = 0; i < count; i++) {
             list[i].share = fmin(fmax(middle * list[i].weight, list[i].least), list[i].most);
