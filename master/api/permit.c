@@ -26,6 +26,7 @@
 #include "master/context.h"
 #include "master/http/authorize.h"
 #include "master/http/client_address.h"
+#include "master/http/denial.h"
 #include "master/http/input.h"
 #include "master/http/sandbox.h"
 #include "master/objects/accounts.h"
@@ -135,13 +136,10 @@ static struct access describe(const struct permit *permit, const char *key, size
 static const char *missing_permission(const struct permit *permit)
 {
     if (permit->at_source)
-        return "this access key may not read the source key in from= (see --credentials)";
-    if (permit->permission == PERMIT_WRITE)
-        return "this access key may not write that key; see the master's credentials file";
-    return account_may(permit->account, RIGHT_DOWNLOAD, permit->path, permit->len)
-               ? "this access key may only download objects there; this request needs the read "
-                 "permission (see 'larder key list')"
-               : "this access key may not read that key or that entire prefix (see --credentials)";
+        return "this access key lacks the download or read permission for the source key in from=; "
+               "see 'larder key list'";
+    return denial_text(permit->account, actions[action_of(permit)].right, permit->path,
+                       permit->len);
 }
 
 static void permit_free(struct permit *permit)

@@ -7,6 +7,7 @@
 #include "master/buckets/access_settings.h"
 #include "master/context.h"
 #include "master/http/authorize.h"
+#include "master/http/denial.h"
 #include "master/objects/accounts.h"
 #include "master/objects/stored.h"
 #include "master/s3/bucket_settings.h"
@@ -48,10 +49,27 @@ bool s3_allows(const struct s3 *s3, enum action action, const char *key, size_t 
     return is_allowed(s3, &access);
 }
 
+static const char *why_denied(const struct s3 *s3, const struct access *access,
+                              enum access_decision decision)
+{
+    const char *why = access_why(s3->worker->master, access, decision);
+    return why ? why : denial_text(access->account, access->right, access->key, access->len);
+}
+
+const char *s3_missing_permission(const struct s3 *s3)
+{
+    enum action action = s3->operation && s3->bucket_len ? action_of(s3) : S3_NO_ACTION;
+    if (action == ACTION_CreateBucket)
+        return denial_text(s3->signer.account, RIGHT_WRITE, s3->key.bytes, s3->key.len);
+    return action == S3_NO_ACTION
+               ? NULL
+               : denial_text(s3->signer.account, actions[action].right, s3->key.bytes, s3->key.len);
+}
+
 const char *s3_why_denied(const struct s3 *s3, enum action action, const char *key, size_t len)
 {
     const struct access access = describe(s3, action, key, len);
-    return access_why(s3->worker->master, &access, access_decide(s3->worker->master, &access));
+    return why_denied(s3, &access, access_decide(s3->worker->master, &access));
 }
 
 static struct access describe_object(const struct s3 *s3, enum action action,
@@ -78,7 +96,7 @@ bool s3_check_readable(struct s3 *s3, const struct stored *object, enum status s
     if (decision == ACCESS_ALLOWED &&
         (st != ST_NOT_FOUND || !access_hides_absence(master, &access)))
         return true;
-    s3_fail(s3, ST_DENIED, access_why(master, &access, decision));
+    s3_fail(s3, ST_DENIED, why_denied(s3, &access, decision));
     return false;
 }
 
@@ -87,8 +105,7 @@ bool s3_check_inherited_tags(struct s3 *s3, const struct stored *original)
     struct access access = describe_object(s3, ACTION_GetObject, original);
     access.copy = &s3->key;
     enum access_decision decision = access_decide(s3->worker->master, &access);
-    return decision == ACCESS_ALLOWED ||
-           s3_check(s3, ST_DENIED, access_why(s3->worker->master, &access, decision));
+    return decision == ACCESS_ALLOWED || s3_check(s3, ST_DENIED, why_denied(s3, &access, decision));
 }
 
 static struct access describe_with_upload(const struct s3 *s3, enum action action)
@@ -192,8 +209,7 @@ static bool check_extra(struct s3 *s3, enum action action)
 {
     const struct access access = describe_with_upload(s3, action);
     enum access_decision decision = access_decide(s3->worker->master, &access);
-    return decision == ACCESS_ALLOWED ||
-           s3_check(s3, ST_DENIED, access_why(s3->worker->master, &access, decision));
+    return decision == ACCESS_ALLOWED || s3_check(s3, ST_DENIED, why_denied(s3, &access, decision));
 }
 
 /* Fails the request and returns false unless the upload may give its object the tags and the lock

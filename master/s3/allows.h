@@ -38,7 +38,10 @@ bool s3_check_readable(struct s3 *s3, const struct stored *object, enum status s
 /* Returns false if it has refused the request because the sender may not copy the tags of
  * `original` to the request's key. */
 bool s3_check_inherited_tags(struct s3 *s3, const struct stored *original) MUST_CHECK;
-/* Returns the reason why s3_allows() is false, or NULL if a permission is simply missing. */
+/* Returns a message that names the permission that the operation's own action needs, or NULL if the
+ * sender has that permission or is anonymous. */
+const char *s3_missing_permission(const struct s3 *s3);
+/* Returns the reason why s3_allows() is false, or NULL if the sender is simply anonymous. */
 const char *s3_why_denied(const struct s3 *s3, enum action action, const char *key, size_t len);
 /* Returns whether an upload may also perform `action` on its new object. */
 bool s3_allows_with_upload(const struct s3 *s3, enum action action) MUST_CHECK;

@@ -36,6 +36,7 @@
 #include "master/s3/encryption.h"
 #include "master/s3/form.h"
 #include "master/s3/host.h"
+#include "master/s3/minio.h"
 #include "master/s3/operations.h"
 #include "master/s3/probe.h"
 #include "master/s3/properties.h"
@@ -256,7 +257,9 @@ static void endpoint_open(struct s3 *s3)
         s3_probe_respond(s3);
         return;
     }
-    if (s3_may_be_form(s3) && !s3->target_error && s3->bucket_len && s3->key.len == s3->bucket_len)
+    if (s3_is_minio_admin(s3))
+        s3_refuse(s3, S3_NotImplemented, NULL);
+    else if (s3_may_be_form(s3) && !s3->target_error && s3->bucket_len && s3->key.len == s3->bucket_len)
         s3_read_form(s3, form_read);
     else if (authenticate(s3, open_again) && merge_query_headers(s3))
         route(s3);

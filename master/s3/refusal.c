@@ -9,8 +9,10 @@
 #include "master/context.h"
 #include "master/index/trust.h"
 #include "master/objects/stored.h"
+#include "master/s3/allows.h"
 #include "master/s3/form.h"
 #include "master/s3/host.h"
+#include "master/s3/minio.h"
 #include "master/s3/probe.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
@@ -172,7 +174,10 @@ void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
     }
     char advised[MESSAGE_SIZE];
     const char *message = why && error != S3_NoSuchKey ? why : s3_errors[error].text;
-    if (needs_host_advice(s3, error)) {
+    const char *replacement = error == S3_NotImplemented ? s3_minio_advice(s3) : NULL;
+    if (replacement) {
+        message = replacement;
+    } else if (needs_host_advice(s3, error)) {
         (void)snprintf(advised, sizeof advised, "%s. " S3_HOST_ADVICE, message);
         message = advised;
     }
@@ -195,6 +200,8 @@ void s3_fail(struct s3 *s3, enum status st, const char *why)
 {
     if (st == ST_DENIED && account_is_anonymous(s3->signer.account))
         st = ST_UNSIGNED;
+    if (st == ST_DENIED && !why)
+        why = s3_missing_permission(s3);
     char text[TRUST_WHY];
     if (st == ST_LAGGING && !why)
         why = trust_why(s3->worker->master, text);

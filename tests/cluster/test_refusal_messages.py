@@ -5,7 +5,8 @@ import re
 from harness import SLOW, poll
 from locks import HOLD, LATE, MODE, UNTIL
 from rebuilds import RebuildTest
-from s3_stores import ROOT, credentials
+from s3 import door_of
+from s3_stores import ANN, READER, ROOT, credentials
 
 
 class RefusalMessages(RebuildTest):
@@ -20,6 +21,35 @@ class RefusalMessages(RebuildTest):
             response = self.s3.put(self.k, b"v", fields)
             self.denied(response)
             self.assertIn(b"policy denies", response.body)
+
+    def test_a_refused_access_key_is_told_which_permission_it_lacks(self):
+        c = self.store(*credentials(self), account=ROOT, volumes=1)
+        ann, reader = door_of(c.master, account=ANN), door_of(c.master, account=READER)
+        self.ok(self.s3.put("/home"))
+        for response, reason in ((reader.put(self.k, b"v"), "lacks the write permission"),
+                                 (reader.put("/new"), "lacks the write permission"),
+                                 (reader.put(self.b, b"{}", policy=""), "lacks the admin permission"),
+                                 (ann.put("/home/bob/k", b"v"), "write permission is limited to other"),
+                                 (ann.get("/home"), "read permission is limited to other"),
+                                 (ann.copy("/home/bob/k", "/home/ann/k"), "read permission is limited to other"),
+                                 (ann.get(self.b, location=""), "is limited to other buckets")):
+            self.denied(response)
+            self.assertIn(reason, response.body.decode())
+
+    def test_mc_is_told_what_to_use_instead(self):
+        self.store(*credentials(self), account=ROOT, volumes=1)
+        admin, mc = "/minio/admin/v3/", {"User-Agent": "MinIO (linux; amd64) madmin-go/3.0.70 mc/RELEASE"}
+        self.ok(self.s3.put("/minio"))
+        for response, advice in ((self.s3.get(admin + "info", mc), "larder status"),
+                                 (self.s3.put(admin + "add-user", b"x", mc), "larder key"),
+                                 (self.s3.put(admin + "set-bucket-quota", b"x", mc, bucket="b"), "--quota"),
+                                 (self.s3.put(admin + "set-remote-target", b"x", mc, bucket="b"), "rclone"),
+                                 (self.s3.put(self.b, b"<ReplicationConfiguration/>", replication=""), "rclone"),
+                                 (self.s3.get(admin + "tier", mc), "larder-migration(7)")):
+            self.refused(response, 501, "NotImplemented")
+            self.assertIn(advice, response.body.decode())
+        # For other clients, these paths name objects.
+        self.refused(self.s3.get(admin + "add-user"), 404, "NoSuchKey")
 
     def test_a_full_volume_is_shown_as_full(self):
         c = self.store(volumes=1)

@@ -1,0 +1,39 @@
+/* Implements denial.h. */
+#include "master/http/denial.h"
+
+#include "common/access/credentials.h"
+
+#define ADVICE(option) ". An admin can change that with 'larder key add NAME --update " option "'"
+
+#define DENIAL(right, verb, name)                                                                  \
+    {                                                                                              \
+        right,                                                                                     \
+            "this access key may not " verb ": it lacks the " name                                 \
+            " permission" ADVICE("--permissions LIST"),                                            \
+            "this access key may not " verb " there: its " name                                    \
+            " permission is limited to other buckets or prefixes" ADVICE("--bucket LIST")          \
+    }
+
+static const struct {
+    unsigned right;
+    const char *nowhere, *elsewhere;
+} denials[] = {DENIAL(RIGHT_ADMIN, "do this", "admin"), DENIAL(RIGHT_WRITE, "write", "write"),
+               DENIAL(RIGHT_LIST, "read lists or versions", "read"),
+               DENIAL(RIGHT_DOWNLOAD, "read", "download or read")};
+
+const char *denial_text(const struct account *account, unsigned right, const char *key, size_t len)
+{
+    if (!account || account_is_anonymous(account))
+        return NULL;
+    if (!right && !account_may_see(account, key, len))
+        return "this access key is limited to other buckets" ADVICE("--bucket LIST");
+    if (right & RIGHT_LIST && !account_may(account, right, key, len) &&
+        account_may(account, RIGHT_DOWNLOAD, key, len))
+        return "this access key may only download objects there, and this request needs the read "
+               "permission" ADVICE("--permissions LIST");
+    for (size_t i = 0; i < sizeof denials / sizeof denials[0]; i++)
+        if (right & denials[i].right && !account_may(account, right, key, len))
+            return account_permissions(account) & denials[i].right ? denials[i].elsewhere
+                                                                   : denials[i].nowhere;
+    return NULL;
+}

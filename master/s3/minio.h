@@ -1,0 +1,17 @@
+/* Recognizes requests for MinIO's own features, so that their refusal can name a replacement. */
+#ifndef LARDER_MASTER_S3_MINIO_H
+#define LARDER_MASTER_S3_MINIO_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct s3;
+
+/* Returns whether the request is for MinIO's admin API. It must then be refused, because its path
+ * would otherwise name an object in the bucket "minio". */
+bool s3_is_minio_admin(const struct s3 *s3) MUST_CHECK;
+/* Returns what to use instead of a request that is not implemented, or NULL if nothing is known. */
+const char *s3_minio_advice(const struct s3 *s3);
+
+#endif
