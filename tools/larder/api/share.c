@@ -58,8 +58,7 @@ static bool check_object(struct share *share)
         return refuse(share, ": the access key may not read it, so the URL would not work");
     if (http != 200)
         return fail(share, st);
-    return (settings_bucket_of(key->bytes, bucket) && key->len > strlen(bucket) + 2 &&
-            settings_versioning(share->client, key->bytes) != BUCKET_ABSENT) ||
+    return (settings_bucket_of(key->bytes, bucket) && key->len > strlen(bucket) + 2) ||
            refuse(share, no_bucket);
 }
 
@@ -87,12 +86,12 @@ static bool begin_url(struct share *share, const char *endpoint, char host[ADDRE
     return true;
 }
 
-/* Browsers and curl remove "." and ".." from a path, unless the slash before them is encoded. The
- * slash after the bucket has to stay, so the one after them is encoded too. */
+/* Browsers and curl remove "." and ".." from a path, unless the slashes next to them are encoded.
+ */
 static void add_path(struct buf *path, const struct key *key)
 {
-    const char *name = strchr(key->bytes + 1, '/') + 1;
-    key_encode(path, key->bytes, (size_t)(name - key->bytes));
+    const char *name = key->bytes + 1;
+    buf_addc(path, '/');
     bool after_dots = false;
     for (const char *at = name;; at++) {
         size_t len = strcspn(at, "/");

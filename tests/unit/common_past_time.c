@@ -1,0 +1,60 @@
+/* Tests the forms in which people write a point in the past. */
+#include <stdlib.h>
+#include <time.h>
+
+#include "common/format/iso_time.h"
+#include "common/format/past_time.h"
+#include "tests/unit/suite.h"
+
+/* It is 00:30 on 2 July 2030 in a zone that is one hour ahead of UTC, and two in summer. */
+static const char *parse(const char *text, bool utc)
+{
+    static char iso[ISO_TIME_TEXT];
+    uint64_t now_ms, ms;
+    ck_assert(!setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1));
+    tzset();
+    ck_assert(iso_time_parse("2030-07-01T22:30:00Z", &now_ms));
+    const char *why = past_time_parse(text, utc, now_ms, &ms);
+    return why ? why : iso_time_text(ms, iso);
+}
+
+START_TEST(forms)
+{
+    static const char *const cases[][2] = {
+        {"2030-01-31", "2030-01-30T23:00:00.000Z"},
+        {" 2030-06-30 9:05 ", "2030-06-30T07:05:00.000Z"},
+        {"2030-01-31 14:30:05", "2030-01-31T13:30:05.999Z"},
+        {"2030-01-31t14:30:05.25z", "2030-01-31T14:30:05.250Z"},
+        {"2030-01-31 14:30 utc", "2030-01-31T14:30:00.000Z"},
+        {"2030-01-31 14:30 -0330", "2030-01-31T18:00:00.000Z"},
+        {"2030-01-31T14:30+02", "2030-01-31T12:30:00.000Z"},
+        {"0:10", "2030-07-01T22:10:00.000Z"},
+        {"1h30m", "2030-07-01T21:00:00.000Z"},
+        {"-1d", "2030-06-30T22:30:00.000Z"},
+        {"2 hours ago", "2030-07-01T20:30:00.000Z"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+        ck_assert_str_eq(parse(cases[i][0], false), cases[i][1]);
+    ck_assert_str_eq(parse("14:30", true), "2030-07-01T14:30:00.000Z");
+}
+END_TEST
+
+START_TEST(refusals)
+{
+    static const char *const invalid[] = {
+        "",         "ago",   "2030", "20300131", "2030-02-30", "01/02/2030", "2030-01-3114:30",
+        "0:10 PST", "2:30pm"};
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
+        ck_assert_msg(strstr(parse(invalid[i], false), "is not a time"), "%s", invalid[i]);
+    ck_assert_str_eq(parse("14:30", false), "is in the future");
+    ck_assert_str_eq(parse("99999d", false), "is before 1970");
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {forms, refusals, NULL};
+    Suite *suite = suite_create("past_time");
+    suite_case(suite, "past_time", tests);
+    return suite_run(suite);
+}
