@@ -111,7 +111,8 @@ class SharedStoreTest(FolderTest):
         objects = {v["version"] + v["key"] for v in self.versions() if not v["marker"]}
         self.assertIn("was copied", self.larder("undo", self.b + "/both", "--at", then))
         self.assertIn("already as it was", self.larder("undo", self.b + "/both", "--at", then))
-        self.assertIn("no version from that time", self.larder("undo", self.b + "/new", "--at", then, status=1))
+        self.assertIn("no version from that time",
+                      self.larder("undo", self.b + "/new", "--at", then, status=1))
         for _ in range(3):
             self.assertIn("Kept 1 object without", self.larder("undo", "-r", self.b, "--at", then))
             for name in names:
@@ -140,10 +141,12 @@ class SharedStoreTest(FolderTest):
             self.write(name, b"data")
         self.larder("rm", self.b + "/a")
         for args in (["-r", self.b], ["-r", self.b, "--at", "1h"], [self.b + "/a"]):
-            self.assertIn(f"'larder bucket {self.b[1:]} --versioning on'", self.larder("undo", *args, status=1))
+            self.assertIn(f"'larder bucket {self.b[1:]} --versioning on'",
+                          self.larder("undo", *args, status=1))
 
     def test_unlinked_keys_with_any_name(self):
-        keys = [b"/no bucket/" + name for name in (b"\xff\xfe", b'%41 "+&\\udc80', "\u00fc\U0001f600".encode())]
+        keys = [b"/no bucket/" + name
+                for name in (b"\xff\xfe", b'%41 "+&\\udc80', "\u00fc\U0001f600".encode())]
         for key in keys:
             self.expect(self.cluster.put(key, key), 201)
         self.larder("unlink", "-r", "no bucket")
@@ -197,7 +200,8 @@ class SharedStoreTest(FolderTest):
         self.write("d/a", b"current")
         self.larder("rm", self.b + "/d/gone")
         self.larder("rm", "-r", "--old-versions", "--yes", self.b + "/d")
-        self.assertEqual([(v["latest"], v["marker"]) for v in self.versions("d/")], [(True, False)] * len(NAMES))
+        self.assertEqual([(v["latest"], v["marker"]) for v in self.versions("d/")],
+                         [(True, False)] * len(NAMES))
         self.has(self.b + "/d/a", b"current")
         self.assertIn("no old versions", self.larder("rm", "-r", "--old-versions", self.b + "/d"))
         self.larder("rm", "-r", "--versions", "--yes", self.b + "/d")
@@ -262,8 +266,8 @@ class AccessTest(FolderTest):
         self.assertEqual(c.larder("put", key, "--no-md5", data=b"then").returncode, 0)
         self.larder("unlink", key)
         for name in ("reader", "writer"):
-            self.expect(c.curl(key, "-X", "PUT", "-d", "", "-u", name + ":secret", query=f"from={key}&unlinked"),
-                        403)
+            self.expect(c.curl(key, "-X", "PUT", "-d", "", "-u", name + ":secret",
+                               query=f"from={key}&unlinked"), 403)
         self.larder("undo", key)
         self.versioning()
         self.assertEqual(c.larder("put", key + "2", "--no-md5", data=b"then").returncode, 0)

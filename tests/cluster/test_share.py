@@ -70,7 +70,7 @@ class SecuredTest(S3Test):
         self.assertIn("no such object", self.share(self.b + "/missing", status=1))
         self.assertIn("403", self.share(self.key, name="unknown", status=1))
         for key in ("top", "x" * 64 + "/a"):
-            self.assertEqual(self.cluster.larder("put", "--secret", self.secret, key, data=b"x").returncode, 0)
+            self.cluster.larder("put", "--secret", self.secret, key, data=b"x").check_returncode()
             self.assertIn("in no bucket", self.share(key, status=1))
 
     def test_an_endpoint_behind_a_proxy(self):
