@@ -10,8 +10,8 @@ struct rm_options {
     bool versions, old_versions, yes;
 };
 
-/* Counts the versions of the keys or folders, asks for a confirmation, and destroys them. `options`
+/* Counts the versions of the keys or folders, asks for a confirmation, and destroys them. `arg`
  * is a struct rm_options. Returns the exit status. */
-int rm_versions(void *options, char *const *args, int count);
+int rm_versions(void *arg, char *const *args, int count);
 
 #endif
