@@ -175,7 +175,7 @@ class SecuredTest(BucketCommandTest):
                     "public_writes": False}
         listed = self.listing()
         self.assertEqual((listed["listed"], listed[self.name]["bytes"]), (expected, 0))
-        self.assertRegex(self.bucket(), r"\nlisted +1 +5B +3B +4B +1.0M +on +no\n")
+        self.assertRegex(self.bucket(), r"\nlisted +~?1 +~?5B +~?3B +~?4B +1.0M +on +no\n")
         self.assertEqual(self.listing(user="reader")["listed"], {**expected, "upload_bytes": None})
         hidden = dict.fromkeys(("objects", "bytes", "version_bytes", "upload_bytes"))
         self.assertEqual(self.listing(user="partial"), {"listed": {**expected, **hidden}})

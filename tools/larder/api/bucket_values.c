@@ -118,7 +118,7 @@ static const char *add_origin(struct buf *out, char *origin)
     const char *port = !strncmp(origin, "https:", strlen("https:")) ? ":443"
                        : !strncmp(origin, "http:", strlen("http:")) ? ":80"
                                                                     : NULL;
-    if (port && has_suffix(host, len, port))
+    while (port && has_suffix(host, len, port))
         len -= strlen(port);
     buf_add(out, origin, (size_t)(host - origin) + len);
     return NULL;

@@ -213,12 +213,22 @@ static bool check_options(const struct job *job, int count)
     return false;
 }
 
+/* A store that has just started responds with 503 for a moment. */
+static bool keep_trying(struct job *job, bool (*attempt)(struct job *job))
+{
+    for (unsigned tries = 0; !attempt(job);)
+        if (job->out.len || client_status(job->client) != 503 ||
+            !client_should_retry(job->client, ST_OK, &tries))
+            return false;
+    return true;
+}
+
 static int run_job(struct job *job)
 {
     const struct bucket_options *options = job->options;
-    bool done = !*job->bucket                         ? list_buckets(job)
-                : options->remove                     ? remove_bucket(job)
-                : options->create || job->has_changes ? change_bucket(job)
+    bool done = !*job->bucket                         ? keep_trying(job, list_buckets)
+                : options->remove                     ? keep_trying(job, remove_bucket)
+                : options->create || job->has_changes ? keep_trying(job, change_bucket)
                                                       : show_bucket(job);
     bool complete = buf_ok(&job->out);
     if (complete)
