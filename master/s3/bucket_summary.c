@@ -58,17 +58,10 @@ static bool allows(const struct summary *summary, enum action action, const stru
     return s3_allows(summary->s3, action, row->prefix, strlen(row->prefix));
 }
 
-/* Outdated totals say nothing about a bucket that is newer than they are. A bucket without a marker
- * exists only because it has keys, so it is newer if the totals lack it. */
+/* A bucket that outdated totals lack may have been filled since, and must not look empty. */
 static bool is_counted(const struct summary *summary, const struct row *row)
 {
-    enum { ROUNDING_MS = 1000 }; /* Shards report the age in whole seconds. */
-    uint64_t created_ms = row->bucket.created_ms;
-    if (!summary->complete || row->is_in_totals)
-        return summary->complete;
-    return summary->listed &&
-           (summary->current ||
-            (created_ms && created_ms + summary->age_ms + ROUNDING_MS < loop_wall_ms()));
+    return summary->complete && (row->is_in_totals || (summary->listed && summary->current));
 }
 
 static void write_figures(const struct summary *summary, const struct row *row, struct buf *out)

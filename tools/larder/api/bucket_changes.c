@@ -254,7 +254,7 @@ bool bucket_changes_apply(struct client *client, const char *bucket,
         if (!change.wanted.has[field] || apply_field(&change, field, &stored))
             continue;
         if (stored)
-            buf_adds(why, ". The policy statement for public downloads is gone");
+            buf_adds(why, ". The setting for public downloads itself is off");
         else
             buf_addf(why, ". Failed: %s", bucket_field_title(field));
         name_fields(&change, ". Not attempted: ", field + 1);

@@ -207,7 +207,7 @@ void buckets_add_caveat(struct buf *out, const struct bucket_list *list)
                  list->age_seconds);
     if (missing)
         buf_addf(out, "A bucket has no size if %sthis access key may not list all of it. ",
-                 list->is_current ? "" : "it has not been counted yet, or if ");
+                 list->is_current ? "" : "it had no objects then, or if ");
     if (unsized)
         buf_adds(out, "Objects whose size is not in the index are left out of the sizes. ");
     if (out->len > start)
