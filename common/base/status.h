@@ -54,6 +54,7 @@
     X(ST_EXISTS, 403, "the key exists, and this master runs without --overwrite")                  \
     X(ST_PROTECTED, 403, "the key must be unlinked before it can be deleted (--protect)")          \
     X(ST_OBJECT_LOCKED, 403, "the version is protected by an object lock")                         \
+    X(ST_QUOTA, 403, "the write would exceed the bucket's quota")                                  \
     X(ST_FORBIDDEN, 403, "only a master of this volume may make this request")                     \
     X(ST_NOT_FOUND, 404, "not found")                                                              \
     X(ST_METHOD, 405, "the request method is not supported here")                                  \

@@ -45,6 +45,17 @@ bool meta_decode(struct meta *meta, const char *text, uint64_t generation, const
     return true;
 }
 
+int64_t meta_size(const char *text, size_t len)
+{
+    char start[48] = ""; /* The format's name and two numbers fit, with their spaces. */
+    const char *at = start + 3;
+    uint64_t generation, size;
+    memcpy(start, text, len < sizeof start ? len : sizeof start - 1);
+    bool valid = !strncmp(start, "I1 ", 3) && read_number(&at, &generation) &&
+                 read_number(&at, &size) && size <= INT64_MAX;
+    return valid ? (int64_t)size : 0;
+}
+
 /* S3 clients assume that an ETag without a '-' is the MD5 of the content, and may verify it. Every
  * ETag that is not that MD5 therefore contains a '-'. */
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG])

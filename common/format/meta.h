@@ -12,6 +12,7 @@
 #define LARDER_COMMON_META_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"
@@ -37,6 +38,9 @@ void meta_add_type(struct buf *headers, const char *type);
  * a different version. */
 bool meta_decode(struct meta *meta, const char *text, uint64_t generation,
                  const char *md5) MUST_CHECK;
+/* Returns the size in `len` bytes of encoded metadata, whichever version it describes. Returns 0 if
+ * the text is invalid. */
+int64_t meta_size(const char *text, size_t len) MUST_CHECK;
 /* Writes the object's ETag, including the quotes. */
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG]);
 

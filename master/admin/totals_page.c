@@ -7,6 +7,8 @@
  *   the listing would reveal: those of current objects, and with `versions` those of versions.
  * - The member "buckets" of /admin/status is a short first page for "/".
  *
+ * GET /admin/totals?quotas returns no page, but this shard's usage of the buckets with quotas.
+ *
  * A page has these members:
  *
  * - `whole` is false if there are no totals, because the keys are being counted or moved, a shard
@@ -38,6 +40,7 @@
 #include "master/repair/census.h"
 #include "master/repair/folder_totals.h"
 #include "master/shards/broadcast.h"
+#include "master/shards/usage_job.h"
 
 enum {
     PAGE_ROWS = 1000,
@@ -314,8 +317,20 @@ static struct totals_request *request_new(struct worker *worker, struct http_req
     return request;
 }
 
+static void reply_usage(struct worker *worker, struct http_request *req)
+{
+    struct buf text = BUF_INIT;
+    usage_json(worker->master->ledger, &text);
+    http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
+    buf_free(&text);
+}
+
 void totals_page_admin(struct worker *worker, struct http_request *req)
 {
+    if (http_request_has(req, USAGE_PARAMETER)) {
+        reply_usage(worker, req);
+        return;
+    }
     struct totals_request *request = request_new(worker, req, TOTAL_FIGURES);
     if (!request)
         return;

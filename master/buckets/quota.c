@@ -9,12 +9,6 @@
 
 #define SPACE " \t\r\n"
 
-uint64_t quota_bytes(const struct bucket_settings *settings)
-{
-    const uint64_t *bytes = settings->parsed[SETTING_QUOTA];
-    return bytes ? *bytes : 0;
-}
-
 static bool read_bytes(const struct xml *root, uint64_t *bytes, struct setting_error *error)
 {
     if (!xml_has_shape(root, "Bytes"))

@@ -10,6 +10,7 @@
 #ifndef LARDER_MASTER_INDEX_H
 #define LARDER_MASTER_INDEX_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -29,6 +30,7 @@
 struct entry;
 struct index;
 struct ldb;
+struct ledger;
 struct record_cache_ticket;
 
 /* The shared log of a master cluster. The callbacks run on the thread that commits or applies
@@ -70,6 +72,7 @@ struct index_options {
      * KEY_SETTINGS). `name` is the bucket, or NULL if any may have changed. May be NULL. */
     bool (*buckets)(void *arg, struct ldb *db, const char *name);
     void *buckets_arg;
+    struct ledger *ledger; /* Follows the sizes of objects. May be NULL. Must outlive the index. */
 };
 
 /* Opens the index, and creates it if it does not exist. Failures are logged with advice for the
@@ -312,6 +315,11 @@ enum status index_scan_work(struct index *index, const struct buf *start,
 enum status index_scan_volumes(struct index *index,
                                bool (*fn)(void *arg, const char *name, const char *value),
                                void *arg) MUST_CHECK;
+
+/* Counts a bucket of the ledger (ledger.h), and enters the result. Only one count may run at a
+ * time. It fails as soon as `*stop` is set. */
+enum status index_count_usage(struct index *index, const char *bucket,
+                              const atomic_bool *stop) MUST_CHECK;
 
 /* Computes the MD5, in hex, of a snapshot of the index without the INDEX_LOCAL entries. Sets
  * *sequence to the snapshot's sequence number, and *keys to the number of keys that have a version.

@@ -30,6 +30,7 @@
 #include "common/format/shard_map.h"
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
+#include "master/index/ledger.h"
 
 enum {
     GROUP_MAX = 4 * 1024 * 1024,    /* The approximate limit on the bytes in one write. */
@@ -230,6 +231,7 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
 {
     const char *end = ops + len;
     struct entry_op op;
+    index_stage_usage(index, ops, len); /* It needs the key filter as it is before the change. */
     while (entry_next_op(&ops, end, &op)) {
         bool is_key = op.key_len && *op.key == '/';
         if (!is_key && apply_internal(index, &op))
@@ -332,6 +334,7 @@ static enum status reopen(struct index *index)
     index_drop_snapshots(index);
     ldb_close(index->db);
     index->reopenings++;
+    ledger_forget(index->options.ledger);
     index_suspect_all(index);
     st = ldb_open(&index->db, index->path, &index->db_options, &error);
     /* Reopening may have made the failed write visible. */
@@ -371,7 +374,10 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
     index_put_number(index, INDEX_SEQUENCE, sequence);
     if (index->has_versions && !index->id_marked)
         index_put_id(index, index->id);
+    index_apply_usage(index);
     enum status st = index_write(index, sync);
+    if (st)
+        ledger_forget(index->options.ledger);
     if (!st)
         index->id_marked = index->has_versions;
     if (index->suspects_next)
@@ -604,6 +610,7 @@ enum status index_open_db(struct index *index)
         (void)!swap_sync_parent(index->path);
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
     index_suspect_all(index);
+    ledger_forget(index->options.ledger);
     if (!st)
         st = index_load(index);
     if (st) {
@@ -626,6 +633,7 @@ static void free_index(struct index *index)
     ldb_batch_free(index->batch);
     buf_free(&index->ops);
     buf_free(&index->buckets);
+    free(index->sizes);
     (void)pthread_mutex_destroy(&index->write_lock);
     (void)pthread_rwlock_destroy(&index->db_lock);
     (void)pthread_mutex_destroy(&index->lock);

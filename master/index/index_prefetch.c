@@ -12,6 +12,7 @@
 
 #include "common/base/pool.h"
 #include "master/index/index_state.h"
+#include "master/index/ledger.h"
 
 enum {
     ALLOWANCE_US = 100,
@@ -43,7 +44,8 @@ static bool reads_work(const struct index *index, const struct index_lookup *loo
 static bool reads_metadata(const struct index *index, const struct index_lookup *lookup)
 {
     return lookup->kind == INDEX_LOOKUP_OBJECT || lookup->kind == INDEX_LOOKUP_CONDITION ||
-           (lookup->kind == INDEX_LOOKUP_EDIT && index_has_versions(index));
+           (lookup->kind == INDEX_LOOKUP_EDIT &&
+            (index_has_versions(index) || !ledger_is_empty(index->options.ledger)));
 }
 
 /* Returns whether the request may look for the key's newest noncurrent version. */

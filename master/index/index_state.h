@@ -105,6 +105,8 @@ struct index {
     bool suspects_next;  /* Writing the batch must increment `suspicions`. */
     bool restored_next;  /* The value that `restored` has once the batch is written. */
     struct buf buckets;  /* The buckets that the batch concerns, each followed by a NUL. */
+    struct staged_size *sizes; /* The metadata that the batch changes in the ledger's buckets. */
+    size_t size_count, size_capacity;
     _Atomic uint64_t space_ok_until_ms; /* Until this loop_now_ms(), free space is not rechecked. */
     struct ldb_batch *batch;            /* Empty between writes. */
     uint64_t synced; /* In a cluster, the last sequence number that is on disk. */
@@ -124,6 +126,13 @@ void index_fill_batch(struct index *index, const char *ops, size_t len);
 /* Writes a batch of changes, the last of which has the number `sequence`, and then notifies
  * watchers. */
 enum status index_write_changes(struct index *index, bool sync, uint64_t sequence) MUST_CHECK;
+
+/* --- index_usage.c. The caller must hold write_lock. --- */
+
+/* Notes the operations that concern the ledger. `ops` must stay valid until index_apply_usage(),
+ * which enters them, and must be called just before the batch is written. */
+void index_stage_usage(struct index *index, const char *ops, size_t len);
+void index_apply_usage(struct index *index);
 /* Opens the database at index->path, and calls index_load(). */
 enum status index_open_db(struct index *index) MUST_CHECK;
 

@@ -5,6 +5,7 @@
  *    key's entries precedes it.
  * 2. edit_lock() locks the key, reads its record, and runs the flow's `check`. Versioning may
  *    replace the flow at this point (history.h).
+ *    edit_check_quota() then refuses an object that is too large for its bucket.
  * 3. edit_check_conditions() evaluates If-Match and similar conditions, which may need requests to
  *    the volume servers.
  * 4. edit_begin() hands over to the flow.
@@ -185,6 +186,19 @@ static struct edit *change_flow(struct edit *edit, const struct edit_flow *flow)
     return changed;
 }
 
+static void edit_check_quota(struct edit *edit)
+{
+    struct buf why = BUF_INIT;
+    enum status st = quota_admit(edit, &why);
+    if (!st)
+        edit_check_conditions(edit);
+    else if (st == ST_BUSY && retry_later(edit, LOCK_WAIT_MS))
+        edit_yield(edit);
+    else
+        edit_end(edit, st, why.len && buf_ok(&why) ? why.data : NULL);
+    buf_free(&why);
+}
+
 static void edit_check(struct edit *edit, enum status st)
 {
     const struct edit_flow *flow = edit->flow;
@@ -205,7 +219,7 @@ static void edit_check(struct edit *edit, enum status st)
     else if (st)
         edit_end(edit, st, NULL);
     else
-        edit_check_conditions(edit);
+        edit_check_quota(edit);
 }
 
 static void edit_lock(struct edit *edit)

@@ -19,6 +19,7 @@
 #include "common/format/record.h"
 #include "common/format/version.h"
 #include "master/index/index.h"
+#include "master/objects/put_quota.h"
 
 struct edit_flow;
 struct history_change;
@@ -116,6 +117,7 @@ struct edit {
     struct edit_version *named;
     struct history_change *history; /* the history keys that the edit changes, or NULL */
     struct settling *settling;      /* private to failed_write.c */
+    struct quota_check quota;       /* private to put_quota.c */
     struct version_result result;   /* what `op.result` receives */
     const char *why;                /* explains an error if edit_end() is given no explanation */
     /* The flow stores an object, so it is refused on a full store. Other edits free space or

@@ -181,6 +181,10 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
         put_end(put, ST_TOO_LARGE);
         return len;
     }
+    if (!quota_still_fits(&put->edit, put->received, &put->why)) {
+        put_end(put, ST_QUOTA);
+        return len;
+    }
     return taken;
 }
 

@@ -407,7 +407,7 @@ static void located(void *arg)
     put->headers = complete->headers.data;
     put->parts = complete->list.data;
     put->parts_at = &complete->locations;
-    put->late_md5 = true;
+    put->late_md5 = put->joins_parts = true;
     put->source = reader_new(&spec);
     s3_may_take_long(s3);
     if (complete->st || st || !put->source || !buf_ok(&complete->headers) ||

@@ -81,6 +81,7 @@
       "Object Lock configuration does not exist for this bucket")                                  \
     X(OwnershipControlsNotFoundError, 404, "The bucket ownership controls were not found")         \
     X(PreconditionFailed, 412, "a condition of the request is not met")                            \
+    X(QuotaExceeded, 403, "the write would exceed the bucket's quota")                             \
     X(ReplicationConfigurationNotFoundError, 404, "The replication configuration was not found")   \
     X(RequestTimeTooSkewed, 403, "the clocks of client and master differ too much")                \
     X(RequestTimeout, 400, "the client took too long")                                             \

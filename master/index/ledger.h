@@ -1,0 +1,75 @@
+/*
+ * The ledger knows how many bytes each bucket with a quota holds. It exists only in memory.
+ *
+ * A bucket's usage is the sum of the sizes in the metadata of its objects, including unlinked ones,
+ * of its noncurrent versions and of its parts. The bucket is counted once, in a snapshot, and the
+ * index reports every later change (index_usage.c). The figure is therefore exact, on followers
+ * too. shards/usage_job.c chooses the buckets, and adds what the other shards hold.
+ *
+ * All functions are thread-safe.
+ */
+#ifndef LARDER_MASTER_LEDGER_H
+#define LARDER_MASTER_LEDGER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/format/key.h"
+
+#define LEDGER_PARTS KEY_INTERNAL "p" /* The prefix of the keys of parts (s3/names.h). */
+
+struct ledger;
+
+/* Bytes on this shard, or a change in them. */
+struct usage_bytes {
+    int64_t all, parts; /* `all` includes `parts`. */
+};
+
+enum usage_state { USAGE_UNCOUNTED, USAGE_COUNTING, USAGE_KNOWN };
+
+struct usage {
+    char bucket[KEY_BUCKET_MAX + 1];
+    enum usage_state state;
+    struct usage_bytes here; /* It is meaningful only in USAGE_KNOWN. */
+    uint64_t elsewhere;      /* The bytes that the other shards last reported. */
+    uint64_t added_ms;       /* When the bucket joined the ledger, from loop_now_ms(). */
+    uint64_t refusals;       /* The number of writes that were refused since then. */
+};
+
+/* Finds the bucket whose usage includes a key, which may be internal. Returns false if there is
+ * none. */
+bool ledger_bucket_of(const char *key, size_t len, char bucket[KEY_BUCKET_MAX + 1]) MUST_CHECK;
+bool ledger_is_part(const char *key, size_t len) MUST_CHECK;
+
+struct ledger *ledger_new(void) MUST_CHECK;
+void ledger_free(struct ledger *ledger); /* Accepts NULL. */
+
+/* Makes these the ledger's buckets. The names must be sorted. Returns false if out of memory. */
+bool ledger_set_buckets(struct ledger *ledger, const char *const *names, size_t count) MUST_CHECK;
+/* Takes no lock, and accepts NULL. */
+bool ledger_is_empty(const struct ledger *ledger) MUST_CHECK;
+/* Returns true once after a bucket has become USAGE_UNCOUNTED. */
+bool ledger_take_uncounted(struct ledger *ledger) MUST_CHECK;
+
+/* Copies a bucket's entry. Returns false if it has none. */
+bool ledger_get(struct ledger *ledger, const char *bucket, struct usage *usage) MUST_CHECK;
+/* Replaces `usage` with the entry that follows it by name. Start with a zeroed struct. Returns
+ * false at the end. */
+bool ledger_next(struct ledger *ledger, struct usage *usage) MUST_CHECK;
+
+/* The next five functions do nothing for a bucket that has no entry. */
+
+/* Sets the bucket's bytes to 0. No change may happen between this call and the count's snapshot. */
+void ledger_begin_count(struct ledger *ledger, const char *bucket);
+/* Adds the result of the count, unless ledger_forget() came in between. NULL means it failed. */
+void ledger_end_count(struct ledger *ledger, const char *bucket, const struct usage_bytes *found);
+void ledger_add(struct ledger *ledger, const char *bucket, struct usage_bytes change);
+void ledger_set_elsewhere(struct ledger *ledger, const char *bucket, uint64_t bytes);
+void ledger_note_refusal(struct ledger *ledger, const char *bucket);
+
+/* Makes every bucket USAGE_UNCOUNTED, because a change may have been missed. Accepts NULL. */
+void ledger_forget(struct ledger *ledger);
+
+#endif

@@ -1,0 +1,164 @@
+/*
+ * Compares a write with the usage in the ledger (index/ledger.h). No space is reserved, so writes
+ * that are in progress at the same time may exceed the quota together.
+ *
+ * Clients do not retry a refusal, so a write first waits a little if the usage may be about to
+ * fall. Two parts of it are "unsettled" in that way: the parts of an upload are removed only after
+ * it has ended, and the other shards' figures arrive late.
+ */
+#include "master/objects/put_quota.h"
+
+#include <string.h>
+
+#include "common/http/http_source.h"
+#include "master/buckets/quota.h"
+#include "master/context.h"
+#include "master/index/ledger.h"
+#include "master/objects/edit.h"
+#include "master/objects/put.h"
+
+enum {
+    COUNT_MS = 1000,  /* How long writes wait for a bucket's first count. */
+    SETTLE_MS = 3000, /* How long a write waits for the unsettled bytes to fall. */
+};
+
+/* What the check knows about a bucket. */
+struct standing {
+    const struct bucket_settings *settings;
+    uint64_t quota, used, unsettled;
+    uint64_t freed; /* The size of the object that the write destroys. */
+};
+
+static uint64_t at_least_0(int64_t bytes)
+{
+    return bytes > 0 ? (uint64_t)bytes : 0;
+}
+
+/* Returns false if no quota limits the edit. */
+static bool find_quota(const struct edit *edit, struct standing *standing)
+{
+    const struct master *master = edit->worker->master;
+    char bucket[KEY_BUCKET_MAX + 1];
+    *standing = (struct standing){0};
+    if (!master->ledger || !edit->op.put || edit->op.put->joins_parts ||
+        !ledger_bucket_of(edit->key.bytes, edit->key.len, bucket))
+        return false;
+    standing->settings = bucket_settings_named(master, bucket, strlen(bucket));
+    standing->quota = quota_bytes(standing->settings);
+    return standing->quota > 0;
+}
+
+/* Returns false if the usage is not known. `*added_ms` then stays 0 unless the ledger has the
+ * bucket. */
+static bool find_usage(const struct edit *edit, struct standing *standing, uint64_t *added_ms)
+{
+    struct usage usage;
+    *added_ms = 0;
+    if (!ledger_get(edit->worker->master->ledger, standing->settings->bucket, &usage))
+        return false;
+    *added_ms = usage.added_ms;
+    standing->used = at_least_0(usage.here.all) + usage.elsewhere;
+    standing->unsettled = at_least_0(usage.here.parts) + usage.elsewhere;
+    return usage.state == USAGE_KNOWN;
+}
+
+/* A part replaces the earlier one of its number, whether or not the bucket has versioning. */
+static uint64_t size_freed(const struct edit *edit, enum versioning versioning)
+{
+    const struct record *rec = &edit->rec;
+    bool is_kept = rec->state == KEY_LIVE && !ledger_is_part(edit->key.bytes, edit->key.len) &&
+                   (versioning == VERSIONING_ENABLED || !naming_is_null(rec->naming));
+    struct buf text = BUF_INIT;
+    struct meta meta;
+    bool freed = rec->place_count && !is_kept &&
+                 !index_get_meta(edit->worker->master->index, &edit->key, rec, &text, &meta);
+    buf_free(&text);
+    return freed ? meta.size : 0;
+}
+
+/* Returns how much the write may store if the usage were lower by `ignored`. */
+static uint64_t space_left(const struct standing *standing, uint64_t ignored)
+{
+    uint64_t used = standing->used > ignored ? standing->used - ignored : 0;
+    return (standing->quota > used ? standing->quota - used : 0) + standing->freed;
+}
+
+/* The old object's size is read only if the write would not fit otherwise. */
+static bool fits(const struct edit *edit, struct standing *standing, uint64_t size)
+{
+    if (size > space_left(standing, 0))
+        standing->freed = size_freed(edit, standing->settings->versioning);
+    return size <= space_left(standing, 0);
+}
+
+static void refuse(const struct edit *edit, const struct standing *standing, struct buf *why)
+{
+    const char *bucket = standing->settings->bucket;
+    ledger_note_refusal(edit->worker->master->ledger, bucket);
+    buf_adds(why, "the write would exceed the quota of the bucket '");
+    key_encode(why, bucket, strlen(bucket));
+    buf_addf(why,
+             "', which is %" PRIu64 " bytes. The bucket holds %" PRIu64
+             " bytes, including old versions, unlinked objects and open uploads. Delete some of "
+             "them, or ask an admin of the store to raise the quota with 'larder bucket --quota'",
+             standing->quota, standing->used);
+}
+
+/* Returns true until `ms` have passed since the first call, or since the wait was last extended. */
+static bool may_wait(struct quota_check *check, uint64_t ms, bool extend)
+{
+    if (!check->until_ms || extend)
+        check->until_ms = loop_now_ms() + ms;
+    return loop_now_ms() < check->until_ms;
+}
+
+/* Waiting for the first count lets a new quota on a small bucket take effect at once. */
+static bool awaits_count(struct quota_check *check, uint64_t added_ms)
+{
+    return (!added_ms || loop_now_ms() < added_ms + COUNT_MS) && may_wait(check, COUNT_MS, false);
+}
+
+static bool awaits_space(struct quota_check *check, const struct standing *standing, uint64_t size)
+{
+    bool extend = !check->unsettled || standing->unsettled < check->unsettled;
+    check->unsettled = standing->unsettled;
+    return size <= space_left(standing, standing->unsettled) && may_wait(check, SETTLE_MS, extend);
+}
+
+enum status quota_admit(struct edit *edit, struct buf *why)
+{
+    struct quota_check *check = &edit->quota;
+    struct standing standing;
+    uint64_t added_ms;
+    if (check->allowed)
+        return ST_OK;
+    int64_t length = edit->op.put && edit->op.put->source ? edit->op.put->source->length : 0;
+    uint64_t size = length < 0 ? 1 : (uint64_t)length;
+    bool limited = size && find_quota(edit, &standing);
+    bool known = limited && find_usage(edit, &standing, &added_ms);
+    if (limited && !known && awaits_count(check, added_ms))
+        return ST_BUSY;
+    if (!known || fits(edit, &standing, size)) {
+        check->allowed = known && length < 0 ? space_left(&standing, 0) : UINT64_MAX;
+        return ST_OK;
+    }
+    if (awaits_space(check, &standing, size))
+        return ST_BUSY;
+    refuse(edit, &standing, why);
+    return ST_QUOTA;
+}
+
+bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why)
+{
+    struct standing standing;
+    uint64_t added_ms;
+    if (received <= edit->quota.allowed || !find_quota(edit, &standing) ||
+        !find_usage(edit, &standing, &added_ms))
+        return true;
+    if (!fits(edit, &standing, received)) {
+        refuse(edit, &standing, why);
+        return false;
+    }
+    edit->quota.allowed = space_left(&standing, 0);
+    return true;
+}

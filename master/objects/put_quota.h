@@ -1,0 +1,29 @@
+/* Decides whether the object or part that an edit stores fits into its bucket's quota. */
+#ifndef LARDER_MASTER_PUT_QUOTA_H
+#define LARDER_MASTER_PUT_QUOTA_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct buf;
+struct edit;
+
+/* The state of that decision, which starts out zeroed. */
+struct quota_check {
+    uint64_t allowed;   /* The bytes that the edit may store without another check, or 0. */
+    uint64_t until_ms;  /* When the edit stops waiting for space, from loop_now_ms(). */
+    uint64_t unsettled; /* The bytes that it was waiting for at the last check. */
+};
+
+/* Checks an edit before it reads any data. Its key must be locked. Returns ST_OK, ST_BUSY if the
+ * caller should ask again soon, or ST_QUOTA, which is explained in `why`. An edit that has been
+ * admitted once is always admitted. */
+enum status quota_admit(struct edit *edit, struct buf *why) MUST_CHECK;
+/* Checks a body of unknown length, of which `received` bytes have arrived. Returns false, and
+ * explains that in `why`, if it has grown too large. */
+bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why) MUST_CHECK;
+
+#endif

@@ -1,0 +1,29 @@
+/*
+ * A background job that puts the buckets with quotas in the ledger (index/ledger.h), and has each
+ * of them counted. In a store with shards, the leader also asks the other shards what they hold.
+ */
+#ifndef LARDER_MASTER_USAGE_JOB_H
+#define LARDER_MASTER_USAGE_JOB_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct ledger;
+struct usage_job;
+struct worker;
+
+/* The parameter of GET /admin/totals with which a shard asks for usage_json(). */
+#define USAGE_PARAMETER "quotas"
+
+/* Creates the job, which runs on `worker`'s event loop. Returns NULL if out of memory. */
+struct usage_job *usage_job_new(struct worker *worker) MUST_CHECK;
+void usage_job_stop(void *arg);
+bool usage_job_idle(const void *arg);
+void usage_job_free(void *arg);
+
+/* Appends a JSON document with this shard's bytes in each bucket that it has counted. */
+void usage_json(struct ledger *ledger, struct buf *out);
+
+#endif
