@@ -4,11 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/admin/totals_page.h"
 #include "master/buckets/quota.h"
 #include "master/context.h"
 #include "master/index/ledger.h"
-#include "master/repair/folder_totals.h"
+#include "master/shards/totals.h"
 
 enum { BUCKETS_MAX = 1000, PAGE_ROWS = 256 };
 enum figure { BYTES, OBJECTS, QUOTA, REFUSALS, FIGURES };

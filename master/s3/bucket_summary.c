@@ -11,7 +11,6 @@
 #include "common/base/json_writer.h"
 #include "common/http/allow_list.h"
 #include "common/http/http_text.h"
-#include "master/admin/totals_page.h"
 #include "master/buckets/access_settings.h"
 #include "master/buckets/policy.h"
 #include "master/buckets/quota.h"
@@ -21,6 +20,7 @@
 #include "master/s3/list_buckets.h"
 #include "master/s3/s3.h"
 #include "master/shards/broadcast.h"
+#include "master/shards/totals.h"
 
 enum { PAGE = 1000, PREFIX_SIZE = KEY_BUCKET_MAX + 3 };
 

@@ -1,0 +1,24 @@
+/* Reads the totals of buckets and their folders (repair/folder_totals.h), summed over all shards.
+ */
+#ifndef LARDER_MASTER_SHARDS_TOTALS_H
+#define LARDER_MASTER_SHARDS_TOTALS_H
+
+#include "master/repair/folder_totals.h"
+#include "master/shards/broadcast.h"
+
+/* The names of the figures in JSON. */
+extern const char *const totals_figure_names[TOTAL_FIGURES];
+
+/* Asks every shard for its part of a page, whose `prefix`, `start` and `shown` are set. If memory
+ * runs out, `done` is called at once. */
+void totals_page_ask_shards(struct worker *worker, const struct totals_page *page,
+                            shards_broadcast_done *done, void *arg);
+/* Fills in a page from the shards' responses, or from this master if `all` is NULL. Returns false
+ * if out of memory. */
+bool totals_page_read(struct master *master, const struct shard_responses *all,
+                      struct totals_page *page) MUST_CHECK;
+/* Does the same for responses that have the page as their member `member`, unless that is NULL. */
+bool totals_page_merge(const struct shard_responses *all, const char *member,
+                       struct totals_page *page) MUST_CHECK;
+
+#endif
