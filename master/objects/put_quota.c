@@ -38,12 +38,14 @@ static uint64_t at_least_0(int64_t bytes)
 static bool find_quota(const struct edit *edit, struct standing *standing)
 {
     const struct master *master = edit->worker->master;
-    char bucket[KEY_BUCKET_MAX + 1];
+    char path[KEY_BUCKET_MAX + 2] = "/";
     *standing = (struct standing){0};
     if (!master->ledger || !edit->op.put || edit->op.put->joins_parts ||
-        !ledger_bucket_of(edit->key.bytes, edit->key.len, bucket))
+        !ledger_bucket_of(edit->key.bytes, edit->key.len, path + 1))
         return false;
-    standing->settings = bucket_settings_named(master, bucket, strlen(bucket));
+    size_t len = strlen(path);
+    path[len++] = '/';
+    standing->settings = bucket_settings_of(master, path, len);
     standing->quota = quota_bytes(standing->settings);
     return standing->quota > 0;
 }

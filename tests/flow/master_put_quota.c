@@ -15,8 +15,8 @@ static struct http_source source;
 static const struct put_operation put = {.source = &source};
 static struct edit edit;
 
-const struct bucket_settings *bucket_settings_named(const struct master *of UNUSED,
-                                                    const char *name UNUSED, size_t len UNUSED)
+const struct bucket_settings *bucket_settings_of(const struct master *of UNUSED,
+                                                 const char *path UNUSED, size_t len UNUSED)
 {
     return &settings;
 }
