@@ -17,8 +17,8 @@
 #include "common/http/http_text.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/http/public_url.h"
 #include "master/objects/accounts.h"
-#include "master/s3/public_url.h"
 
 /* Appends the members that say what the account may do with all keys that start with `prefix`. */
 static void add_permissions(struct buf *out, const struct account *account, const char *prefix)

@@ -65,7 +65,6 @@ struct s3 {
     struct version_result changed; /* The version that s3_edit() has created or destroyed. */
     uint64_t stored_ms;            /* The time of the object that s3_edit() has stored here. */
     struct version_id announced;   /* The ID in the headers of an early 200, if any. */
-    bool stores_data; /* `state` is that of an upload or a copy, which this master performs. */
     /* The source of a copy, if an error is about that object and not about `key`. */
     const struct stored *failed_source;
     int status; /* The status to send once the bucket marker is written. */
@@ -80,6 +79,7 @@ struct s3 {
      * - `finished`: the real response is ready. It is sent as soon as that space has been written.
      */
     bool started, sending, finished;
+    bool stores_data; /* `state` is that of an upload or a copy, which this master performs. */
 };
 
 /* Allocates a struct s3. If memory runs out, sends an error response and returns NULL. */

@@ -1,5 +1,5 @@
 /* Chooses the host name in the URL of the S3 endpoint; see public_url.h. */
-#include "master/s3/public_url.h"
+#include "master/http/public_url.h"
 
 #include <string.h>
 

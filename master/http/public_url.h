@@ -1,6 +1,6 @@
 /* Finds the URL at which other machines reach this master's S3 endpoint. */
-#ifndef LARDER_MASTER_S3_PUBLIC_URL_H
-#define LARDER_MASTER_S3_PUBLIC_URL_H
+#ifndef LARDER_MASTER_PUBLIC_URL_H
+#define LARDER_MASTER_PUBLIC_URL_H
 
 struct buf;
 struct config;
