@@ -1,4 +1,4 @@
-"""How soon the status of a large store is complete and right, and what `larder du` costs.
+"""How soon the status of a large store is complete and right, and what `larder du` and `larder bucket` cost.
 
 The store has ten million keys in 1,000 buckets, on 120 volumes with ten disks each, so that nearly
 every key has its own set of replica locations. Its index is in the page cache. Every figure that a
@@ -11,7 +11,7 @@ from means import Failed, fetch, poll
 from rows import Row
 
 KEYS, BUCKETS, VOLUMES, DISKS = 10_000_000, 1000, 120, 10
-NAMES = ["status-" + name for name in ("start", "failure", "return", "du")]
+NAMES = ["status-" + name for name in ("start", "failure", "return", "du", "buckets")]
 
 
 class LargeStore(means.Store):
@@ -75,6 +75,13 @@ class LargeStore(means.Store):
             raise Failed(f"larder du printed {lines[-1]}")
         return (time.monotonic() - began) * 1000
 
+    def time_buckets(self):
+        began = time.monotonic()
+        listed = json.loads(means.run([means.BIN + "/larder", "-m", self.url, "bucket", "--json"], 60))
+        if sum(bucket["objects"] or 0 for bucket in listed["buckets"]) != KEYS:
+            raise Failed("larder bucket did not count every object")
+        return (time.monotonic() - began) * 1000
+
 
 def all_rows(b):
     if not b.wants(*NAMES):
@@ -89,12 +96,14 @@ def all_rows(b):
                     store.time_start, turns=b.turns if b.full else 1, need=need)
         if row.a:
             row.notes.append("the master's peak memory: %.0f MiB" % store.memory()[0])
-        if not need and b.wants("status-du") and not store.master.running():
+        if not need and b.wants("status-du", "status-buckets") and not store.master.running():
             store.time_start()
         b.row(Row("status-du", f"larder du of the store, {BUCKETS:,} buckets", "listing one of them", None,
                   "ms", "ratio most"),
               lambda: store.time_du(KEYS),  # With --versions, the command lists the keys.
               lambda: store.time_du(KEYS // BUCKETS, "--versions", "bucket-00000"), need=need)
+        b.row(Row("status-buckets", f"larder bucket, {KEYS:,} objects in {BUCKETS:,} buckets", "", 1000.0,
+                  "ms", "most"), store.time_buckets, need=need)
         b.row(Row("status-failure", f"right status after a volume is killed, {size}", "", 5.0, "s", "most"),
               store.time_failure, need=need)
         b.row(Row("status-return", f"right status after a volume is started, {size}", "", 5.0, "s", "most"),

@@ -22,6 +22,7 @@ import rows_cpu
 import rows_downloads
 import rows_index
 import rows_masters
+import rows_quota
 import rows_reads
 import rows_repair
 import rows_s3
@@ -102,6 +103,7 @@ def main(wanted):
             rows_cluster_cost.all_rows(bench)
             rows_shards.all_rows(bench)
             rows_s3.all_rows(bench)
+            rows_quota.all_rows(bench)
             rows_tool.all_rows(bench)
             rows.last_rows(bench)
             # These take long to set up, so each gets the whole time limit.
