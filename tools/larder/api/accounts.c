@@ -5,6 +5,7 @@
 #include "common/access/seal.h"
 #include "common/access/secret.h"
 #include "common/base/buf.h"
+#include "common/base/durable.h"
 #include "common/base/json.h"
 #include "common/format/url.h"
 #include "common/http/http_client.h"
@@ -68,4 +69,41 @@ struct json *accounts_call(struct client *client, struct accounts_call *call, st
             buf_adds(why, ". That master's release cannot store access keys; upgrade it");
     }
     return json;
+}
+
+bool accounts_generate_secret(struct account_text *wanted, struct buf *why)
+{
+    char random[IDENTITY_SIZE + 1];
+    if (durable_new_identity(random)) {
+        buf_adds(why, "cannot generate a secret key: the kernel provides no random bytes");
+        return false;
+    }
+    buf_adds(&wanted->secret, random);
+    return true;
+}
+
+bool accounts_apply(struct client *client, const struct account_change *change,
+                    struct accounts_call *call, struct account_text *stored, struct buf *why)
+{
+    /* Only a generated secret key shows that an identical account stems from this request. */
+    bool adds = change->action == ACCOUNT_ADD, is_unique = adds && change->generated;
+    struct account_request request = {.action = change->action,
+                                      .wanted = *change->wanted,
+                                      .force = adds ? is_unique : change->force};
+    struct buf body = BUF_INIT;
+    buf_adds(&request.name, change->name);
+    account_request_format(&request, &body);
+    body.failed |= !account_text_ok(change->wanted);
+    call->body = &body;
+    call->is_repeatable = change->action == ACCOUNT_UPDATE || is_unique;
+    struct json *json = accounts_call(client, call, why);
+    call->body = NULL;
+    const char *fault = account_text_parse_json(stored, json);
+    bool ok = json && !fault;
+    if (fault)
+        buf_addf(why, "the master's response is invalid: %s", fault);
+    json_free(json);
+    buf_free(&request.name);
+    buf_free(&body);
+    return ok;
 }

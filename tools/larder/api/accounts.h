@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+#include "common/access/account_request.h"
 #include "common/base/attr.h"
 
 struct buf;
@@ -23,5 +24,23 @@ struct accounts_call {
  * cluster secret. On failure, it appends the reason to `why` and returns NULL. */
 struct json *accounts_call(struct client *client, struct accounts_call *call,
                            struct buf *why) MUST_CHECK;
+
+/* Gives the account a random secret key. The client generates it, so that repeating a request
+ * changes nothing more. */
+bool accounts_generate_secret(struct account_text *wanted, struct buf *why) MUST_CHECK;
+
+struct account_change {
+    enum account_action action;
+    const char *name;
+    const struct account_text *wanted;
+    bool generated; /* The secret key in `wanted` comes from accounts_generate_secret(). */
+    bool force;     /* The last admin may be removed or restricted. */
+};
+
+/* Adds, updates or removes an account, and reads what was stored into the zeroed `stored`. Of
+ * `call`, the caller sets only `retries`. On failure, it appends the reason to `why`. */
+bool accounts_apply(struct client *client, const struct account_change *change,
+                    struct accounts_call *call, struct account_text *stored,
+                    struct buf *why) MUST_CHECK;
 
 #endif

@@ -13,17 +13,16 @@
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
 #include "common/access/secret.h"
-#include "common/base/durable.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/base/options.h"
+#include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/server/mirror.h"
 #include "tools/larder/terminal/access_key.h"
-#include "tools/larder/terminal/account_options.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/local_config.h"
@@ -228,28 +227,20 @@ static void warn_of_own_line(const struct key_command *key)
 
 static bool change_store(struct key_command *key, enum account_action action)
 {
-    /* Only a generated secret key shows that an identical account stems from this command. */
-    bool is_unique = action == ACCOUNT_ADD && key->wanted.secret.len && !key->import_secret;
-    struct account_request request = {.action = action,
-                                      .wanted = key->wanted,
-                                      .force = action == ACCOUNT_ADD ? is_unique : key->force};
-    struct buf body = BUF_INIT;
-    buf_adds(&request.name, key->name);
-    account_request_format(&request, &body);
-    struct json *json =
-        call_store(key, (struct accounts_call){
-                            .body = &body, .is_repeatable = action == ACCOUNT_UPDATE || is_unique});
-    const char *why = account_text_parse_json(&key->after.account, json);
-    bool ok = json && !why;
-    if (why)
-        buf_addf(&key->why, "the master's response is invalid: %s", why);
+    const struct account_change change = {.action = action,
+                                          .name = key->name,
+                                          .wanted = &key->wanted,
+                                          .generated =
+                                              key->wanted.secret.len && !key->import_secret,
+                                          .force = key->force};
+    struct accounts_call call = {.retries = !key->path};
+    bool ok = accounts_apply(key->client, &change, &call, &key->after.account, &key->why);
+    if (call.was_unavailable && key->path)
+        turn_to_file(key);
     if (ok) {
         exchange_file(key);
         warn_of_own_line(key);
     }
-    json_free(json);
-    buf_free(&request.name);
-    buf_free(&body);
     return ok;
 }
 
@@ -417,9 +408,10 @@ static void print_notes(const struct key_command *key)
         output_note("No account can administer the store yet. Add one with 'larder key add admin "
                     "--permissions admin'.");
     if (key->buckets.count && !key->json)
-        output_note("This command creates no bucket. Create one in the console, or with an S3 "
-                    "client ('aws s3 mb s3://BUCKET'). An access key with the write permission may "
-                    "create its own buckets.");
+        output_note(
+            "This command creates no bucket. Create one with 'larder bucket BUCKET --create', "
+            "or with an S3 client ('aws s3 mb s3://BUCKET'). An access key with the write "
+            "permission may create its own buckets.");
     const char *prefixes = buf_text(&key->wanted.prefixes);
     for (const char *at = prefixes; *at; at++)
         if (*at != '/' && (at[1] == ' ' || !at[1])) {
@@ -451,19 +443,13 @@ static bool add_to_file(struct key_command *key, bool changes)
     return ok;
 }
 
-/* The secret key is generated here, so that repeating the request changes nothing more. */
 static bool add_account(struct key_command *key)
 {
     bool changes = key->update || key->rotate;
-    char random[IDENTITY_SIZE + 1];
     bool generates = (key->rotate || !changes) && !key->import_secret && !is_anonymous(key->name);
-    if (generates && durable_new_identity(random)) {
-        buf_adds(&key->why, "cannot generate a secret key: the kernel provides no random bytes");
+    if (generates && !accounts_generate_secret(&key->wanted, &key->why))
         return false;
-    }
-    const char *generated = generates ? random : NULL;
-    if (generated)
-        buf_adds(&key->wanted.secret, generated);
+    const char *generated = generates ? key->wanted.secret.data : NULL;
     if (!account_text_ok(&key->wanted))
         return out_of_memory(key);
     bool ok = key->client && change_store(key, changes ? ACCOUNT_UPDATE : ACCOUNT_ADD);
@@ -506,16 +492,26 @@ static bool has_empty_option(const struct option_program *program)
     return false;
 }
 
+static bool refuse_value(const struct key_command *key)
+{
+    output_error("key: %s", buf_text(&key->why));
+    return false;
+}
+
 static bool parse_add_options(struct key_command *key)
 {
     struct account_text *wanted = &key->wanted;
+    struct buf *why = &key->why;
     bool changes = key->update || key->rotate;
-    if ((!changes && !account_options_name(key->name)) ||
-        !account_options_permissions(&key->permissions, &wanted->permissions) ||
-        !account_options_prefixes(&key->buckets, true, &wanted->prefixes) ||
-        !account_options_prefixes(&key->prefixes, false, &wanted->prefixes) ||
-        (key->expires && !account_options_expiry(key->expires, &wanted->expires_ms)))
-        return false;
+    const char *bad_name = changes ? NULL : account_text_check_name(key->name);
+    if (bad_name)
+        buf_adds(why, bad_name);
+    if (bad_name || !account_options_permissions(&key->permissions, &wanted->permissions, why) ||
+        !account_options_prefixes(&key->buckets, true, &wanted->prefixes, why) ||
+        !account_options_prefixes(&key->prefixes, false, &wanted->prefixes, why) ||
+        (key->expires &&
+         !account_options_expiry("--expires", key->expires, &wanted->expires_ms, why)))
+        return refuse_value(key);
     if (is_anonymous(key->name) && key->expires)
         return refuse("the account 'anonymous' cannot expire");
     if (is_anonymous(key->name) && (key->rotate || key->import_secret))
@@ -527,8 +523,8 @@ static bool parse_add_options(struct key_command *key)
         !wanted->prefixes.len && !key->expires)
         return refuse(
             "--update needs --permissions, --bucket, --prefix, --expires or --import-secret");
-    if (key->import_secret && !account_options_secret(key->import_secret, &wanted->secret))
-        return false;
+    if (key->import_secret && !account_options_secret(key->import_secret, &wanted->secret, why))
+        return refuse_value(key);
     return (buf_ok(&wanted->secret) && buf_ok(&wanted->prefixes)) || refuse("out of memory");
 }
 

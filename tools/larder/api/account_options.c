@@ -2,7 +2,7 @@
  * These checks are stricter than the parser of the credentials file. They keep an argument from
  * adding words or lines to the file, and refuse names and secret keys that clients cannot send.
  */
-#include "tools/larder/terminal/account_options.h"
+#include "tools/larder/api/account_options.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,53 +21,46 @@
 #include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "common/format/key.h"
-#include "tools/larder/terminal/output.h"
 
 #define S3_SCHEME  "s3://"
 #define CENTURY_MS (100ULL * 365 * 86400 * 1000)
 
 enum { SECRET_FILE_MAX = 4096 };
 
-bool account_options_name(const char *name)
-{
-    const char *why = account_text_check_name(name);
-    if (why)
-        output_error("key: %s", why);
-    return !why;
-}
-
 /* A number without a unit is refused, because 2030 is more likely a year than a number of seconds.
  */
-bool account_options_expiry(const char *text, uint64_t *ms)
+bool account_options_expiry(const char *label, const char *text, uint64_t *ms, struct buf *why)
 {
     unsigned long long duration;
     uint64_t now_ms = loop_wall_ms();
-    const char *why = NULL;
+    const char *fault = NULL;
     if (strcasecmp(text, "never") == 0)
         *ms = EXPIRES_NEVER;
     else if (credentials_parse_time(text, ms))
-        why = *ms <= now_ms ? "is in the past" : NULL;
+        fault = *ms <= now_ms ? "is in the past" : NULL;
     else if (text[strspn(text, "0123456789")] &&
              !quantity_parse(QUANTITY_DURATION, text, strlen(text), &duration) && duration &&
              duration <= CENTURY_MS)
         *ms = (now_ms + duration + 999) / 1000 * 1000;
     else
-        why = "is not a date (2030-01-31), a time (2030-01-31T12:00:00Z), a duration (90d) or "
-              "'never'";
-    if (why)
-        output_error("key: --expires: '%.100s' %s", options_redact(text), why);
-    return !why;
+        fault = "is not a date (2030-01-31), a time (2030-01-31T12:00:00Z), a duration (90d) or "
+                "'never'";
+    if (fault)
+        buf_addf(why, "%s: '%.100s' %s", label, options_redact(text), fault);
+    return !fault;
 }
 
-bool account_options_permissions(const struct option_list *words, unsigned *permissions)
+bool account_options_permissions(const struct option_list *words, unsigned *permissions,
+                                 struct buf *why)
 {
     for (size_t i = 0; i < words->count; i++) {
         const char *word = text_trim(words->items[i]);
         unsigned named = credentials_permission(word);
         if (!named) {
-            output_error("key: '%s' is not a permission; use download, read, write, admin or keys, "
-                         "separated by commas",
-                         word);
+            buf_addf(why,
+                     "'%s' is not a permission; use download, read, write, admin or keys, "
+                     "separated by commas",
+                     word);
             return false;
         }
         *permissions |= named;
@@ -99,14 +92,15 @@ static const char *add_prefix(const char *text, bool is_bucket, struct buf *out)
     return NULL;
 }
 
-bool account_options_prefixes(const struct option_list *items, bool are_buckets, struct buf *out)
+bool account_options_prefixes(const struct option_list *items, bool are_buckets, struct buf *out,
+                              struct buf *why)
 {
     for (size_t i = 0; i < items->count; i++) {
         const char *text = text_trim(items->items[i]);
-        const char *why = add_prefix(text, are_buckets, out);
-        if (why) {
-            output_error("key: '%.100s' is not a valid %s: %s", options_redact(text),
-                         are_buckets ? "bucket" : "prefix", why);
+        const char *fault = add_prefix(text, are_buckets, out);
+        if (fault) {
+            buf_addf(why, "'%.100s' is not a valid %s: %s", options_redact(text),
+                     are_buckets ? "bucket" : "prefix", fault);
             return false;
         }
     }
@@ -130,21 +124,21 @@ static const char *read_secret(const char *path, struct buf *content)
     return ferror(stdin) ? strerror(errno) : NULL;
 }
 
-bool account_options_secret(const char *path, struct buf *out)
+bool account_options_secret(const char *path, struct buf *out, struct buf *why)
 {
     struct buf content = BUF_INIT, text = BUF_INIT;
-    const char *why = read_secret(path, &content);
-    if (!why && !text_decode(&text, buf_text(&content), content.len))
-        why = status_text(ST_NO_MEMORY);
-    if (!why && strlen(buf_text(&text)) != text.len)
-        why = "it is not text";
+    const char *fault = read_secret(path, &content);
+    if (!fault && !text_decode(&text, buf_text(&content), content.len))
+        fault = status_text(ST_NO_MEMORY);
+    if (!fault && strlen(buf_text(&text)) != text.len)
+        fault = "it is not text";
     const char *secret = text.len ? text_trim(text.data) : "";
-    why = why ? why : account_text_check_secret(secret);
-    if (why)
-        output_error("key: cannot use the file of --import-secret: %s", why);
+    fault = fault ? fault : account_text_check_secret(secret);
+    if (fault)
+        buf_addf(why, "cannot use the file of --import-secret: %s", fault);
     else
         buf_adds(out, secret);
     buf_free(&content);
     buf_free(&text);
-    return !why;
+    return !fault;
 }

@@ -1,0 +1,31 @@
+/*
+ * Converts what a user types to describe an account into the words of a line in the credentials
+ * file. If the input is invalid, each function appends the reason to `why` and returns false. No
+ * message quotes a secret key.
+ */
+#ifndef LARDER_TOOLS_ACCOUNT_OPTIONS_H
+#define LARDER_TOOLS_ACCOUNT_OPTIONS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct option_list;
+
+/* Adds the permissions that the words name to *permissions. */
+bool account_options_permissions(const struct option_list *words, unsigned *permissions,
+                                 struct buf *why) MUST_CHECK;
+/* Appends each prefix, or the prefix of each bucket, percent-encoded and preceded by a space. */
+bool account_options_prefixes(const struct option_list *items, bool are_buckets, struct buf *out,
+                              struct buf *why) MUST_CHECK;
+/* Appends the secret key in the file. If `path` is "-", it reads standard input, without echo if
+ * that is a terminal. */
+bool account_options_secret(const char *path, struct buf *out, struct buf *why) MUST_CHECK;
+/* Parses a time in the future, a duration, or "never", which yields EXPIRES_NEVER. `label` names
+ * the option or field in the message. */
+bool account_options_expiry(const char *label, const char *text, uint64_t *ms,
+                            struct buf *why) MUST_CHECK;
+
+#endif
