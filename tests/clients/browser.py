@@ -6,7 +6,7 @@ import pathlib
 import shutil
 import tempfile
 
-from harness import SLOW, Server, fetch, free_port, poll
+from harness import SLOW, ClusterTest, Server, fetch, free_port, poll
 
 TAB, ENTER = "\ue004", "\ue007"
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
@@ -87,3 +87,31 @@ class Browser(contextlib.ExitStack):
     def choose(self, label):
         self.tab_to(label)
         self.press(ENTER)
+
+
+class BrowserCase(ClusterTest):
+    """The tests of a class share a store and a browser. Each needs a `console`."""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.home = cls.enterClassContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
+        cls.browser = cls.enterClassContext(Browser(cls.home))
+
+    def element(self, selector):
+        found, = self.browser.until(
+            selector + " appears",
+            lambda: self.browser.do("element", using="css selector", value=selector)).values()
+        return "element/" + found
+
+    def click(self, selector):
+        self.browser.do(self.element(selector) + "/click")
+
+    def type(self, selector, text):
+        self.browser.do(self.element(selector) + "/value", text=text)
+
+    def sign_in(self, name, secret, then):
+        self.browser.do("url", url=self.console.url)
+        self.type("[name=access-key]", name)
+        self.type("[name=secret-key]", secret + ENTER)
+        self.browser.shows(then)

@@ -27,12 +27,12 @@ class BrowserTest(ClusterTest):
         b, volumes = self.browser, self.store.volumes
         b.do("url", url=self.console.url)
         b.shows("The store is ready")
-        b.choose(volumes[0].address)
+        b.choose(volumes[0].dir)
         b.tab_to("Drain")
         self.put("/first")
         b.shows("a failed disk can lose data")
         b.press(ENTER)
-        b.shows("No keys are left")
+        b.shows("No objects are left")
         b.choose("Stop draining")
         self.console.shows(volumes[0].address + " up")
         volumes[1].kill()
@@ -51,9 +51,9 @@ class BrowserTest(ClusterTest):
             self.put(f"/k{i:02}")
         b.do("url", url=self.console.url + "/keys")
         b.value("void (performance.now = () => 0)")  # no time passes: only events bring updates
-        b.tab_to("Keys that begin with")
+        b.tab_to("Names that begin with")
         b.press("typed")
-        b.press(TAB * 25)
+        b.press(TAB * 80)
         b.tab_to("k25")
         top = "document.activeElement.getBoundingClientRect().top"
         before = b.value(top)
@@ -75,7 +75,7 @@ class BrowserTest(ClusterTest):
         self.assertEqual(b.value("document.querySelector('input').value"), f"/{name}/")
         self.assertEqual(b.value("document.querySelector('td').innerText"), name)
         self.assertIsNone(b.value("document.querySelector('main img')"))
-        b.choose("page.html")
+        b.choose(f"Download /{name}/page.html")
         saved = b.downloads / "page.html"
         poll("it is saved", 30 * SLOW, lambda: saved.exists() and saved.read_text() == value)
         self.assertEqual(urllib.parse.urlsplit(b.value("location.href")).path, "/keys")
@@ -88,7 +88,7 @@ class BrowserTest(ClusterTest):
         b.emulate("setScriptExecutionDisabled", value=True)
         b.emulate("setDeviceMetricsOverride", width=340, height=700, deviceScaleFactor=1, mobile=True)
         b.do("url", url=self.console.url)
-        for label, words in (("Repair now", "The repair has started"), ("Keys", "longlong")):
+        for label, words in (("Repair now", "The repair has started"), ("Objects", "longlong")):
             b.choose(label)
             b.shows(words)
             self.assertEqual(b.value("document.documentElement.scrollWidth"), 340)

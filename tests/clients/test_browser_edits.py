@@ -2,10 +2,10 @@
 import pathlib
 import tempfile
 
-from browser import ENTER, Browser
+from browser import ENTER, BrowserCase
 from access import basic, file_with
 from console import Console
-from harness import SLOW, ClusterTest, poll
+from harness import SLOW, poll
 from s3 import door_of, texts, with_door
 
 ACCOUNTS = "root root-secret admin\nteam s&cr+t%é read,write /team/\ndropper d write /inbox/\n"
@@ -13,37 +13,13 @@ ROOT = basic("root:root-secret")
 NAMES = ["a b.txt", "'\"quoted\".txt", "<b>bold.txt", "100%41+&#?.txt", "naïve 日本.txt"]
 
 
-class BrowserEditTest(ClusterTest):
+class BrowserEditTest(BrowserCase):
     OPTIONS = with_door("--overwrite", "--credentials", file_with(ACCOUNTS), volumes=1, subvolumes=1)
-
-    @classmethod
-    def setUpClass(cls):
-        super().setUpClass()
-        cls.home = cls.enterClassContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
-        cls.browser = cls.enterClassContext(Browser(cls.home))
 
     def setUp(self):
         self.console = self.enterContext(Console(self.cluster, "--login"))
         self.files = pathlib.Path(tempfile.mkdtemp(dir=self.home))
         self.addCleanup(self.browser.do, "url", url="about:blank")
-
-    def element(self, selector):
-        found, = self.browser.until(
-            selector + " appears",
-            lambda: self.browser.do("element", using="css selector", value=selector)).values()
-        return "element/" + found
-
-    def click(self, selector):
-        self.browser.do(self.element(selector) + "/click")
-
-    def type(self, selector, text):
-        self.browser.do(self.element(selector) + "/value", text=text)
-
-    def sign_in(self, name, secret, then):
-        self.browser.do("url", url=self.console.url)
-        self.type("[name=access-key]", name)
-        self.type("[name=secret-key]", secret + ENTER)
-        self.browser.shows(then)
 
     def write(self, name, content):
         path = self.files / name
@@ -70,11 +46,13 @@ class BrowserEditTest(ClusterTest):
 
     def test_the_life_of_a_bucket(self):
         b = self.browser
-        self.sign_in("root", "root-secret", "Volumes")
-        self.click("nav [href='/keys']")
+        self.sign_in("root", "root-secret", "Maintenance")
+        self.click("nav [href='/buckets']")
         self.type("#create [name=name]", "photos" + ENTER)
         b.shows("The bucket was created")
         self.assertIn("photos", self.buckets())
+        self.click("#bucket-links a")
+        self.element("body.uploads #upload")
         b.value("void (document.getElementById('picker').onclick = () => !(window.opened = true))")
         self.click("#upload button")
         self.assertTrue(b.value("window.opened"))
@@ -94,7 +72,7 @@ class BrowserEditTest(ClusterTest):
         self.assertEqual([self.stored("/photos/" + name).body for name in NAMES[:2]], [b"a b.txt", b"new"])
 
         self.click("#uploads button")
-        self.click("[aria-label*='100%41']")
+        self.click(".delete[aria-label*='100%41']")
         b.shows("Delete this object?")
         self.expect(self.stored("/photos/" + NAMES[3]), 200)
         self.click("#confirm button")
@@ -111,9 +89,10 @@ class BrowserEditTest(ClusterTest):
         b = self.browser
         self.sign_in("team", "wrong", "the secret key is wrong")
         self.sign_in("team", "s&cr+t%é", "team/")
-        self.assertEqual(b.value("[document.cookie, document.querySelector('nav').innerText]"), ["", "Keys"])
+        self.assertEqual(b.value("[document.cookie, document.querySelector('nav').innerText]"),
+                         ["", "Buckets\nObjects"])
         self.click("#prefixes a")
-        b.shows("No keys here")
+        b.shows("No objects here")
         self.write("<i> 50%/inner.txt", "inner")
         self.drop(self.write("outer.txt", "outer"), str(self.files / "<i> 50%"))
         b.shows("2 uploaded")
@@ -163,7 +142,7 @@ class BrowserEditTest(ClusterTest):
     def test_a_large_folder_is_deleted_in_rounds(self):
         for i in range(1001):
             self.expect(self.cluster.put(f"/team/many/{i}", "x", **ROOT), 201)
-        self.sign_in("root", "root-secret", "Volumes")
+        self.sign_in("root", "root-secret", "Maintenance")
         self.browser.do("url", url=self.console.url + "/delete?prefix=/team/many/")
         self.browser.shows("1,001 objects")
         self.click("#confirm button")

@@ -35,4 +35,5 @@ class BrowserVersionTest(S3Test):
 
         browser.do("url", url=f"{console.url}/keys?prefix={self.b}/")
         browser.choose("Bucket settings")
+        browser.choose("Versioning")
         browser.shows("Status: Enabled")

@@ -133,7 +133,7 @@ class StoreTest(ClusterTest):
         name = c.volumes[0].address
         self.expect(console.post("/drain", volume="127.0.0.1:%d" % free_port()), 404)
         self.expect(console.post("/drain", volume=name), 303)
-        console.shows("5 keys left on " + name)
+        console.shows("5 objects left on " + name)
         self.assertEqual(c.larder("add-volume", c.new_volume().address).returncode, 0)
         console.shows("larder remove-volume " + name)
         zoned = c.new_volume(options=["--zone", "attic"])

@@ -105,7 +105,7 @@ class EditTest(ClusterTest):
                      "é" * 4, "a" * 64, "a" * 500, "abc?acl"):
             response = self.expect(self.user.post("/create-bucket", name=name), 400)
             self.assertIn("lower-case", text_of(response))
-            self.assertIn(b"<a href=/keys>Back to the form", response.body)
+            self.assertIn(b"<form id=create", response.body)
         for key in (None, "/photos/a"):
             if key:
                 self.expect(self.user.upload(key, b"a"), 201)

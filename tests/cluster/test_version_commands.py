@@ -277,8 +277,10 @@ class CommandTest(VersionCommandTest):
         console = self.enterContext(Console(self.cluster))
         user = User(console)
         self.assertIn("no space is freed", text_of(user.get("/delete?key=" + quote(key))))
-        page, = console.links(f"/keys?prefix={self.b}/folder/", "/versions")
-        self.assertEqual([user.get(link).body for link in console.links(page, "/download")], [b"two", b"one"])
+        page, = console.links(f"/keys?prefix={self.b}/folder/", "/object")
+        self.assertEqual([user.get(link).body for link in console.links(page, "/download")],
+                         [b"two", b"two", b"one"])
+        page = page.replace("/object", "/versions", 1)
         self.assertEqual(user.post("/restore", key=key, version=one, token="0" * 64).status, 403)
         self.assertEqual(user.post("/restore", key=key, version="one").status, 400)
         marker = self.remove(key)

@@ -5,12 +5,13 @@
 #include <string.h>
 
 #include "common/base/json_writer.h"
+#include "common/format/tags.h"
 #include "common/format/xml.h"
 #include "tools/larder/api/bucket_route.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/settings.h"
 
-static const char *text_of(const struct xml *parent, const char *name)
+const char *object_properties_part(const struct xml *parent, const char *name)
 {
     const char *text = xml_text(parent, name);
     return text ? text : "";
@@ -24,7 +25,7 @@ enum fetched {
 
 static enum fetched classify_error(int http, const struct xml *error)
 {
-    const char *code = text_of(error, "Code");
+    const char *code = object_properties_part(error, "Code");
     if (!strcmp(code, "InvalidRequest"))
         return FETCH_NO_LOCK;
     bool unset =
@@ -53,13 +54,18 @@ static enum fetched fetch_one(struct client *client, const struct key *key,
     return result;
 }
 
+/* For the key "/BUCKET/", S3 would use the tags of the bucket. */
+static bool has_properties(const struct key *key)
+{
+    char bucket[KEY_BUCKET_MAX + 1];
+    return !key_is_internal(key->bytes, key->len) && settings_bucket_of(key->bytes, bucket) &&
+           key->len != strlen(bucket) + 2;
+}
+
 void object_properties_fetch(struct client *client, const struct key *key,
                              struct version_id version, struct object_properties *properties)
 {
-    char bucket[KEY_BUCKET_MAX + 1];
-    /* For the key "/BUCKET/", S3 would return the tags of the bucket. */
-    if (key_is_internal(key->bytes, key->len) || !settings_bucket_of(key->bytes, bucket) ||
-        key->len == strlen(bucket) + 2)
+    if (!has_properties(key))
         return;
     struct buf *why = &properties->why;
     enum fetched result = fetch_one(client, key, version, "retention", &properties->retention, why);
@@ -77,9 +83,33 @@ void object_properties_free(struct object_properties *properties)
     buf_free(&properties->why);
 }
 
-static const struct xml *first_tag(const struct object_properties *properties)
+const struct xml *object_properties_first_tag(const struct object_properties *properties)
 {
     return xml_child(xml_child(properties->tagging, "TagSet"), "Tag");
+}
+
+bool object_properties_set_tags(struct client *client, const struct key *key,
+                                const struct buf *tags, struct buf *why)
+{
+    struct buf document = BUF_INIT;
+    struct tag tag;
+    if (!has_properties(key)) {
+        buf_adds(why, ": only an object in a bucket can have tags");
+        return false;
+    }
+    buf_adds(&document, "<Tagging><TagSet>");
+    for (size_t at = 0; tags_next(buf_text(tags), tags->len, &at, &tag);) {
+        buf_adds(&document, "<Tag><Key>");
+        xml_add_text(&document, tag.key, strlen(tag.key));
+        buf_adds(&document, "</Key><Value>");
+        xml_add_text(&document, tag.value, strlen(tag.value));
+        buf_adds(&document, "</Value></Tag>");
+    }
+    buf_adds(&document, "</TagSet></Tagging>");
+    document.failed |= !buf_ok(tags);
+    bool ok = bucket_route_change(client, "PUT", key->bytes + 1, "tagging", &document, why);
+    buf_free(&document);
+    return ok;
 }
 
 /* Appends a tag's key or value. Bytes beyond ASCII are percent-encoded as in an object's key,
@@ -97,15 +127,16 @@ static void add_tag_text(struct buf *out, const char *text, char separator)
 void object_properties_text(const struct object_properties *properties, struct buf *out)
 {
     if (properties->retention)
-        buf_addf(out, "retention:  %s until %s\n", text_of(properties->retention, "Mode"),
-                 text_of(properties->retention, "RetainUntilDate"));
+        buf_addf(out, "retention:  %s until %s\n",
+                 object_properties_part(properties->retention, "Mode"),
+                 object_properties_part(properties->retention, "RetainUntilDate"));
     if (properties->legal_hold)
-        buf_addf(out, "legal hold: %s\n", text_of(properties->legal_hold, "Status"));
-    for (const struct xml *tag = first_tag(properties); tag; tag = tag->next) {
+        buf_addf(out, "legal hold: %s\n", object_properties_part(properties->legal_hold, "Status"));
+    for (const struct xml *tag = object_properties_first_tag(properties); tag; tag = tag->next) {
         buf_adds(out, "tag:        ");
-        add_tag_text(out, text_of(tag, "Key"), '=');
+        add_tag_text(out, object_properties_part(tag, "Key"), '=');
         buf_addc(out, '=');
-        add_tag_text(out, text_of(tag, "Value"), 0);
+        add_tag_text(out, object_properties_part(tag, "Value"), 0);
         buf_addc(out, '\n');
     }
     if (properties->why.len)
@@ -114,19 +145,21 @@ void object_properties_text(const struct object_properties *properties, struct b
 
 void object_properties_json(const struct object_properties *properties, struct buf *out)
 {
-    const struct xml *first = first_tag(properties);
+    const struct xml *first = object_properties_first_tag(properties);
     if (properties->retention) {
         json_open_object(out, "retention");
-        json_put_text(out, "mode", text_of(properties->retention, "Mode"));
-        json_put_text(out, "until", text_of(properties->retention, "RetainUntilDate"));
+        json_put_text(out, "mode", object_properties_part(properties->retention, "Mode"));
+        json_put_text(out, "until",
+                      object_properties_part(properties->retention, "RetainUntilDate"));
         json_close_object(out);
     }
     if (properties->legal_hold)
-        json_put_text(out, "legal_hold", text_of(properties->legal_hold, "Status"));
+        json_put_text(out, "legal_hold", object_properties_part(properties->legal_hold, "Status"));
     if (first) {
         json_open_object(out, "tags");
         for (const struct xml *tag = first; tag; tag = tag->next)
-            json_put_text(out, text_of(tag, "Key"), text_of(tag, "Value"));
+            json_put_text(out, object_properties_part(tag, "Key"),
+                          object_properties_part(tag, "Value"));
         json_close_object(out);
     }
     if (properties->why.len) {

@@ -1,4 +1,4 @@
-/* Reads the tags, the retention and the legal hold of an object. */
+/* Reads the tags, the retention and the legal hold of an object, and changes its tags. */
 #ifndef LARDER_TOOLS_OBJECT_PROPERTIES_H
 #define LARDER_TOOLS_OBJECT_PROPERTIES_H
 
@@ -20,6 +20,16 @@ struct object_properties {
 void object_properties_fetch(struct client *client, const struct key *key,
                              struct version_id version, struct object_properties *properties);
 void object_properties_free(struct object_properties *properties);
+
+/* Returns the first <Tag> element, or NULL. */
+const struct xml *object_properties_first_tag(const struct object_properties *properties);
+/* Returns the text of an element's child, such as a tag's "Key" or "Value", or "". */
+const char *object_properties_part(const struct xml *parent, const char *name);
+
+/* Replaces the tags of the current version with a set from tags_add(). On failure, it sets `why` as
+ * client_why() does. */
+bool object_properties_set_tags(struct client *client, const struct key *key,
+                                const struct buf *tags, struct buf *why) MUST_CHECK;
 
 /* Appends a 'NAME: VALUE' line for each property, in the layout of `larder stat`. */
 void object_properties_text(const struct object_properties *properties, struct buf *out);

@@ -216,7 +216,7 @@ int console_run(int argc, char **argv)
     const struct option_program program = {
         "larder console", "[OPTION]...",
         "Serves a web console and prints its URL. It shows the store's health, starts repairs,\n"
-        "scrubs and drains, and lets you browse, upload, download and delete objects.\n"
+        "scrubs and drains, and lets you manage buckets, objects and access keys.\n"
         "Without --login, every user of this machine can use it with your credentials.\n"
         "Exit status: 0 if interrupted, 1 if it cannot listen, 2 for a usage error.",
         options, sizeof options / sizeof options[0]};

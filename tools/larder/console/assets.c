@@ -13,15 +13,17 @@
 
 EMBED("console_css", "console.css");
 EMBED("console_js", "console.js");
+EMBED("forms_js", "forms.js");
 EMBED("upload_js", "upload.js");
 EMBED("console_icon", "icon.svg");
-extern const char console_css[], console_js[], upload_js[], console_icon[];
+extern const char console_css[], console_js[], forms_js[], upload_js[], console_icon[];
 
 const struct asset *asset_find(const char *path)
 {
     static const struct asset assets[] = {
         {"/console.css", "text/css; charset=utf-8", console_css},
         {"/console.js", "text/javascript; charset=utf-8", console_js},
+        {"/forms.js", "text/javascript; charset=utf-8", forms_js},
         {"/upload.js", "text/javascript; charset=utf-8", upload_js},
         {"/icon.svg", "image/svg+xml", console_icon},
     };

@@ -1,6 +1,7 @@
 // Keeps a console page up to date. The page is fetched again when a key changes, and also every few
 // seconds, because volumes send no events. Only the nodes that differ are replaced, which preserves
 // the focus, the scroll position, typed text and expanded details.
+import "/forms.js";
 import "/upload.js";
 
 const main = document.querySelector("main");
@@ -62,7 +63,7 @@ async function stayLive(every) {
   let events, due = performance.now() + every;
   const changed = () => { due = 0; };
   function listen() {
-    if (!main.querySelector("#figures, [data-watch]")) return; // The user may not list keys here.
+    if (!main.querySelector("#figures, [data-watch]")) return; // No objects are listed here.
     if (document.hidden || (events && events.readyState !== EventSource.CLOSED)) return;
     events = new EventSource("/events" + location.search);
     for (const name of ["open", "put", "overwrite", "delete", "unlink"])
@@ -85,9 +86,8 @@ async function stayLive(every) {
 
 const notice = document.getElementById("notice");
 if (notice) {
-  const query = location.pathname === "/" ? "" : location.search.replace(/&done=\w*$/, "");
+  const query = location.pathname === "/" ? "" : location.search.replace(/[?&]done=\w*$/, "");
   history.replaceState(null, "", location.pathname + query);
   setTimeout(() => notice.remove(), NOTICE_MS);
 }
-document.querySelector("#deleting form")?.submit();
 if (Number(main.dataset.refresh)) stayLive(Number(main.dataset.refresh));

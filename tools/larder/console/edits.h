@@ -1,4 +1,4 @@
-/* This header declares the console's handlers that upload, delete and create buckets. */
+/* This header declares the console's handlers that upload objects. */
 #ifndef LARDER_TOOLS_EDITS_H
 #define LARDER_TOOLS_EDITS_H
 
@@ -13,11 +13,5 @@ void edit_begin_upload(struct visit *visit);
 void edit_continue_upload(struct visit *visit);
 /* POST /cancel-upload aborts the upload `id`. */
 void edit_cancel_upload(struct visit *visit);
-/* GET /delete?key= and GET /delete?prefix= ask for confirmation. */
-void edit_confirm_delete(struct visit *visit);
-/* POST /delete deletes the object `key`, or the folder or bucket `prefix`. */
-void edit_delete(struct visit *visit);
-/* POST /create-bucket creates the bucket `name`. */
-void edit_create_bucket(struct visit *visit);
 
 #endif

@@ -38,6 +38,16 @@ static void add_text(struct buf *out, const char *text, size_t len)
     }
 }
 
+static void add_lines(struct buf *out, const char *text)
+{
+    while (*text) {
+        size_t len = strcspn(text, "\t\r\n"), spaces = strspn(text + len, "\t\r\n");
+        add_text(out, text, len);
+        buf_add(out, text + len, spaces);
+        text += len + spaces;
+    }
+}
+
 static void add_sentence(struct buf *out, const char *text)
 {
     const char *begin, *end;
@@ -81,13 +91,16 @@ void html(struct buf *out, const char *markup, ...)
     va_start(args, markup);
     for (const char *mark; (mark = strchr(markup, '$')); markup = mark + 2) {
         buf_add(out, markup, (size_t)(mark - markup));
-        if (strchr("tsu", mark[1]))
+        if (strchr("tlsu", mark[1]))
             text = va_arg(args, const char *);
         else if (mark[1] != 'p')
             number = va_arg(args, uint64_t);
         switch (mark[1]) {
         case 't':
             add_text(out, text, strlen(text));
+            break;
+        case 'l':
+            add_lines(out, text);
             break;
         case 's':
             add_sentence(out, text);

@@ -11,6 +11,7 @@ struct buf;
  * Appends `markup`, replacing each of these placeholders with the next argument:
  *
  *   $t  a string, escaped; unprintable bytes become %XX
+ *   $l  like $t, but line breaks and tabs are kept
  *   $s  a sentence: like $t, but capitalized, and with 'larder …' formatted as code
  *   $u  a string, percent-encoded for a URL
  *   $i  a uint64_t, as in 1234567

@@ -1,5 +1,6 @@
 /*
- * This file renders the frame of the console's pages, the error pages and the sign-in page.
+ * This file renders the frame of the console's pages, the error pages, the sign-in page, and the
+ * parts that several forms share.
  *
  * console.js fetches a page periodically and updates the elements that differ. It pairs old and new
  * elements by tag and id.
@@ -25,18 +26,26 @@ static void begin_document(struct page *page, const char *title)
          title);
 }
 
+static void add_tab(struct page *page, enum page_tab tab, const char *path, const char *label)
+{
+    html(&page->out, "<a href='$t' aria-current=$t>$t</a> ", path,
+         page->tab == tab ? "page" : "false", label);
+}
+
 void page_begin(struct page *page, const char *title)
 {
     static const char *const refresh_ms[] = {
-        [PAGE_ONCE] = "0", [PAGE_OVERVIEW] = "2000", [PAGE_KEYS] = "10000"};
+        [PAGE_ONCE] = "0", [PAGE_OVERVIEW] = "2000", [PAGE_LIST] = "10000"};
     struct buf *out = &page->out;
     begin_document(page, title);
     html(out, "<nav>");
-    if (!page->keys_only)
-        html(out, "<a href='/' aria-current=$t>Overview</a> ",
-             page->kind == PAGE_OVERVIEW ? "page" : "false");
-    html(out, "<a href=/keys aria-current=$t>Keys</a></nav><span id=live role=status></span>",
-         page->kind == PAGE_KEYS ? "page" : "false");
+    if (!page->hides_overview)
+        add_tab(page, TAB_OVERVIEW, "/", "Overview");
+    add_tab(page, TAB_BUCKETS, "/buckets", "Buckets");
+    add_tab(page, TAB_OBJECTS, "/keys", "Objects");
+    if (!page->hides_access_keys)
+        add_tab(page, TAB_ACCESS_KEYS, "/access-keys", "Access keys");
+    html(out, "</nav><span id=live role=status></span>");
     if (page->user)
         html(out,
              "<form id=user method=post action=/sign-out><input type=hidden name=token value=$t>"
@@ -46,6 +55,8 @@ void page_begin(struct page *page, const char *title)
     if (page->notice)
         html(out, "<p id=notice role=status>$t</p>", page->notice);
     html(out, "<main data-refresh=$t>", refresh_ms[page->kind]);
+    if (page->problem)
+        html(out, "<p id=problem class=bad role=alert>$s</p>", page->problem);
 }
 
 void page_sign_in(struct page *page, const char *problem)
@@ -74,8 +85,41 @@ void page_error(struct page *page, const char *title, const char *text)
     html(&page->out, "<p>$s</p></section></main>\n", text);
 }
 
-void page_bucket_error(struct page *page, const char *title, const char *text)
+size_t page_begin_place(struct page *page, const char *title, const char *path)
 {
-    page_begin_health(page, "bad", title);
-    html(&page->out, "<p>$s</p><p><a href=/keys>Back to the form</a></p></section></main>\n", text);
+    page_begin(page, title ? title : path);
+    html(&page->out, "<section id=place><h1>");
+    size_t above = page_add_folders(&page->out, path);
+    html(&page->out, "<span>$t</span></h1>", path + above);
+    html(&page->out, title ? "<b>$t</b></section>\n" : "</section>\n", title);
+    return above;
+}
+
+/* --- Parts of forms --- */
+
+void page_add_select(struct buf *out, const char *name, const struct choice *choices,
+                     const char *chosen)
+{
+    html(out, "<select name=$t>", name);
+    for (; choices->value; choices++)
+        html(out, "<option value='$t'$t>$t", choices->value,
+             strcmp(choices->value, chosen) == 0 ? " selected" : "", choices->label);
+    html(out, "</select>");
+}
+
+void page_add_copyable(struct buf *out, const char *label, const char *text)
+{
+    html(out,
+         "<div class=copy><label>$t<input readonly autocomplete=off value='$t'></label>"
+         "<button aria-label='Copy $t'>Copy</button></div>",
+         label, text, label);
+}
+
+void page_add_selection(struct page *page, const char *action, const char *folder,
+                        const char *label)
+{
+    html(&page->out,
+         "<form id=selection class='card work' method=post action='$t?prefix=$u'>"
+         "<input type=hidden name=token value=$t><p>selected</p><button>$t</button></form>\n",
+         action, folder, page->token, label);
 }

@@ -6,34 +6,64 @@
 #define LARDER_TOOLS_PAGES_H
 
 #include "common/base/buf.h"
+#include "common/base/md5.h"
 #include "common/format/key.h"
+#include "common/format/tags.h"
+#include "tools/larder/api/bucket_values.h"
+#include "tools/larder/api/buckets.h"
+#include "tools/larder/api/object_properties.h"
 #include "tools/larder/api/settings.h"
+#include "tools/larder/console/selection.h"
 #include "tools/larder/console/store.h"
+
+struct restore;
+struct share;
+
+enum { FIELD_SIZE = 1024 }; /* The size of a form's text field, including the NUL. */
+
+/* The entries of the navigation bar. */
+enum page_tab { TAB_NONE, TAB_OVERVIEW, TAB_BUCKETS, TAB_OBJECTS, TAB_ACCESS_KEYS };
 
 struct page {
     struct buf out;
     /* The kind of page. console.js refreshes a page periodically, unless its kind is PAGE_ONCE. */
-    enum { PAGE_ONCE, PAGE_OVERVIEW, PAGE_KEYS } kind;
-    const char *master; /* The address of the master, for the footer. */
-    const char *token;  /* The CSRF token to include in forms. */
-    const char *notice; /* A confirmation of the last action, or NULL. */
-    const char *user;   /* The access key of the user who has signed in, or NULL. */
-    bool keys_only;     /* The user is not an admin, and cannot see the overview. */
+    enum { PAGE_ONCE, PAGE_OVERVIEW, PAGE_LIST } kind;
+    enum page_tab tab;
+    const char *master;  /* The address of the master, for the footer. */
+    const char *token;   /* The CSRF token to include in forms. */
+    const char *notice;  /* A confirmation of the last action, or NULL. */
+    const char *problem; /* Why the form on this page was not accepted, or NULL. */
+    const char *user;    /* The access key of the user who has signed in, or NULL. */
+    bool hides_overview, hides_access_keys; /* The user lacks the permission for them. */
 };
 
 /* Starts a page, up to and including the start tag of <main>. */
 void page_begin(struct page *page, const char *title);
 /* Starts a page and its first section, whose heading is `title` and whose class is `tone`. */
 void page_begin_health(struct page *page, const char *tone, const char *title);
+/* Starts a page whose heading is `path`, with links to its folders. `title` may be NULL. Returns
+ * the length of `path` through its last slash. */
+size_t page_begin_place(struct page *page, const char *title, const char *path);
+
+struct choice {
+    const char *value, *label;
+};
+
+/* Appends a menu. `choices` ends with a NULL value. */
+void page_add_select(struct buf *out, const char *name, const struct choice *choices,
+                     const char *chosen);
+/* Appends a read-only field with a button that copies it. */
+void page_add_copyable(struct buf *out, const char *label, const char *text);
+/* Appends the form for the ticked rows of a folder. It is shown only while there are any. */
+void page_add_selection(struct page *page, const char *action, const char *folder,
+                        const char *label);
 
 void page_overview(struct page *page, const struct survey *survey);
 void page_error(struct page *page, const char *title, const char *text);
-/* Like page_error(), with a link back to the form that creates a bucket. */
-void page_bucket_error(struct page *page, const char *title, const char *text);
 /* `problem` says why the user is asked to sign in again, and may be NULL. */
 void page_sign_in(struct page *page, const char *problem);
 
-/* --- The pages about keys (key_pages.c) --- */
+/* --- A folder (folder_page.c) --- */
 
 /* Decodes a percent-encoded key from a listing into key->bytes. Returns false unless the key starts
  * with `prefix`. */
@@ -42,16 +72,21 @@ bool page_read_key(const struct json *json, const char *prefix, struct key *key)
  * slash. */
 size_t page_add_folders(struct buf *out, const char *prefix);
 
+/* Returns whether the bucket has versions, or the access key may not find that out. */
+bool page_may_have_versions(enum bucket_versioning versioning);
+
 /* One page of a folder. */
 struct folder {
     const char *prefix, *start;
     struct permissions may;
-    struct json *list;  /* The response to ?list&sizes&delimiter=/, or NULL if it is not allowed. */
-    struct buf buckets; /* The result of buckets_list(). */
+    struct json *list; /* The response to ?list&sizes&delimiter=/, or NULL if it is not allowed. */
+    struct bucket_list buckets; /* At the top level, the buckets. */
     enum bucket_versioning versioning;
 };
 
-void page_keys(struct page *page, const struct folder *folder);
+void page_folder(struct page *page, const struct folder *folder);
+
+/* --- Deleting (deletion_pages.c) --- */
 
 /* An object, a folder or a bucket that the user wants to delete. */
 struct deletion {
@@ -65,13 +100,17 @@ struct deletion {
     const struct json *examples; /* The first objects of the folder, from a listing. */
 };
 
-/* Returns the length of the prefix of the folder that contains what is to be deleted. */
-size_t deletion_parent_length(const struct deletion *deletion);
+/* Writes the prefix of the folder that contains what is to be deleted. */
+void deletion_parent(const struct deletion *deletion, char parent[KEY_CAPACITY + 1]);
 void page_confirm_delete(struct page *page, const struct deletion *deletion);
 /* Renders the progress of a folder's deletion, with a form that continues it. */
 void page_deleting(struct page *page, const struct deletion *deletion);
+void page_confirm_selection(struct page *page, struct selection selection,
+                            enum bucket_versioning versioning);
+/* Like page_deleting(), for the rows of a selection that are left. */
+void page_deleting_selection(struct page *page, struct selection left, uint64_t deleted);
 
-/* --- The pages about versions and settings (version_pages.c) --- */
+/* --- Versions (version_pages.c) --- */
 
 struct version_page {
     const char *key; /* The object's key, or the prefix of the folder. */
@@ -79,8 +118,84 @@ struct version_page {
     struct json *list; /* The response to ?list&versions. */
 };
 
+void page_add_versions(struct page *page, const struct version_page *versions);
 void page_versions(struct page *page, const struct version_page *versions);
 void page_deleted(struct page *page, const struct version_page *versions);
-void page_bucket(struct page *page, const char *bucket, const struct shown_settings *settings);
+/* Asks whether to restore a folder, and to which time. `typed` is that field's content. */
+void page_confirm_restore(struct page *page, const char *folder, const char *typed);
+/* Renders the result of a restore, or its progress with a form that continues it. `first_refusal`
+ * is the `why` of the first round that has refused an object. */
+void page_restoring(struct page *page, const struct restore *restore, const char *first_refusal);
+
+/* --- One object (object_page.c) --- */
+
+struct tag_form {
+    struct {
+        char name[FIELD_SIZE], value[FIELD_SIZE];
+    } rows[TAGS_PER_OBJECT];
+    size_t count;
+};
+
+struct object_page {
+    struct version_page versions; /* Its list is NULL if the object has no history to show. */
+    enum bucket_versioning versioning;
+    uint64_t size, time_ms;
+    char md5[MD5_HEX + 1];
+    struct buf type;
+    struct buf headers; /* The names and values of stored headers, each followed by a NUL. */
+    struct object_properties properties;
+    const struct tag_form *typed; /* Tags that could not be saved, or NULL. */
+    enum {
+        PREVIEW_NONE,
+        PREVIEW_EMPTY,
+        PREVIEW_TOO_LARGE,
+        PREVIEW_FAILED,
+        PREVIEW_IMAGE,
+        PREVIEW_TEXT
+    } preview;
+    struct buf text;
+};
+
+void page_object(struct page *page, const struct object_page *object);
+void page_share(struct page *page, const struct share *share);
+
+/* --- Buckets (bucket_pages.c) --- */
+
+struct setting_edit {
+    bool changed;
+    char text[FIELD_SIZE];
+};
+
+struct bucket_page {
+    const char *folder; /* "/BUCKET/" */
+    struct permissions may;
+    struct bucket_list summary;
+    struct bucket_values values;
+    struct shown_settings documents;
+    const struct setting_edit *edits; /* For each field, what could not be saved, or NULL. */
+};
+
+/* `typed` is the name in the form that creates a bucket. */
+void page_buckets(struct page *page, const struct bucket_list *list, const struct permissions *may,
+                  const char *typed);
+void page_bucket(struct page *page, const struct bucket_page *bucket);
+/* Returns the name of a setting's form field. */
+const char *page_setting_name(enum bucket_field field);
+
+/* --- Access keys (access_key_pages.c) --- */
+
+struct access_key_form {
+    char name[FIELD_SIZE], permissions[FIELD_SIZE], buckets[FIELD_SIZE], expires[FIELD_SIZE];
+};
+
+/* `list` is the master's list of accounts. */
+void page_access_keys(struct page *page, const struct json *list,
+                      const struct access_key_form *form);
+/* Explains how a store without credentials gets its first access key. */
+void page_open_store(struct page *page);
+/* Asks whether to rotate, or else to remove, an access key. */
+void page_confirm_access_key(struct page *page, const char *name, bool rotates);
+/* `endpoint` is the S3 endpoint, or "" if it is not known. */
+void page_secret_key(struct page *page, const char *name, const char *secret, const char *endpoint);
 
 #endif

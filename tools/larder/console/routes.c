@@ -4,11 +4,12 @@
  *   GET  /                      shows the overview
  *   GET  /keys?prefix=&start=   shows one page of a folder
  *   GET  /download?key=         sends an object, or its &version=, as an attachment
- *   /versions, /restore, ...    show and restore versions, and show settings (version_routes.h)
+ *   GET  /preview?key=          sends an image for an object's page
  *   GET  /events?prefix=        forwards the master's ?watch stream
  *   POST /repair, /scrub, ...   performs an action and redirects to the overview
- *   /upload, /delete, ...       change objects and buckets (edits.h)
  *   POST /sign-in, /sign-out    begin and end a login (sign_in.h)
+ *
+ * The table `routes` lists the other pages and forms.
  *
  * Every request other than a GET, except for /sign-in, must carry the CSRF token of the page.
  *
@@ -27,9 +28,13 @@
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/versions.h"
+#include "tools/larder/console/access_keys.h"
 #include "tools/larder/console/assets.h"
-#include "tools/larder/console/buckets.h"
+#include "tools/larder/console/bucket_routes.h"
+#include "tools/larder/console/deletions.h"
 #include "tools/larder/console/edits.h"
+#include "tools/larder/console/object_routes.h"
+#include "tools/larder/console/preview.h"
 #include "tools/larder/console/sign_in.h"
 #include "tools/larder/console/version_routes.h"
 #include "tools/larder/console/visit.h"
@@ -53,6 +58,12 @@ static const struct change {
 };
 enum { CHANGES = sizeof changes / sizeof *changes };
 
+/* What the parameter "done" confirms after a redirect. */
+static const char *const notices[][2] = {
+    {"create", "The bucket was created."},     {"delete", "Deleted."},
+    {"remove", "The access key was removed."}, {"restore", "Restored."},
+    {"settings", "The settings were saved."},  {"tags", "The tags were saved."}};
+
 /* --- Pages --- */
 
 /* Fetches one page of a folder. At the top level, it also fetches the buckets, because an empty
@@ -60,49 +71,51 @@ enum { CHANGES = sizeof changes / sizeof *changes };
 static bool read_folder(struct visit *visit, struct folder *folder)
 {
     struct session *session = &visit->session;
+    struct buf why = BUF_INIT;
+    bool ok = false;
     url_put_uint(&visit->path, "limit", PAGE_ENTRIES);
     url_put_text(&visit->path, "start", folder->start);
     if (!(folder->list = store_json(session, visit->path.data)))
-        visit_fail(visit, "list the keys");
+        visit_fail(visit, "list the objects");
     else if (!json_member(folder->list, "values"))
         visit_refuse(visit, 502, "The master is too old",
                      "It cannot list folders. Use 'larder ls'.");
     else if (folder->may.known && !strchr(visit->key + 1, '/') &&
-             !buckets_list(session, visit->key + 1, &folder->buckets))
-        visit_fail(visit, "list the buckets");
+             !buckets_summarize(session->client, NULL, &folder->buckets, &why))
+        visit_fail_with(visit, "list the buckets", &why);
     else
-        return true;
-    return false;
+        ok = true;
+    buf_free(&why);
+    return ok;
 }
 
-static void show_keys(struct visit *visit)
+static void show_folder(struct visit *visit)
 {
-    char start[KEY_CAPACITY + 1], done[8];
+    char start[KEY_CAPACITY + 1];
     struct folder folder = {.prefix = visit->key, .start = start};
     if (!visit_parse_key(visit, "prefix", "?list&sizes&delimiter=/"))
         return;
     if (!visit_parameter(visit, "start", start, sizeof start))
         *start = 0;
-    if (visit_parameter(visit, "done", done, sizeof done) && *done)
-        visit->page.notice = strcmp(done, "create") == 0 ? "The bucket was created." : "Deleted.";
-    visit->page.kind = PAGE_KEYS;
+    visit->page.kind = PAGE_LIST;
+    visit->page.tab = TAB_OBJECTS;
     if (!store_permissions(&visit->session, visit->key, &folder.may)) {
-        visit_fail(visit, "list the keys");
+        visit_fail(visit, "list the objects");
     } else if (!folder.may.list || read_folder(visit, &folder)) {
         visit->page.master = *client_masters(visit->session.client);
         folder.versioning = settings_versioning(visit->session.client, visit->key);
-        page_keys(&visit->page, &folder);
+        page_folder(&visit->page, &folder);
     }
     permissions_free(&folder.may);
     json_free(folder.list);
-    buf_free(&folder.buckets);
+    buckets_free(&folder.buckets);
 }
 
 static void show_overview(struct visit *visit)
 {
     struct survey survey;
-    if (visit->page.keys_only) {
-        show_keys(visit);
+    if (visit->page.hides_overview) {
+        show_folder(visit);
         return;
     }
     visit->page.kind = PAGE_OVERVIEW;
@@ -158,8 +171,12 @@ static void stream(struct visit *visit, atomic_uint *count, const char *header, 
 
 /* Sends an object as an attachment. It first asks the master for the object's length and ETag with
  * a HEAD request. The GET that follows has If-Match, so it returns the same version. The object's
- * stored headers are not forwarded. */
-static void download(struct visit *visit)
+ * stored headers are not forwarded.
+ *
+ * A preview has the type of an image. An <img> element ignores that it is an attachment and in a
+ * sandbox, but each of the two keeps an SVG file's scripts from running if the user opens its URL.
+ */
+static void send_object(struct visit *visit, bool is_preview)
 {
     struct web_request *request = visit->request;
     struct client *client = visit->session.client;
@@ -176,7 +193,14 @@ static void download(struct visit *visit)
     }
     const char *name = strrchr(visit->key, '/') + 1;
     request->length = strtoll(client_header(client, "Content-Length"), NULL, 10);
-    request->type = "application/octet-stream";
+    request->type = is_preview
+                        ? preview_image_type(visit->key, client_header(client, "Content-Type"))
+                        : "application/octet-stream";
+    if (!request->type) {
+        visit_refuse(visit, 415, "No preview", "This object is not an image.");
+        return;
+    }
+    request->sandboxed = is_preview;
     buf_adds(&request->disposition, *name ? "attachment; filename*=UTF-8''" : "attachment");
     key_encode(&request->disposition, name, strlen(name));
     if (client_header(client, "ETag"))
@@ -185,11 +209,21 @@ static void download(struct visit *visit)
     buf_free(&condition);
 }
 
+static void download(struct visit *visit)
+{
+    send_object(visit, false);
+}
+
+static void preview(struct visit *visit)
+{
+    send_object(visit, true);
+}
+
 static void watch(struct visit *visit)
 {
     visit->request->type = "text/event-stream";
     if (visit_parse_key(visit, "prefix", "?watch"))
-        stream(visit, &visit->console->watches, NULL, "watch the keys");
+        stream(visit, &visit->console->watches, NULL, "watch the objects");
 }
 
 /* --- Actions --- */
@@ -214,28 +248,58 @@ static bool is_route(const struct visit *visit, enum http_method method, const c
     return visit->request->method == method && strcmp(buf_text(&visit->request->path), path) == 0;
 }
 
+static const struct {
+    enum http_method method;
+    enum page_tab tab;
+    const char *path;
+    void (*handle)(struct visit *visit);
+} routes[] = {
+    {HTTP_GET, TAB_OVERVIEW, "/", show_overview},
+    {HTTP_GET, TAB_BUCKETS, "/buckets", route_buckets},
+    {HTTP_POST, TAB_BUCKETS, "/create-bucket", route_create_bucket},
+    {HTTP_GET, TAB_BUCKETS, "/bucket", route_bucket},
+    {HTTP_POST, TAB_BUCKETS, "/bucket", route_change_bucket},
+    {HTTP_GET, TAB_OBJECTS, "/keys", show_folder},
+    {HTTP_GET, TAB_OBJECTS, "/events", watch},
+    {HTTP_GET, TAB_OBJECTS, "/download", download},
+    {HTTP_GET, TAB_OBJECTS, "/preview", preview},
+    {HTTP_GET, TAB_OBJECTS, "/object", route_object},
+    {HTTP_POST, TAB_OBJECTS, "/tags", route_tags},
+    {HTTP_POST, TAB_OBJECTS, "/share", route_share},
+    {HTTP_POST, TAB_OBJECTS, "/upload", edit_begin_upload},
+    {HTTP_PUT, TAB_OBJECTS, "/upload", edit_continue_upload},
+    {HTTP_POST, TAB_OBJECTS, "/cancel-upload", edit_cancel_upload},
+    {HTTP_GET, TAB_NONE, "/delete", route_confirm_delete},
+    {HTTP_POST, TAB_NONE, "/delete", route_delete},
+    {HTTP_POST, TAB_OBJECTS, "/delete-selected", route_delete_selected},
+    {HTTP_GET, TAB_OBJECTS, "/versions", route_versions},
+    {HTTP_GET, TAB_OBJECTS, "/deleted", route_deleted},
+    {HTTP_POST, TAB_OBJECTS, "/restore", route_restore},
+    {HTTP_POST, TAB_OBJECTS, "/restore-selected", route_restore_selected},
+    {HTTP_GET, TAB_OBJECTS, "/restore-folder", route_confirm_restore},
+    {HTTP_POST, TAB_OBJECTS, "/restore-folder", route_restore_folder},
+    {HTTP_GET, TAB_ACCESS_KEYS, "/access-keys", route_access_keys},
+    {HTTP_POST, TAB_ACCESS_KEYS, "/add-access-key", route_add_access_key},
+    {HTTP_POST, TAB_ACCESS_KEYS, "/rotate-access-key", route_rotate_access_key},
+    {HTTP_POST, TAB_ACCESS_KEYS, "/remove-access-key", route_remove_access_key},
+};
+
+static const char *find_notice(const struct visit *visit)
+{
+    char done[16];
+    if (visit->request->method == HTTP_GET && visit_parameter(visit, "done", done, sizeof done))
+        for (size_t i = 0; i < sizeof notices / sizeof *notices; i++)
+            if (strcmp(done, notices[i][0]) == 0)
+                return notices[i][1];
+    return NULL;
+}
+
 static void route(struct visit *visit)
 {
-    static const struct {
-        enum http_method method;
-        const char *path;
-        void (*handle)(struct visit *visit);
-    } routes[] = {{HTTP_GET, "/", show_overview},
-                  {HTTP_GET, "/keys", show_keys},
-                  {HTTP_GET, "/download", download},
-                  {HTTP_GET, "/versions", route_versions},
-                  {HTTP_GET, "/deleted", route_deleted},
-                  {HTTP_POST, "/restore", route_restore},
-                  {HTTP_GET, "/bucket", route_bucket},
-                  {HTTP_GET, "/events", watch},
-                  {HTTP_POST, "/upload", edit_begin_upload},
-                  {HTTP_PUT, "/upload", edit_continue_upload},
-                  {HTTP_POST, "/cancel-upload", edit_cancel_upload},
-                  {HTTP_GET, "/delete", edit_confirm_delete},
-                  {HTTP_POST, "/delete", edit_delete},
-                  {HTTP_POST, "/create-bucket", edit_create_bucket}};
+    visit->page.notice = find_notice(visit);
     for (size_t i = 0; i < sizeof routes / sizeof *routes; i++)
         if (is_route(visit, routes[i].method, routes[i].path)) {
+            visit->page.tab = routes[i].tab;
             routes[i].handle(visit);
             return;
         }

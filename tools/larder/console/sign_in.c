@@ -19,6 +19,8 @@
 
 #define COOKIE_NAME "larder-console-%u="
 
+enum { FORM_MAX = 8192 };
+
 static void set_cookie(struct visit *visit, const char *id, int seconds)
 {
     buf_addf(&visit->request->cookie,
@@ -69,7 +71,8 @@ static bool check_key(struct visit *visit, bool *valid)
     struct permissions may;
     bool responded = store_permissions(&visit->session, "/", &may);
     *valid = responded && may.authenticated;
-    visit->page.keys_only = !may.admin;
+    visit->page.hides_overview = !may.admin;
+    visit->page.hides_access_keys = !may.keys;
     permissions_free(&may);
     return responded;
 }
@@ -79,9 +82,9 @@ bool sign_in_confirm(struct visit *visit)
     bool valid;
     if (!check_key(visit, &valid)) {
         const char *path = buf_text(&visit->request->path);
-        /* These two pages keep refreshing, so that they recover when the master is back. */
-        if (strcmp(path, "/") == 0 || strcmp(path, "/keys") == 0)
-            visit->page.kind = path[1] ? PAGE_KEYS : PAGE_OVERVIEW;
+        /* These pages keep refreshing, so that they recover when the master is back. */
+        if (strcmp(path, "/") == 0 || strcmp(path, "/keys") == 0 || strcmp(path, "/buckets") == 0)
+            visit->page.kind = path[1] ? PAGE_LIST : PAGE_OVERVIEW;
         visit_fail(visit, "check your access key");
     } else if (!valid) {
         logins_remove(visit->console->logins, visit->login.id);
@@ -109,8 +112,10 @@ static void try_key(struct visit *visit)
     struct login *login = &visit->login;
     struct session *session = &visit->session;
     bool valid = false;
-    if (!read_word(visit, "access-key", login->key.name) ||
-        !read_word(visit, "secret-key", login->key.secret)) {
+    if (visit->request->form.len > FORM_MAX) {
+        ask(visit, 413, "The form is larger than 8 KiB.");
+    } else if (!read_word(visit, "access-key", login->key.name) ||
+               !read_word(visit, "secret-key", login->key.secret)) {
         ask(visit, 403, "Enter an access key and its secret key.");
     } else if (!session_begin(visit->console->store, &login->key, visit->request->peer.data,
                               session) ||
@@ -126,7 +131,7 @@ static void try_key(struct visit *visit)
         ask(visit, 500, "Could not sign you in, because no random bytes are available.");
     } else {
         set_cookie(visit, login->id, LOGIN_SECONDS);
-        visit_redirect(visit, visit->page.keys_only ? "/keys" : "/");
+        visit_redirect(visit, visit->page.hides_overview ? "/keys" : "/");
     }
 }
 

@@ -23,6 +23,8 @@
 #include "common/http/http_fetch.h"
 #include "common/http/http_signing.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/report.h"
+#include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/interrupt.h"
 
 enum {
@@ -54,21 +56,26 @@ struct store {
     struct drain *drains; /* One entry for each volume that has been seen draining. */
 };
 
+static void sign_with(const char *name, const char *secret, struct buf *lines,
+                      const struct http_head *head)
+{
+    char target[HTTP_HEAD_MAX];
+    (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
+                   (int)head->query_len, head->query);
+    signature_sign(lines, name, secret, head->method_name, http_head_header(head, "Host"), target,
+                   loop_wall_ms());
+}
+
 /* Signs with the key of the struct session in `arg`. If `arg` is NULL, the request stays unsigned.
  */
 static void sign_as_user(void *arg, struct buf *lines, const struct http_head *head)
 {
     const struct session *session = arg;
-    char target[HTTP_HEAD_MAX];
     if (!session)
         return;
-    const struct user_key *key = session->key;
     if (session->browser)
         secret_add_browser(lines, head, session->browser);
-    (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
-                   (int)head->query_len, head->query);
-    signature_sign(lines, key->name, key->secret, head->method_name, http_head_header(head, "Host"),
-                   target, loop_wall_ms());
+    sign_with(session->key->name, session->key->secret, lines, head);
 }
 
 static void sign_for(struct session *session)
@@ -129,6 +136,18 @@ bool session_begin(struct store *store, struct user_key *key, const char *browse
     return session->client != NULL;
 }
 
+static void sign_as_process(void *arg UNUSED, struct buf *lines, const struct http_head *head)
+{
+    if (access_key_is_set())
+        sign_with(access_key_name(), access_key_secret(), lines, head);
+}
+
+void session_drop_secret(struct session *session)
+{
+    if (!session->key)
+        http_signing_override(sign_as_process, NULL);
+}
+
 void session_end(struct session *session)
 {
     struct store *store = session->store;
@@ -142,6 +161,12 @@ void session_end(struct session *session)
         client_free(session->client);
     (void)pthread_mutex_unlock(&store->lock);
     buf_free(&session->why);
+}
+
+bool session_exceeds_quota(const struct session *session)
+{
+    return session->status == 403 && strstr(buf_text(&session->why), "exceed") &&
+           strstr(buf_text(&session->why), "quota");
 }
 
 bool store_send(struct session *session, const struct http_call_spec *spec, const char *path)
@@ -190,6 +215,9 @@ bool store_permissions(struct session *session, const char *prefix, struct permi
                                 .write = json_bool(json_member(account, "write"), true),
                                 .overwrite = json_bool(json_member(account, "overwrite"), true),
                                 .account = account};
+    /* An older master does not report these two. */
+    may->settings = json_bool(json_member(account, "settings"), may->admin);
+    may->keys = json_bool(json_member(account, "keys"), may->admin);
     return account || session->status / 100 == 4;
 }
 
@@ -198,17 +226,12 @@ void permissions_free(struct permissions *may)
     json_free(may->account);
 }
 
-bool survey_is(const struct json *volume, const char *state)
-{
-    return strcmp(string_member(volume, "state"), state) == 0;
-}
-
 /* --- Scrubs, which only the volume servers track --- */
 
 static bool can_scrub(const struct json *volume)
 {
-    return strcmp(string_member(volume, "kind"), "larder") == 0 && !survey_is(volume, "down") &&
-           !survey_is(volume, "lost") && !survey_is(volume, "foreign");
+    return strcmp(string_member(volume, "kind"), "larder") == 0 && !report_is_offline(volume) &&
+           !report_is(volume, "foreign");
 }
 
 /* Sends one /admin/scrub request to a volume server and returns the parsed response, or NULL.
@@ -288,7 +311,7 @@ static struct drain_count poll_drain(const struct session *session, const struct
     struct store *store = session->store;
     struct drain_count count = {.left = -1};
     const char *name = string_member(volume, "name");
-    bool draining = survey_is(volume, "draining");
+    bool draining = report_is(volume, "draining");
     (void)pthread_mutex_lock(&store->lock);
     struct drain *drain = store->drains;
     while (drain && strncmp(drain->volume, name, VOLUME_NAME_MAX) != 0)

@@ -41,8 +41,14 @@ struct session {
  * caller must call session_end() even if this returns false. */
 bool session_begin(struct store *store, struct user_key *key, const char *browser,
                    struct session *session) MUST_CHECK;
+/* Keeps the cluster secret from signing the rest of the session. A session without a user then has
+ * only the access key of the process, if there is one. */
+void session_drop_secret(struct session *session);
 /* Ends a session. It also accepts a zeroed session that has not begun. */
 void session_end(struct session *session);
+
+/* Returns whether a quota has refused the last request. The status alone does not show that. */
+bool session_exceeds_quota(const struct session *session);
 
 /* Sends a request to the master, and returns true if the status is 2xx. `body` may be NULL. */
 bool store_request(struct session *session, const char *method, const char *path, const char *body);
@@ -62,6 +68,7 @@ struct permissions {
     bool known;
     bool authenticated; /* The master has verified the access key. */
     bool admin, list, download, write;
+    bool settings, keys;  /* It may change the settings of this bucket, and manage access keys. */
     bool overwrite;       /* The master lets a PUT replace an object. */
     struct json *account; /* The response to /admin/account, or NULL. */
 };
@@ -92,7 +99,5 @@ struct survey {
 /* Fills in `survey`. The caller must call survey_free() even if this returns false. */
 bool store_survey(struct session *session, struct survey *survey) MUST_CHECK;
 void survey_free(struct survey *survey);
-
-bool survey_is(const struct json *volume, const char *state);
 
 #endif

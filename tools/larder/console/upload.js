@@ -1,4 +1,4 @@
-// Uploads files into the folder that the Keys page shows, one at a time. The elements that this
+// Uploads files into the folder that the Objects page shows, one at a time. The elements that this
 // script creates are outside <main>, because console.js replaces the contents of <main>.
 const target = () => document.getElementById("upload");
 const PIECE = 1024 * 1024; // The console accepts no larger request body.

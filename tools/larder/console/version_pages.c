@@ -1,21 +1,13 @@
-/* This file renders an object's versions, a folder's deleted objects and a bucket's settings. */
+/* This file renders an object's versions, a folder's deleted objects, and its restore. */
+#include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/json.h"
+#include "tools/larder/api/restore.h"
 #include "tools/larder/api/versions.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
-
-/* Starts a page whose heading has links to the folders in `path`. Returns the length of `path`
- * through its last slash. */
-static size_t begin(struct page *page, const char *title, const char *path)
-{
-    page_begin(page, title);
-    html(&page->out, "<section id=place><h1>");
-    size_t above = page_add_folders(&page->out, path);
-    html(&page->out, "<span>$t</span></h1><b>$t</b></section>\n", path + above, title);
-    return above;
-}
 
 /* The key goes into the form's URL, because a browser would alter line breaks and invalid UTF-8 in
  * a field. */
@@ -46,13 +38,13 @@ static void add_version_row(struct page *page, const struct version_page *versio
                               "<span class='state good'>current</span><td>$b"
                             : "<a href='/download?key=$u&amp;version=$u'>$t</a><td>$b",
              versions->key, id, id, object->size);
-    html(out, "<td>$d<td>", object->time_ms);
+    html(out, "<td>$d<td class=links>", object->time_ms);
     if (versions->may.write && !object->marker && !object->latest)
         add_restore(page, versions->key, id, newest, id);
     html(out, "\n");
 }
 
-void page_versions(struct page *page, const struct version_page *versions)
+void page_add_versions(struct page *page, const struct version_page *versions)
 {
     struct buf *out = &page->out;
     const struct json *entries = json_member(versions->list, "versions");
@@ -60,9 +52,9 @@ void page_versions(struct page *page, const struct version_page *versions)
     struct listed_object object;
     char newest[VERSION_ID_TEXT] = "";
     bool any = false;
-    begin(page, "Versions", versions->key);
-    html(out, "<section id=versions class=card><table><thead><tr><th>Version<th>Size<th>Stored"
-              "<th aria-label=Actions><tbody>");
+    html(out,
+         "<section id=versions class='card stacked'><table><thead><tr><th>Version<th>Size<th>Stored"
+         "<th aria-label=Actions><tbody>");
     for (size_t i = 0; i < json_count(entries); i++) {
         if (!object_list_parse(json_item(entries, i), &object))
             continue;
@@ -84,7 +76,45 @@ void page_versions(struct page *page, const struct version_page *versions)
     else if (!any)
         html(out, "<p class=empty>No versions here.</p>");
     html(out, "</section><footer>Click a version to download it. Restoring a version makes its "
-              "content current, and keeps the data of all other versions.</footer></main>\n");
+              "content current, and keeps the data of all other versions.</footer>");
+}
+
+void page_versions(struct page *page, const struct version_page *versions)
+{
+    page_begin_place(page, "Versions", versions->key);
+    page_add_versions(page, versions);
+    html(&page->out, "</main>\n");
+}
+
+/* --- Deleted objects --- */
+
+static void add_folder_row(struct page *page, const struct version_page *versions,
+                           const char *folder, size_t above)
+{
+    html(&page->out, "<tr><td><a class=folder href='/deleted?prefix=$u'>$t</a><td class=wide><td>",
+         folder, folder + above);
+    if (versions->may.write)
+        html(
+            &page->out,
+            "<a class=button href='/restore-folder?prefix=$u' aria-label='Restore $t'>Restore…</a>",
+            folder, folder);
+    html(&page->out, "\n");
+}
+
+static void add_deleted_row(struct page *page, const struct version_page *versions,
+                            const struct listed_object *marker, size_t above)
+{
+    const char *key = marker->key.bytes;
+    char id[VERSION_ID_TEXT];
+    version_id_text(marker->version, id);
+    html(&page->out, "<tr><td>");
+    if (versions->may.write)
+        selection_add_checkbox(&page->out, "object", key + above, id);
+    html(&page->out, "<a href='/versions?key=$u'>$t</a><td class=wide>$d<td>", key,
+         key[above] ? key + above : key, marker->time_ms);
+    if (versions->may.write)
+        add_restore(page, key, "", id, key);
+    html(&page->out, "\n");
 }
 
 void page_deleted(struct page *page, const struct version_page *versions)
@@ -94,27 +124,27 @@ void page_deleted(struct page *page, const struct version_page *versions)
     const struct json *folders = json_member(versions->list, "folders");
     const char *next = string_member(versions->list, "next");
     struct listed_object object;
-    char id[VERSION_ID_TEXT];
+    char parent[KEY_CAPACITY + 1];
     bool any = false;
-    size_t above = begin(page, "Deleted objects", versions->key);
-    html(out, "<section id=deleted class=card><table><thead><tr><th>Name<th>Deleted"
-              "<th aria-label=Actions><tbody>");
+    size_t above = page_begin_place(page, "Deleted objects", versions->key);
+    (void)snprintf(parent, sizeof parent, "%.*s", (int)above, versions->key);
+    if (versions->may.write && above > 1)
+        html(out,
+             "<section id=actions><a class='button primary busy' href='/restore-folder?prefix=$u'>"
+             "Restore this folder…</a></section>",
+             parent);
+    html(out, "<section id=deleted class=card>");
+    selection_begin_table(out, versions->may.write);
+    html(out, "<th class=wide>Deleted<th aria-label=Actions><tbody>");
     for (size_t i = 0; i < json_count(folders); i++)
         if (page_read_key(json_item(folders, i), versions->key, &object.key))
-            html(out, "<tr><td><a class=folder href='/deleted?prefix=$u'>$t</a><td><td>\n",
-                 object.key.bytes, object.key.bytes + above);
-    for (size_t i = 0; i < json_count(entries); i++) {
-        const char *key = object.key.bytes;
-        if (!object_list_parse(json_item(entries, i), &object) || !object.latest ||
-            !object.marker || object.key.len < above)
-            continue;
-        html(out, "<tr><td><a href='/versions?key=$u'>$t</a><td>$d<td>", key,
-             key[above] ? key + above : key, object.time_ms);
-        if (versions->may.write)
-            add_restore(page, key, "", version_id_text(object.version, id), key);
-        html(out, "\n");
-        any = true;
-    }
+            add_folder_row(page, versions, object.key.bytes, above);
+    for (size_t i = 0; i < json_count(entries); i++)
+        if (object_list_parse(json_item(entries, i), &object) && object.latest && object.marker &&
+            object.key.len >= above) {
+            add_deleted_row(page, versions, &object, above);
+            any = true;
+        }
     html(out, "</table>");
     if (*next)
         html(
@@ -122,33 +152,68 @@ void page_deleted(struct page *page, const struct version_page *versions)
             "<p class=empty>$t<a rel=next href='/deleted?prefix=$u&amp;start=$u'>Next page</a></p>",
             any ? "" : "This part of the folder has no deleted objects. ", versions->key, next);
     else if (!any)
-        html(out, "<p class=empty>No deleted objects here.</p>");
-    html(out, "</section></main>\n");
+        html(out, "<p class=empty>No deleted objects $t.</p>",
+             json_count(folders) ? "outside these folders" : "here");
+    html(out, "</section>");
+    if (versions->may.write)
+        page_add_selection(page, "/restore-selected", parent, "Restore selected");
+    html(out, "</main>\n");
 }
 
-static void add_setting(struct buf *out, const struct shown_setting *setting)
+/* --- Restoring a folder --- */
+
+void page_confirm_restore(struct page *page, const char *folder, const char *typed)
 {
-    struct buf line = BUF_INIT;
-    html(out, "<section id='setting:$u'><h2>$t</h2><pre class='card $t'>", setting->name,
-         setting->title, setting->document.len ? "configured" : "unset");
-    for (const char *at = buf_text(&setting->text), *end; (end = strchr(at, '\n')); at = end + 1) {
-        buf_clear(&line);
-        for (; at < end; at++)
-            buf_addc(&line, *at == '\t' ? ' ' : *at);
-        html(out, "$t\n", buf_text(&line));
+    char now[64] = "";
+    struct tm parts;
+    if (localtime_r(&(time_t){time(NULL)}, &parts))
+        (void)strftime(now, sizeof now, "%Y-%m-%d %H:%M (%Z)", &parts);
+    page_begin(page, "Restore");
+    html(&page->out,
+         "<form id=restore class=panel method=post action='/restore-folder?prefix=$u'>"
+         "<h1>Restore this folder?</h1><p><b>$t</b></p>"
+         "<p>Every deleted object in it comes back. If you enter a time, each object instead gets "
+         "the content that it had then, and newer objects stay. No data is destroyed.</p>"
+         "<label>Point in time (optional)<input name=at value='$t' autocomplete=off "
+         "autocapitalize=none><small>Enter a date and time, or an age such as 2h. It is now "
+         "$t.</small></label><p class=buttons><input type=hidden name=token value=$t>"
+         "<a href='/deleted?prefix=$u'>Cancel</a><button class='primary busy'>Restore</button></p>"
+         "</form></main>\n",
+         folder, folder, typed, now, page->token, folder);
+}
+
+void page_restoring(struct page *page, const struct restore *restore, const char *first_refusal)
+{
+    struct buf *out = &page->out;
+    const char *folder = buf_text(restore->prefix);
+    bool continues = restore->position.len > 0;
+    const char *title = continues           ? "Restoring"
+                        : restore->refused  ? "Some objects were not restored"
+                        : restore->restored ? "The folder was restored"
+                                            : "There was nothing to restore";
+    page_begin(page, title);
+    html(out,
+         "<section id=restoring class=panel$t><h1>$t</h1><p><b>$t</b></p><p>$n object$p restored.",
+         continues ? " data-continue" : "", title, folder, restore->restored);
+    if (restore->kept)
+        html(out, " $n newer object$p kept.", restore->kept);
+    if (restore->refused)
+        html(out, "</p><p class='problem bad'>Could not restore$t. In all, $n object$p failed.",
+             first_refusal, restore->refused);
+    if (!continues) {
+        html(out,
+             "</p><p class=buttons><a href='/keys?prefix=$u'>Open the folder</a></p>"
+             "</section></main>\n",
+             folder);
+        return;
     }
-    html(out, "</pre></section>\n");
-    out->failed |= !buf_ok(&line);
-    buf_free(&line);
-}
-
-void page_bucket(struct page *page, const char *bucket, const struct shown_settings *settings)
-{
-    struct buf folder = BUF_INIT;
-    buf_addf(&folder, "/%s/", bucket);
-    begin(page, "Bucket settings", buf_text(&folder));
-    for (size_t i = 0; i < BUCKET_SETTINGS; i++)
-        add_setting(&page->out, &settings->list[i]);
-    html(&page->out, "<footer>Use an S3 client to change these settings.</footer></main>\n");
-    buf_free(&folder);
+    html(out,
+         " The restore stops if you leave this page.</p><progress class=busy aria-label=Progress>"
+         "</progress><form class=buttons method=post action='/restore-folder?prefix=$u&amp;at-ms=$i"
+         "&amp;restored=$i&amp;kept=$i&amp;refused=$i'><input type=hidden name=position value='$t'>"
+         "<input type=hidden name=refusal value='$t'><input type=hidden name=token value=$t>"
+         "<a href='/keys?prefix=$u'>Stop</a><button class='primary busy'>Continue</button></form>"
+         "</section></main>\n",
+         folder, restore->at_ms, restore->restored, restore->kept, restore->refused,
+         restore->position.data, first_refusal, page->token, folder);
 }

@@ -1,4 +1,4 @@
-/* This file handles the console's requests for versions and for the settings of buckets. */
+/* This file handles the console's requests that show and restore versions. */
 #include "tools/larder/console/version_routes.h"
 
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "common/base/json.h"
 #include "common/format/url.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/api/settings.h"
+#include "tools/larder/api/restore.h"
 #include "tools/larder/api/versions.h"
 #include "tools/larder/console/visit.h"
 
@@ -45,8 +45,6 @@ static void show_listing(struct visit *visit, const char *name, const char *quer
 
 void route_versions(struct visit *visit)
 {
-    if (visit_has(visit, "done"))
-        visit->page.notice = "The object was restored.";
     show_listing(visit, "key", "?list&versions", PAGE_VERSIONS, page_versions);
 }
 
@@ -55,53 +53,109 @@ void route_deleted(struct visit *visit)
     show_listing(visit, "prefix", "?list&versions&delimiter=/", SEARCH_VERSIONS, page_deleted);
 }
 
-void route_restore(struct visit *visit)
+/* Renders an error page and returns false on failure. */
+static bool restore_object(struct visit *visit, struct undo *undo, const char *doing)
 {
-    struct session *session = &visit->session;
-    struct key key;
-    struct undo undo = {.client = session->client, .key = &key};
-    if (!visit_parse_key(visit, "key", "") ||
-        !visit_parse_version(visit, "version", &undo.version) ||
-        !visit_parse_version(visit, "newest", &undo.newest))
-        return;
-    if (key_from_path(&key, visit->path.data, visit->path.len)) {
-        visit_refuse(visit, 400, "Nothing was restored", "Choose an object.");
-        return;
-    }
-    enum undo_result result = versions_undo(&undo);
-    if (result == UNDO_DONE) {
-        visit_redirect(visit, "/versions?key=");
-        buf_adds(&visit->request->location, visit->path.data);
-        url_put_text(&visit->request->location, "done", "restore");
-    } else if (result == UNDO_REFUSED) {
-        buf_addc(&undo.why, '.');
-        visit_refuse(visit, 409, "The object was not restored",
-                     buf_text(&undo.why) + strspn(buf_text(&undo.why), ": "));
-    } else {
-        session->status = client_status(session->client);
-        buf_adds(&session->why, buf_text(&undo.why));
-        visit_fail(visit, "restore the object");
-    }
-    buf_free(&undo.why);
+    struct buf text = BUF_INIT;
+    enum undo_result result = versions_undo(undo);
+    buf_addf(&text, "Could not %s%s", doing, buf_text(&undo->why));
+    if (result == UNDO_REFUSED)
+        visit_refuse_with(visit, 409, "The object was not restored", &text);
+    else if (result != UNDO_DONE)
+        visit_fail_with(visit, doing, &undo->why);
+    buf_free(&text);
+    buf_free(&undo->why);
+    return result == UNDO_DONE;
 }
 
-void route_bucket(struct visit *visit)
+void route_restore(struct visit *visit)
 {
-    struct session *session = &visit->session;
-    struct shown_settings settings;
-    char bucket[KEY_BUCKET_MAX + 1];
-    if (!visit_parse_key(visit, "prefix", ""))
-        return;
-    if (!settings_bucket_of(visit->key, bucket)) {
-        visit_refuse(visit, 400, "Invalid bucket name", "Choose a bucket on the Keys page.");
-        return;
+    struct key key;
+    struct undo undo = {.client = visit->session.client, .key = &key};
+    if (visit_parse_object(visit, "", &key) &&
+        visit_parse_version(visit, "version", &undo.version) &&
+        visit_parse_version(visit, "newest", &undo.newest) &&
+        restore_object(visit, &undo, "restore the object"))
+        visit_return(visit, "/versions", "key", visit->key, "restore");
+}
+
+/* A row without its delete marker could be an object that exists, which this would revert. */
+void route_restore_selected(struct visit *visit)
+{
+    struct selection selection;
+    struct selected row;
+    struct buf doing = BUF_INIT;
+    bool ok = visit_parse_selection(visit, &selection);
+    for (size_t restored = 0; ok && selection_next(&selection, &row); restored++) {
+        struct undo undo = {.client = visit->session.client, .key = &row.key, .newest = row.marker};
+        buf_clear(&doing);
+        buf_addf(&doing, "restore %s (objects restored before this failure: %zu)", row.key.bytes,
+                 restored);
+        if (!row.marker.kind)
+            visit_refuse(visit, 400, "The object was not restored", "Select a deleted object.");
+        ok = row.marker.kind && restore_object(visit, &undo, buf_text(&doing));
     }
-    if (settings_fetch(session->client, bucket, &settings)) {
-        page_bucket(&visit->page, bucket, &settings);
-    } else {
-        session->status = client_status(session->client);
-        buf_adds(&session->why, buf_text(&settings.why));
-        visit_fail(visit, "read the bucket's settings");
+    if (ok)
+        visit_return(visit, "/keys", "prefix", visit->key, "restore");
+    buf_free(&doing);
+}
+
+/* --- Restoring a folder --- */
+
+void route_confirm_restore(struct visit *visit)
+{
+    if (visit_parse_folder(visit))
+        page_confirm_restore(&visit->page, visit->key, "");
+}
+
+/* Reads the point in time of the first round. If it is invalid, renders the form again. */
+static bool begin_restore(struct visit *visit, struct restore *restore)
+{
+    char typed[FIELD_SIZE];
+    struct buf problem = BUF_INIT;
+    if (!visit_field(visit, "at", typed))
+        return false;
+    const char *fault = *typed ? restore_parse_time(typed, false, &restore->at_ms) : NULL;
+    if (fault) {
+        buf_addf(&problem, "Nothing was restored, because '%s' %s", typed, fault);
+        visit->request->status = 400;
+        visit->page.problem = visit_sentence(&problem);
+        page_confirm_restore(&visit->page, visit->key, typed);
     }
-    settings_free(&settings);
+    buf_free(&problem);
+    return !fault;
+}
+
+static bool resume_restore(struct visit *visit, struct restore *restore)
+{
+    char position[3 * KEY_CAPACITY + 128];
+    bool ok = visit_parameter(visit, "position", position, sizeof position) &&
+              visit_number(visit, "at-ms", &restore->at_ms) &&
+              visit_number(visit, "restored", &restore->restored) &&
+              visit_number(visit, "kept", &restore->kept) &&
+              visit_number(visit, "refused", &restore->refused);
+    if (ok)
+        buf_adds(&restore->position, position);
+    else
+        visit_refuse(visit, 400, "The restore has stopped", "Start it again to restore the rest.");
+    return ok;
+}
+
+void route_restore_folder(struct visit *visit)
+{
+    char refusal[4 * KEY_MAX];
+    struct buf prefix = BUF_INIT;
+    struct restore restore = {.client = visit->session.client, .prefix = &prefix};
+    if (!visit_parse_folder(visit) ||
+        !(visit_has(visit, "position") ? resume_restore : begin_restore)(visit, &restore))
+        return;
+    if (!visit_parameter(visit, "refusal", refusal, sizeof refusal))
+        *refusal = 0;
+    buf_adds(&prefix, visit->key);
+    if (buf_ok(&prefix) && restore_step(&restore, ROUND_MS))
+        page_restoring(&visit->page, &restore, *refusal ? refusal : buf_text(&restore.why));
+    else
+        visit_fail_with(visit, "restore", &restore.why);
+    restore_free(&restore);
+    buf_free(&prefix);
 }

@@ -3,10 +3,26 @@
 
 #include <string.h>
 
+#include "common/base/text.h"
+#include "common/format/url.h"
+#include "tools/larder/api/client.h"
+
 void visit_refuse(struct visit *visit, int status, const char *title, const char *text)
 {
     visit->request->status = status;
     page_error(&visit->page, title, text);
+}
+
+const char *visit_sentence(struct buf *why)
+{
+    if (why->len && why->data[why->len - 1] != '.')
+        buf_addc(why, '.');
+    return buf_text(why) + strspn(buf_text(why), ": ");
+}
+
+void visit_refuse_with(struct visit *visit, int status, const char *title, struct buf *why)
+{
+    visit_refuse(visit, status, title, visit_sentence(why));
 }
 
 void visit_fail(struct visit *visit, const char *doing)
@@ -15,9 +31,10 @@ void visit_fail(struct visit *visit, const char *doing)
     int status = visit->session.status;
     const char *title = status ? "The request failed" : "The master does not respond";
     buf_addf(&text, "Could not %s%s", doing, buf_text(&visit->session.why));
-    if (text.len && text.data[text.len - 1] != '.')
-        buf_addc(&text, '.');
-    if (status == 401 || status == 403) {
+    (void)visit_sentence(&text);
+    if (session_exceeds_quota(&visit->session)) {
+        title = "The bucket is full";
+    } else if (status == 401 || status == 403) {
         title = "The master denied access";
         if (!visit->console->logins && !strstr(buf_text(&text), "--protect"))
             buf_adds(&text, " Run 'larder console --credentials FILE' with an access key that "
@@ -27,10 +44,27 @@ void visit_fail(struct visit *visit, const char *doing)
     buf_free(&text);
 }
 
+void visit_fail_with(struct visit *visit, const char *doing, const struct buf *why)
+{
+    struct session *session = &visit->session;
+    session->status = client_status(session->client);
+    buf_clear(&session->why);
+    buf_adds(&session->why, buf_text(why));
+    visit_fail(visit, doing);
+}
+
 void visit_redirect(struct visit *visit, const char *location)
 {
     visit->request->status = 303;
     buf_adds(&visit->request->location, location);
+}
+
+void visit_return(struct visit *visit, const char *path, const char *name, const char *value,
+                  const char *done)
+{
+    visit_redirect(visit, path);
+    url_put_text(&visit->request->location, name, value);
+    url_put_text(&visit->request->location, "done", done);
 }
 
 bool visit_has(const struct visit *visit, const char *name)
@@ -48,6 +82,26 @@ bool visit_parameter(const struct visit *visit, const char *name, char *to, size
     return len == -1 || (size_t)len == strlen(to);
 }
 
+bool visit_field(struct visit *visit, const char *name, char to[FIELD_SIZE])
+{
+    if (!visit_parameter(visit, name, to, FIELD_SIZE)) {
+        visit_refuse(
+            visit, 400, "Nothing was changed",
+            "A field is longer than 1,023 bytes, or contains a NUL. Go back and shorten it.");
+        return false;
+    }
+    const char *trimmed = text_trim(to);
+    memmove(to, trimmed, strlen(trimmed) + 1);
+    return true;
+}
+
+bool visit_number(const struct visit *visit, const char *name, uint64_t *number)
+{
+    char digits[24];
+    return visit_parameter(visit, name, digits, sizeof digits) && decimal_parse(digits, number) &&
+           *number <= INT64_MAX;
+}
+
 bool visit_parse_key(struct visit *visit, const char *name, const char *query)
 {
     char *key = visit->key;
@@ -60,9 +114,44 @@ bool visit_parse_key(struct visit *visit, const char *name, const char *query)
     buf_adds(&visit->path, query);
     if (good && !key_is_admin(key, strlen(key)) && buf_ok(&visit->path))
         return true;
-    visit_refuse(visit, 400, "Invalid key",
-                 "A key must not exceed 1,024 bytes, contain a NUL, or begin with /admin/.");
+    visit_refuse(visit, 400, "Invalid name",
+                 "A name must not exceed 1,024 bytes, contain a NUL, or begin with /admin/.");
     return false;
+}
+
+bool visit_parse_object(struct visit *visit, const char *query, struct key *key)
+{
+    if (!visit_parse_key(visit, "key", query))
+        return false;
+    if (!key_from_bytes(key, visit->key, strlen(visit->key)))
+        return true;
+    visit_refuse(visit, 400, "Invalid name", "Choose an object.");
+    return false;
+}
+
+bool visit_parse_folder(struct visit *visit)
+{
+    if (!visit_parse_key(visit, "prefix", ""))
+        return false;
+    if (visit->key[strlen(visit->key) - 1] == '/')
+        return true;
+    visit_refuse(visit, 400, "Invalid name", "Choose a folder.");
+    return false;
+}
+
+bool visit_parse_selection(struct visit *visit, struct selection *selection)
+{
+    struct selected row;
+    bool any = false;
+    if (!visit_parse_folder(visit))
+        return false;
+    *selection = (struct selection){.folder = visit->key, .form = &visit->request->form};
+    struct selection all = *selection;
+    while (selection_next(&all, &row))
+        any = true;
+    if (!any || all.invalid)
+        visit_refuse(visit, 400, "Nothing was changed", "Select objects in the list first.");
+    return any && !all.invalid;
 }
 
 bool visit_parse_version(struct visit *visit, const char *name, struct version_id *id)

@@ -28,6 +28,8 @@ enum { STREAMS_MAX = 24, SIGN_INS_MAX = 4 };
 _Static_assert(2 * STREAMS_MAX + 2 * UPLOADS_MAX + SIGN_INS_MAX + 16 <= WEB_THREADS,
                "threads for pages");
 
+enum { ROUND_MS = 3000 }; /* One request deletes or restores objects for about this long. */
+
 struct visit {
     struct console *console;
     struct web_request *request;
@@ -43,17 +45,38 @@ struct visit {
 void visit_refuse(struct visit *visit, int status, const char *title, const char *text);
 /* Renders an error page that explains why the session's last request failed. */
 void visit_fail(struct visit *visit, const char *doing);
+/* Like visit_fail(), for a function of api/ that has used the session's client and set `why`. */
+void visit_fail_with(struct visit *visit, const char *doing, const struct buf *why);
+/* Like visit_refuse(), with the text from visit_sentence(). */
+void visit_refuse_with(struct visit *visit, int status, const char *title, struct buf *why);
+/* Ends a message with a full stop, and returns it without a leading colon. */
+const char *visit_sentence(struct buf *why);
 /* Redirects the browser to `location`. */
 void visit_redirect(struct visit *visit, const char *location);
+/* Redirects to `path` with one parameter. `done` selects a notice from the table in routes.c. */
+void visit_return(struct visit *visit, const char *path, const char *name, const char *value,
+                  const char *done);
 
 bool visit_has(const struct visit *visit, const char *name);
 /* Decodes a query or form parameter into `to`, which becomes "" if the parameter is absent. Returns
  * false if it is malformed, too long or contains a NUL. */
 bool visit_parameter(const struct visit *visit, const char *name, char *to, size_t max);
+/* Reads a text field without the white space around it. If it is invalid, renders an error page and
+ * returns false. */
+bool visit_field(struct visit *visit, const char *name, char to[FIELD_SIZE]);
+/* Returns false unless the parameter is a number up to INT64_MAX. */
+bool visit_number(const struct visit *visit, const char *name, uint64_t *number);
 /* Sets visit->key from the parameter `name`, and visit->path to the encoded key followed by
  * `query`. If the key is invalid, renders an error page and returns false. Keys under /admin/ are
  * invalid, because they would reach the master's admin routes. */
 bool visit_parse_key(struct visit *visit, const char *name, const char *query);
+/* Like visit_parse_key(), for the parameter "key", which must be a valid key of an object. */
+bool visit_parse_object(struct visit *visit, const char *query, struct key *key);
+/* Like visit_parse_key(), for the parameter "prefix", which must end with a slash. */
+bool visit_parse_folder(struct visit *visit);
+/* Starts to read the selection in the folder "prefix". If it is empty or invalid, renders an error
+ * page and returns false. */
+bool visit_parse_selection(struct visit *visit, struct selection *selection);
 /* Parses a parameter that is a version ID, or is absent or empty for VERSION_NONE. If it is
  * invalid, renders an error page and returns false. */
 bool visit_parse_version(struct visit *visit, const char *name, struct version_id *id);

@@ -21,7 +21,7 @@
 #include "tools/larder/console/connections.h"
 #include "tools/larder/terminal/interrupt.h"
 
-enum { EXCHANGES_MAX = CONNECTIONS_MAX / 2, FORM_MAX = 8192, STOP_POLL_MS = 100 };
+enum { EXCHANGES_MAX = CONNECTIONS_MAX / 2, STOP_POLL_MS = 100 };
 
 struct exchange {
     /* This must be first, because the handler's calls cast it to the exchange. */
@@ -68,6 +68,8 @@ static void add_headers(struct exchange *exchange, int64_t length)
     connection_add_header(connection, "Content-Length", length < 0 ? NULL : digits);
     connection_add_header(connection, "Content-Type", request->type);
     connection_add_header(connection, "Content-Disposition", request->disposition.data);
+    if (request->sandboxed)
+        connection_add_header(connection, "Content-Security-Policy", "sandbox; default-src 'none'");
     connection_add_header(connection, "Location", request->location.data);
     connection_add_header(connection, "Set-Cookie", request->cookie.data);
 }
@@ -222,9 +224,10 @@ static bool copy_request(struct web_request *request, struct connection *connect
     buf_adds(&request->token, connection_header(connection, "Larder-Token"));
     connection_add_peer(connection, &request->peer);
     connection_take_body(connection, &request->content);
-    if (method == HTTP_POST && request->content.len <= FORM_MAX) {
+    if (method == HTTP_POST && buf_ok(&request->content)) {
         buf_addc(&request->form, '&');
         buf_add(&request->form, buf_text(&request->content), request->content.len);
+        buf_free(&request->content);
     }
     return buf_ok(&request->path) && buf_ok(&request->form) && buf_ok(&request->cookies) &&
            buf_ok(&request->content_type) && buf_ok(&request->token) && buf_ok(&request->peer) &&
@@ -250,9 +253,6 @@ static void begin_exchange(struct web *web, struct connection *connection)
     web->exchanges++;
     if (!copy_request(&exchange->request, connection)) {
         refuse(connection, 503, "The console is out of memory.\n");
-        exchange_free(exchange);
-    } else if (exchange->request.method != HTTP_PUT && exchange->request.content.len > FORM_MAX) {
-        refuse(connection, 413, "The form is larger than 8 KiB.\n");
         exchange_free(exchange);
     } else {
         pool_continue(web->pool, &exchange->job);

@@ -32,6 +32,7 @@ struct web_request {
     int status;       /* The HTTP status, initially 200. */
     int64_t length;   /* The length of a streamed response, initially -1 for unknown. */
     const char *type; /* The Content-Type, as a static string. */
+    bool sandboxed;   /* If a browser opens the body as a page, it gets no origin and no scripts. */
     /* The Location, Content-Disposition and Set-Cookie headers, which are omitted if empty. */
     struct buf location, disposition, cookie;
     struct buf body; /* The response body, unless the handler streams it with web_send(). */

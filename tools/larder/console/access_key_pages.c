@@ -1,0 +1,152 @@
+/* This file renders the list of access keys, and the pages that create, rotate and remove one. */
+#include <string.h>
+
+#include "common/access/account_text.h"
+#include "common/access/credentials.h"
+#include "common/access/credentials_edit.h"
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "tools/larder/console/html.h"
+#include "tools/larder/console/pages.h"
+
+static const struct choice permissions[] = {
+    {"read,write", "read,write: list, download, upload, delete"},
+    {"read", "read: list and download"},
+    {"download", "download: only objects known by name"},
+    {"write", "write: upload and delete"},
+    {"admin", "admin: also settings and maintenance"},
+    {"keys", "keys: admin, and also access keys"},
+    {NULL, NULL}};
+
+static void add_scope(struct buf *out, const struct json *prefixes)
+{
+    struct key key;
+    for (size_t i = 0; i < json_count(prefixes); i++)
+        if (page_read_key(json_item(prefixes, i), "/", &key))
+            html(out, "$t$t", i ? ", " : "", key.bytes[1] ? key.bytes + 1 : "all");
+    if (!json_count(prefixes))
+        html(out, "all");
+}
+
+static void add_row(struct page *page, const struct json *entry)
+{
+    struct buf *out = &page->out, words = BUF_INIT;
+    struct account_text account = {0};
+    const char *name = string_member(entry, "access_key");
+    bool anonymous = strcmp(name, ANONYMOUS) == 0;
+    out->failed |= account_text_parse_json(&account, entry) != NULL;
+    credentials_add_permissions(&words, account.permissions);
+    html(out, "<tr><td><b>$t</b>", name);
+    if (anonymous)
+        html(out, " <span class='state care'>everyone</span>");
+    else if (page->user && strcmp(name, page->user) == 0)
+        html(out, " <span class='state plain'>you</span>");
+    html(out, "<td class=text data-label=Permissions>$t<td class=text data-label=Buckets>",
+         buf_text(&words));
+    add_scope(out, json_member(entry, "prefixes"));
+    html(out,
+         !account.expires_ms                    ? "<td class=text data-label=Expires>never"
+         : account.expires_ms <= loop_wall_ms() ? "<td class='text bad problem'>expired"
+                                                : "<td class=text data-label=Expires>$d",
+         account.expires_ms);
+    html(out, "<td class=links>");
+    if (!json_bool(json_member(entry, "stored"), true)) {
+        html(out, "in the master's file");
+    } else {
+        if (!anonymous)
+            html(out, "<a href='/access-keys?rotate=$u' aria-label='Rotate $t'>Rotate</a> ", name,
+                 name);
+        html(out, "<a class=delete href='/access-keys?remove=$u' aria-label='Remove $t'>Remove</a>",
+             name, name);
+    }
+    html(out, "\n");
+    account_text_free(&account);
+    buf_free(&words);
+}
+
+static void add_form(struct page *page, const struct access_key_form *form)
+{
+    struct buf *out = &page->out;
+    html(out,
+         "<section><h2>New access key</h2><form id=add class='card fields' method=post "
+         "action=/add-access-key><input type=hidden name=token value=$t>"
+         "<label><b>Name</b><input name=name value='$t' required autocapitalize=none "
+         "autocomplete=off spellcheck=false><small>Applications use it as the access key "
+         "ID.</small></label><label><b>Permissions</b>",
+         page->token, form->name);
+    page_add_select(out, "permissions", permissions, form->permissions);
+    html(out,
+         "</label><label><b>Buckets</b><input name=buckets value='$t' placeholder=all "
+         "autocapitalize=none spellcheck=false><small>Separate them with commas. A folder such as "
+         "photos/2024/ works too.</small></label>"
+         "<label><b>Expires</b><input name=expires value='$t' placeholder=never "
+         "autocapitalize=none><small>Enter a date such as 2030-01-31, or a duration such as "
+         "90d.</small></label><p class=buttons><button class='primary busy'>Create access "
+         "key</button></p></form></section>\n",
+         form->buckets, form->expires);
+}
+
+void page_access_keys(struct page *page, const struct json *list,
+                      const struct access_key_form *form)
+{
+    struct buf *out = &page->out;
+    const struct json *accounts = json_member(list, "accounts");
+    page_begin(page, "Access keys");
+    html(out, "<section id=place><h1>Access keys</h1></section>\n"
+              "<section id=accounts class='card stacked'><table><thead><tr><th>Name"
+              "<th class=text>Permissions<th class=text>Buckets<th class=text>Expires"
+              "<th aria-label=Actions><tbody>");
+    for (size_t i = 0; i < json_count(accounts); i++)
+        add_row(page, json_item(accounts, i));
+    html(out, "</table></section>\n");
+    add_form(page, form);
+    if (!page->user)
+        html(out, "<footer>This console has no sign-in, so every user of this machine can change "
+                  "access keys here.</footer>");
+    html(out, "</main>\n");
+}
+
+void page_open_store(struct page *page)
+{
+    page_begin(page, "Access keys");
+    html(&page->out,
+         "<section class=panel><h1>This store has no access keys</h1><p>$s</p>"
+         "<p>$s</p></section></main>\n",
+         "Every client that can reach it may do everything, with any access key or none.",
+         "To protect it, run 'larder key add admin --permissions keys' on its machine. Then sign "
+         "in with that access key, and create the others here.");
+}
+
+void page_confirm_access_key(struct page *page, const char *name, bool rotates)
+{
+    const char *verb = rotates ? "Rotate" : "Remove";
+    page_begin(page, verb);
+    html(&page->out, "<section id=confirm class=panel><h1>$t this access key?</h1><p><b>$t</b></p>",
+         verb, name);
+    html(&page->out, "<p>$t</p>",
+         rotates ? "It gets a new secret key. The old one stops working at once, and so do the "
+                   "links that were shared with it."
+                 : "Clients that use it lose their access at once, and links that were shared "
+                   "with it stop working. No objects are deleted.");
+    if (page->user && strcmp(name, page->user) == 0)
+        html(&page->out, "<p>This is your own access key, so you will be signed out.</p>");
+    html(&page->out,
+         "<form class=buttons method=post action='/$t-access-key?name=$u'>"
+         "<input type=hidden name=token value=$t><a href=/access-keys>Cancel</a>"
+         "<button class='primary bad'>$t</button></form></section></main>\n",
+         rotates ? "rotate" : "remove", name, page->token, verb);
+}
+
+void page_secret_key(struct page *page, const char *name, const char *secret, const char *endpoint)
+{
+    page_begin(page, "Secret key");
+    html(&page->out,
+         "<section id=secret class=panel data-once=/access-keys><h1>Save the secret key "
+         "now</h1><p>larder does not show it again.</p>");
+    page_add_copyable(&page->out, "Access key", name);
+    page_add_copyable(&page->out, "Secret key", secret);
+    if (*endpoint)
+        page_add_copyable(&page->out, "S3 endpoint", endpoint);
+    html(&page->out, "<p>The region is <code>us-east-1</code>.</p>"
+                     "<p class=buttons><a href=/access-keys>Done</a></p></section></main>\n");
+}

@@ -1,0 +1,253 @@
+/* This file renders the list of buckets, and the settings of one. */
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "tools/larder/console/html.h"
+#include "tools/larder/console/pages.h"
+
+/* --- The list --- */
+
+/* Returns whether the account may write anywhere, which it needs in order to create a bucket. */
+static bool writes_anywhere(const struct permissions *may)
+{
+    const struct json *prefixes = json_member(may->account, "prefixes");
+    bool writes = may->write;
+    for (size_t i = 0; i < json_count(prefixes); i++)
+        writes |= json_bool(json_member(json_item(prefixes, i), "write"), false);
+    return writes;
+}
+
+/* Returns whether the account may list a whole bucket, and thus read its settings. */
+static bool lists_bucket(const struct permissions *may, const char *name)
+{
+    const struct json *prefixes = json_member(may->account, "prefixes");
+    struct key folder, prefix;
+    bool lists = may->list;
+    (void)snprintf(folder.bytes, sizeof folder.bytes, "/%s/", name);
+    for (size_t i = 0; i < json_count(prefixes); i++) {
+        const struct json *entry = json_item(prefixes, i);
+        lists |= json_bool(json_member(entry, "list"), false) &&
+                 page_read_key(json_member(entry, "prefix"), "/", &prefix) &&
+                 strncmp(folder.bytes, prefix.bytes, strlen(prefix.bytes)) == 0;
+    }
+    return lists;
+}
+
+static uint64_t or_zero(uint64_t figure)
+{
+    return figure == BUCKET_NO_FIGURE ? 0 : figure;
+}
+
+/* The size is what a quota counts: objects, old versions and open uploads. */
+static void add_size(struct buf *out, const struct bucket_summary *bucket)
+{
+    uint64_t extra = or_zero(bucket->version_bytes) + or_zero(bucket->upload_bytes);
+    uint64_t used = or_zero(bucket->bytes) + extra, quota = or_zero(bucket->quota);
+    if (bucket->bytes == BUCKET_NO_FIGURE)
+        html(out, "?");
+    else
+        html(out, "$t$b", bucket->has_unsized ? "at least " : "", used);
+    if (quota)
+        html(out,
+             " of $b<progress class=$t aria-label='Share of the quota' value=$i max=$i></progress>",
+             quota,
+             used >= quota              ? "bad"
+             : used >= quota / 100 * 85 ? "care"
+                                        : "busy",
+             used, quota);
+    if (extra)
+        html(out, "<small>$b in $t</small>", extra,
+             !or_zero(bucket->upload_bytes)   ? "old versions"
+             : or_zero(bucket->version_bytes) ? "old versions and uploads"
+                                              : "open uploads");
+}
+
+static void add_access(struct buf *out, const struct bucket_summary *bucket)
+{
+    if (!bucket->public_by)
+        html(out, bucket->is_public_known ? "private" : "?");
+    else
+        html(out, bucket->public_writes ? "<span class='state bad'>public, writable</span>"
+                                        : "<span class='state care'>public</span>");
+    for (size_t i = 0; i < BUCKET_PUBLIC_REASONS; i++)
+        if (bucket->public_by & bucket_public_reasons[i].bit)
+            html(out, "<small>$t</small>", bucket_public_reasons[i].title);
+}
+
+static void add_row(struct buf *out, const struct bucket_summary *bucket,
+                    const struct permissions *may)
+{
+    const char *name = bucket->name;
+    html(out, "<tr id='bucket:$u'><td><a class=folder href='/keys?prefix=/$u/'>$t</a>", name, name,
+         name);
+    if (bucket->versioning == BUCKET_VERSIONED || bucket->versioning == BUCKET_SUSPENDED)
+        html(out, "<small>$t</small>",
+             bucket->versioning == BUCKET_VERSIONED ? "versioned" : "versioning suspended");
+    html(out,
+         bucket->objects == BUCKET_NO_FIGURE ? "<td data-label=Objects>?"
+                                             : "<td data-label=Objects>$n",
+         bucket->objects);
+    html(out, "<td data-label=Size>");
+    add_size(out, bucket);
+    html(out, "<td class=text data-label=Access>");
+    add_access(out, bucket);
+    html(out, "<td class=links>");
+    if (lists_bucket(may, name))
+        html(out, "<a href='/bucket?prefix=/$u/' aria-label='Settings of $t'>Settings</a>", name,
+             name);
+    html(out, "\n");
+}
+
+void page_buckets(struct page *page, const struct bucket_list *list, const struct permissions *may,
+                  const char *typed)
+{
+    struct buf *out = &page->out, caveat = BUF_INIT;
+    page_begin(page, "Buckets");
+    html(out, "<section id=place><h1>Buckets</h1>");
+    if (writes_anywhere(may))
+        html(out,
+             "<form id=create method=post action=/create-bucket><input type=hidden name=token "
+             "value=$t><input name=name value='$t' required autocapitalize=none "
+             "placeholder=bucket-name aria-label='Name of the new bucket'> "
+             "<button class='primary busy'>Create bucket</button></form>",
+             page->token, typed);
+    html(out, "</section>\n<section id=buckets class='card stacked'><table><thead><tr><th>Name"
+              "<th>Objects<th>Size<th class=text>Access<th aria-label=Actions><tbody>");
+    for (size_t i = 0; i < list->count; i++)
+        add_row(out, &list->items[i], may);
+    html(out, list->count ? "</table>" : "</table><p class=empty>No buckets yet.</p>");
+    buckets_add_caveat(&caveat, list);
+    html(out, "</section><footer>$s</footer></main>\n", buf_text(&caveat));
+    buf_free(&caveat);
+}
+
+/* --- Settings --- */
+
+static const struct choice on_off[] = {{"off", "Off"}, {"on", "On"}, {NULL, NULL}};
+
+/* The fields of the form, in its order. A field without an example is a switch. */
+static const struct setting {
+    enum bucket_field field;
+    const char *name, *label, *example, *hint;
+} settings[BUCKET_FIELDS] = {
+    {BUCKET_VERSIONING, "versioning", "Versioning", NULL,
+     "Keeps replaced and deleted objects, so that you can restore them."},
+    {BUCKET_QUOTA, "quota", "Quota", "10G",
+     "Limits the size, including old versions and open uploads."},
+    {BUCKET_EXPIRE, "expire", "Expire objects after", "30d",
+     "Deletes objects of this age, including existing ones. Without versioning, they are gone for "
+     "good."},
+    {BUCKET_EXPIRE_OLD, "expire-old", "Expire old versions after", "30d",
+     "Destroys a version this long after it was replaced or deleted."},
+    {BUCKET_RETENTION, "retention", "Default retention", "30d or compliance:30d",
+     "Locks new versions, and keeps versioning on for good. Not even an admin can lift a "
+     "compliance lock."},
+    {BUCKET_PUBLIC, "public", "Public downloads", NULL,
+     "Lets anyone download an object whose name they know."},
+    {BUCKET_CORS, "cors", "CORS origin", "https://app.example",
+     "Lets the web pages of this origin use the bucket."},
+};
+
+const char *page_setting_name(enum bucket_field field)
+{
+    const struct setting *setting = settings;
+    while (setting->field != field)
+        setting++;
+    return setting->name;
+}
+
+static void add_control(struct buf *out, const struct setting *setting, const char *present,
+                        const struct setting_edit *edit)
+{
+    const char *was = setting->example && strcmp(present, "off") == 0 ? "" : present;
+    const char *shown = edit && edit->changed ? edit->text : was;
+    if (setting->example)
+        html(out, "<input name=$t value='$t' placeholder=off autocapitalize=none autocomplete=off>",
+             setting->name, shown);
+    else
+        page_add_select(out, setting->name, on_off, shown);
+    html(out, "<input type=hidden name=was-$t value='$t'><small>$t", setting->name, was,
+         setting->hint);
+    html(out, setting->example ? " Example: $t.</small>" : "</small>", setting->example);
+}
+
+static void add_setting(struct buf *out, const struct bucket_page *bucket,
+                        const struct setting *setting)
+{
+    struct buf present = BUF_INIT;
+    enum bucket_field field = setting->field;
+    if (!bucket->values.has[field])
+        return;
+    bucket_values_format(&present, &bucket->values, field);
+    html(out, "<label><b>$t</b>", setting->label);
+    if (field == BUCKET_QUOTA ? bucket->may.admin : bucket->may.settings)
+        add_control(out, setting, buf_text(&present), bucket->edits ? &bucket->edits[field] : NULL);
+    else
+        html(out, "<span>$t</span>", buf_text(&present));
+    html(out, "</label>\n");
+    out->failed |= !buf_ok(&present);
+    buf_free(&present);
+}
+
+static void add_figures(struct buf *out, const struct bucket_summary *bucket)
+{
+    html(out, "<section id=usage class='card figures'><div><h2>Objects</h2>");
+    html(out, bucket->objects == BUCKET_NO_FIGURE ? "?" : "$n", bucket->objects);
+    html(out, "</div><div><h2>Size</h2>");
+    add_size(out, bucket);
+    html(out, "</div><div><h2>Access</h2>");
+    add_access(out, bucket);
+    html(out, "</div></section>\n");
+}
+
+/* Appends one line with the titles of the settings that are unset, or that may not be read. */
+static void add_missing(struct buf *out, const struct shown_settings *documents, bool denied,
+                        const char *label)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
+        const struct shown_setting *setting = &documents->list[i];
+        if (setting->document.len || setting->denied != denied)
+            continue;
+        html(out, count++ ? ", " : "<p>$t: ", label);
+        html(out, "$t", setting->title);
+    }
+    html(out, count ? ".</p>" : "");
+}
+
+static void add_documents(struct buf *out, const struct shown_settings *documents)
+{
+    html(out,
+         "<section id=documents><h2>All settings, as S3 clients see them</h2><div class=card>");
+    for (size_t i = 0; i < BUCKET_SETTINGS; i++)
+        if (documents->list[i].document.len)
+            html(out, "<details><summary><b>$t</b></summary><pre>$l</pre></details>\n",
+                 documents->list[i].title, buf_text(&documents->list[i].text));
+    add_missing(out, documents, false, "Not configured");
+    add_missing(out, documents, true, "Your access key may not read");
+    html(out, "</div></section>");
+}
+
+void page_bucket(struct page *page, const struct bucket_page *bucket)
+{
+    struct buf *out = &page->out;
+    page_begin_place(page, "Bucket settings", bucket->folder);
+    if (bucket->summary.count)
+        add_figures(out, bucket->summary.items);
+    html(out,
+         "<section><form id=settings class='card fields' method=post action='/bucket?prefix=$u'>"
+         "<input type=hidden name=token value=$t>",
+         bucket->folder, page->token);
+    for (size_t i = 0; i < BUCKET_FIELDS; i++)
+        add_setting(out, bucket, &settings[i]);
+    if (bucket->may.settings)
+        html(out, "<p class=buttons><button class='primary busy'>Save changes</button></p>");
+    html(out, "</form></section>\n");
+    add_documents(out, &bucket->documents);
+    html(out, "<section id=bucket-links><a href='/keys?prefix=$u'>Browse objects</a>",
+         bucket->folder);
+    if (bucket->may.write)
+        html(out, " <a class=delete href='/delete?prefix=$u'>Delete bucket</a>", bucket->folder);
+    html(out, "</section></main>\n");
+}

@@ -1,0 +1,173 @@
+/* This file handles the console's requests that list, create and configure buckets. */
+#include "tools/larder/console/bucket_routes.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/text.h"
+#include "tools/larder/api/bucket_changes.h"
+#include "tools/larder/api/buckets.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/console/visit.h"
+
+#define NAME_RULES                                                                                 \
+    "A bucket name has 3 to 63 characters: lower-case letters, digits, dots and hyphens. It must " \
+    "begin and end with a letter or a digit, and a dot cannot be next to a dot or a hyphen. It "   \
+    "cannot be an IP address or the word admin."
+
+/* `typed` is the name in the form that creates a bucket. */
+static void show_buckets(struct visit *visit, const char *typed)
+{
+    struct bucket_list list = {0};
+    struct permissions may;
+    struct buf why = BUF_INIT;
+    if (!store_permissions(&visit->session, "/", &may))
+        visit_fail(visit, "list the buckets");
+    else if (!buckets_summarize(visit->session.client, NULL, &list, &why))
+        visit_fail_with(visit, "list the buckets", &why);
+    else
+        page_buckets(&visit->page, &list, &may, typed);
+    permissions_free(&may);
+    buckets_free(&list);
+    buf_free(&why);
+}
+
+void route_buckets(struct visit *visit)
+{
+    visit->page.kind = PAGE_LIST;
+    show_buckets(visit, "");
+}
+
+static void refuse_name(struct visit *visit, const char *name, int status, const char *problem)
+{
+    visit->request->status = status;
+    visit->page.problem = problem;
+    show_buckets(visit, name);
+}
+
+/* S3 reports success if the bucket exists, even to an account that could not have created it. Both
+ * cases are therefore ruled out first. The master checks the name. */
+void route_create_bucket(struct visit *visit)
+{
+    struct client *client = visit->session.client;
+    struct permissions may;
+    struct buf why = BUF_INIT;
+    char typed[2 * KEY_BUCKET_MAX], folder[sizeof typed + 2];
+    bool exists = false, good = visit_parameter(visit, "name", typed, sizeof typed);
+    const char *name = text_trim(typed);
+    if (!good || !*name || strchr(name, '/')) {
+        refuse_name(visit, name, 400, NAME_RULES);
+        return;
+    }
+    (void)snprintf(folder, sizeof folder, "/%s/", name);
+    if (!store_permissions(&visit->session, folder, &may))
+        visit_fail(visit, "create the bucket");
+    else if (!may.write)
+        refuse_name(visit, name, 403, "Your access key may not create a bucket with this name.");
+    else if (buckets_exists(client, name, &exists, &why) && !exists &&
+             buckets_make(client, name, &why))
+        visit_return(visit, may.settings ? "/bucket" : "/keys", "prefix", folder, "create");
+    else if (exists)
+        refuse_name(visit, name, 409,
+                    "A bucket with this name already exists. Choose another name.");
+    else if (client_status(client) == 400)
+        refuse_name(visit, name, 400, NAME_RULES);
+    else
+        visit_fail_with(visit, "create the bucket", &why);
+    permissions_free(&may);
+    buf_free(&why);
+}
+
+/* --- Settings --- */
+
+static bool parse_bucket(struct visit *visit, char bucket[KEY_BUCKET_MAX + 1])
+{
+    if (!visit_parse_key(visit, "prefix", ""))
+        return false;
+    if (!settings_bucket_of(visit->key, bucket)) {
+        visit_refuse(visit, 400, "Invalid bucket name", "Choose a bucket on the Buckets page.");
+        return false;
+    }
+    visit->key[strlen(bucket) + 2] = 0;
+    return true;
+}
+
+/* `edits` are changes that could not be saved, or NULL. */
+static void show_settings(struct visit *visit, const char *bucket, const struct setting_edit *edits)
+{
+    struct client *client = visit->session.client;
+    struct bucket_page page = {.folder = visit->key, .edits = edits};
+    struct buf why = BUF_INIT;
+    const char *doing = "read the bucket's settings";
+    if (!store_permissions(&visit->session, visit->key, &page.may))
+        visit_fail(visit, doing);
+    else if (!settings_fetch(client, bucket, &page.documents))
+        visit_fail_with(visit, doing, &page.documents.why);
+    else if (!bucket_changes_read(client, bucket, &page.values, &why) ||
+             !buckets_summarize(client, bucket, &page.summary, &why))
+        visit_fail_with(visit, doing, &why);
+    else
+        page_bucket(&visit->page, &page);
+    permissions_free(&page.may);
+    settings_free(&page.documents);
+    buckets_free(&page.summary);
+    buf_free(&why);
+}
+
+void route_bucket(struct visit *visit)
+{
+    char bucket[KEY_BUCKET_MAX + 1];
+    if (parse_bucket(visit, bucket))
+        show_settings(visit, bucket, NULL);
+}
+
+static bool read_edits(struct visit *visit, struct setting_edit edits[BUCKET_FIELDS])
+{
+    char was[FIELD_SIZE], was_name[32];
+    for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
+        const char *name = page_setting_name(field);
+        (void)snprintf(was_name, sizeof was_name, "was-%s", name);
+        if (!visit_field(visit, name, edits[field].text) || !visit_field(visit, was_name, was))
+            return false;
+        edits[field].changed = visit_has(visit, name) && strcmp(edits[field].text, was) != 0;
+    }
+    return true;
+}
+
+static bool parse_edits(const struct setting_edit edits[BUCKET_FIELDS],
+                        struct bucket_values *wanted, struct buf *why)
+{
+    for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
+        const char *text = *edits[field].text ? edits[field].text : "off";
+        buf_addf(why,
+                 "Nothing was changed, because the %s is invalid: ", bucket_field_title(field));
+        if (edits[field].changed && !bucket_values_parse(wanted, field, text, why))
+            return false;
+        buf_clear(why);
+    }
+    return true;
+}
+
+void route_change_bucket(struct visit *visit)
+{
+    struct setting_edit edits[BUCKET_FIELDS];
+    struct bucket_values wanted = {0};
+    struct buf report = BUF_INIT, why = BUF_INIT, problem = BUF_INIT;
+    char bucket[KEY_BUCKET_MAX + 1];
+    if (!parse_bucket(visit, bucket) || !read_edits(visit, edits))
+        return;
+    bool valid = parse_edits(edits, &wanted, &problem);
+    if (valid && bucket_changes_apply(visit->session.client, bucket, &wanted, &report, &why)) {
+        visit_return(visit, "/bucket", "prefix", visit->key, "settings");
+    } else {
+        if (valid)
+            buf_addf(&problem, "Could not save %s%s", report.len ? "all changes" : "the changes",
+                     buf_text(&why));
+        visit->request->status = valid ? 409 : 400;
+        visit->page.problem = visit_sentence(&problem);
+        show_settings(visit, bucket, edits);
+    }
+    buf_free(&report);
+    buf_free(&why);
+    buf_free(&problem);
+}

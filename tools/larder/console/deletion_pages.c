@@ -1,0 +1,141 @@
+/* This file renders the pages that confirm a deletion and report its progress. */
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "tools/larder/console/html.h"
+#include "tools/larder/console/pages.h"
+
+enum { EXAMPLES = 10 }; /* A confirmation names this many objects. */
+
+void deletion_parent(const struct deletion *deletion, char parent[KEY_CAPACITY + 1])
+{
+    size_t len = strlen(deletion->key) - deletion->folder;
+    while (deletion->key[len - 1] != '/')
+        len--;
+    (void)snprintf(parent, KEY_CAPACITY + 1, "%.*s", (int)len, deletion->key);
+}
+
+static void end_form(struct page *page, const char *parent, const char *go, const char *stop)
+{
+    html(&page->out,
+         "<input type=hidden name=token value=$t><a href='/keys?prefix=$u'>$t</a>"
+         "<button class='primary bad'>$t</button></form></section></main>\n",
+         page->token, parent, stop, go);
+}
+
+/* Ends the panel with the form that deletes. The key goes into the form's URL, because a browser
+ * would alter line breaks and invalid UTF-8 in a field. */
+static void end_with_buttons(struct page *page, const struct deletion *deletion, uint64_t deleted,
+                             const char *go, const char *stop)
+{
+    char parent[KEY_CAPACITY + 1];
+    deletion_parent(deletion, parent);
+    html(&page->out, "<form class=buttons method=post action='/delete?$t=$u&amp;deleted=$i'>",
+         deletion->folder ? "prefix" : "key", deletion->key, deleted);
+    end_form(page, parent, go, stop);
+}
+
+static void add_examples(struct buf *out, const struct deletion *deletion)
+{
+    struct key key;
+    html(out, "<ul>");
+    for (size_t i = 0; i < json_count(deletion->examples) && i < EXAMPLES; i++)
+        if (page_read_key(json_member(json_item(deletion->examples, i), "key"), deletion->key,
+                          &key))
+            html(out, "<li>$t", key.bytes);
+    html(out, deletion->objects > EXAMPLES ? "<li>…</ul>" : "</ul>");
+}
+
+static const char *consequence(const struct deletion *deletion)
+{
+    if (!page_may_have_versions(deletion->versioning))
+        return "This cannot be undone.";
+    if (deletion->versioning == BUCKET_UNKNOWN)
+        return "This cannot be undone, unless the bucket keeps versions.";
+    if (*deletion->bucket)
+        return "This bucket keeps versions. It cannot be deleted while any version is left, and "
+               "deleting its objects here does not remove their versions.";
+    if (deletion->versioning == BUCKET_SUSPENDED)
+        return "Versioning is suspended, so this cannot be undone for a version with the ID null. "
+               "All other versions stay, and still take up space.";
+    return "This bucket keeps versions, so no space is freed. You can undo this on the page of "
+           "deleted objects.";
+}
+
+void page_confirm_delete(struct page *page, const struct deletion *deletion)
+{
+    struct buf *out = &page->out;
+    const char *kind = *deletion->bucket ? "bucket" : deletion->folder ? "folder" : "object";
+    page_begin(page, "Delete");
+    html(out, "<section id=confirm class=panel><h1>Delete this $t?</h1><p><b>$t</b></p>", kind,
+         *deletion->bucket ? deletion->bucket : deletion->key);
+    if (deletion->objects) {
+        html(out, "<p>Everything in it will be deleted. It now holds $t$n object$p ($t$b):</p>",
+             deletion->more ? "more than " : "", deletion->objects,
+             deletion->more ? "at least " : "", deletion->bytes);
+        add_examples(out, deletion);
+    } else if (deletion->folder) {
+        html(out, "<p>It holds no objects.</p>");
+    }
+    html(out, "<p>$t</p>", consequence(deletion));
+    end_with_buttons(page, deletion, 0, "Delete", "Cancel");
+}
+
+static void begin_progress(struct page *page, const char *what, uint64_t deleted)
+{
+    page_begin(page, "Deleting");
+    html(&page->out,
+         "<section id=deleting class=panel data-continue><h1>Deleting $t</h1><p>$n object$p "
+         "deleted so far. The "
+         "deletion stops if you leave this page.</p>"
+         "<progress class=busy aria-label=Progress></progress>",
+         what, deleted);
+}
+
+void page_deleting(struct page *page, const struct deletion *deletion)
+{
+    begin_progress(page, deletion->key, deletion->objects);
+    end_with_buttons(page, deletion, deletion->objects, "Continue", "Stop");
+}
+
+/* --- A selection --- */
+
+static void end_selection(struct page *page, struct selection rows, uint64_t deleted,
+                          const char *go, const char *stop)
+{
+    html(&page->out,
+         "<form class=buttons method=post action='/delete-selected?prefix=$u&amp;deleted=$i'>",
+         rows.folder, deleted);
+    selection_add_fields(&page->out, rows);
+    end_form(page, rows.folder, go, stop);
+}
+
+void page_confirm_selection(struct page *page, struct selection selection,
+                            enum bucket_versioning versioning)
+{
+    struct buf *out = &page->out;
+    struct selected row;
+    uint64_t objects = 0, folders = 0, shown = 0;
+    for (struct selection all = selection; selection_next(&all, &row);)
+        *(row.folder ? &folders : &objects) += 1;
+    page_begin(page, "Delete");
+    html(out, "<section id=confirm class=panel><h1>Delete ");
+    if (objects)
+        html(out, "$n object$p$t", objects, folders ? " and " : "");
+    if (folders)
+        html(out, "$n folder$p", folders);
+    html(out, "?</h1><ul>");
+    for (struct selection all = selection; shown++ < EXAMPLES && selection_next(&all, &row);)
+        html(out, "<li>$t", row.key.bytes);
+    html(out, objects + folders > EXAMPLES ? "<li>…</ul>" : "</ul>");
+    html(out, "<p>$t$t</p>", folders ? "Everything in a folder will be deleted. " : "",
+         consequence(&(struct deletion){.versioning = versioning}));
+    end_selection(page, selection, 0, "Delete", "Cancel");
+}
+
+void page_deleting_selection(struct page *page, struct selection left, uint64_t deleted)
+{
+    begin_progress(page, "the selection", deleted);
+    end_selection(page, left, deleted, "Continue", "Stop");
+}

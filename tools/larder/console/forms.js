@@ -1,0 +1,28 @@
+// Adds what forms cannot do without a script: selecting all rows, copying a field, and continuing a
+// long deletion or restore.
+document.body.classList.add("scripted");
+
+document.addEventListener("change", ({target}) => {
+  const all = document.getElementById("select-all");
+  const rows = [...document.querySelectorAll("[form=selection]")];
+  if (target === all) for (const row of rows) row.checked = all.checked;
+  else if (rows.includes(target)) all.checked = rows.every(row => row.checked);
+});
+
+// The clipboard API needs TLS or loopback, whereas copying the selected text works everywhere.
+document.addEventListener("click", ({target}) => {
+  if (!target.matches(".copy button")) return;
+  target.parentNode.querySelector("input").select();
+  if (document.execCommand("copy")) target.textContent = "Copied";
+  target.focus();
+});
+
+// Neither reloading the page nor going back to it repeats its form, or shows a secret key again.
+const once = document.querySelector("[data-once]");
+if (once) {
+  history.replaceState(null, "", once.dataset.once);
+  addEventListener("pagehide", () => once.remove());
+  addEventListener("pageshow", event => event.persisted && location.reload());
+}
+
+document.querySelector("[data-continue] form")?.submit();
