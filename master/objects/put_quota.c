@@ -93,17 +93,21 @@ static bool fits(const struct edit *edit, struct standing *standing, uint64_t si
     return size <= space_left(standing, 0);
 }
 
-static void refuse(const struct edit *edit, const struct standing *standing, struct buf *why)
+static void refuse(const struct edit *edit, const struct standing *standing, uint64_t size,
+                   struct buf *why)
 {
     const char *bucket = standing->settings->bucket;
     ledger_note_refusal(edit->worker->master->ledger, bucket);
     buf_adds(why, "the write would exceed the quota of the bucket '");
     key_encode(why, bucket, strlen(bucket));
-    buf_addf(why,
-             "', which is %" PRIu64 " bytes. The bucket holds %" PRIu64
-             " bytes, including old versions, unlinked objects and open uploads. Delete some of "
-             "them, or ask an admin of the store to raise the quota with 'larder bucket --quota'",
-             standing->quota, standing->used);
+    buf_addf(
+        why,
+        "', which is %" PRIu64 " bytes. The bucket holds %" PRIu64
+        " bytes, including old versions, unlinked objects and open uploads. %s an admin of the "
+        "store to raise the quota with 'larder bucket NAME --quota SIZE'",
+        standing->quota, standing->used,
+        size > standing->quota ? "This write alone is larger than the quota, so ask"
+                               : "Delete some of them, or ask");
 }
 
 /* Returns true until `ms` have passed since the first call, or since the wait was last extended. */
@@ -146,7 +150,7 @@ enum status quota_admit(struct edit *edit, struct buf *why)
     }
     if (awaits_space(check, &standing, size))
         return ST_BUSY;
-    refuse(edit, &standing, why);
+    refuse(edit, &standing, size, why);
     return ST_QUOTA;
 }
 
@@ -158,7 +162,7 @@ bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why)
         !find_usage(edit, &standing, &added_ms))
         return true;
     if (!fits(edit, &standing, received)) {
-        refuse(edit, &standing, why);
+        refuse(edit, &standing, received, why);
         return false;
     }
     edit->quota.allowed = space_left(&standing, 0);
