@@ -3,7 +3,8 @@ from harness import SLOW, poll
 from s3 import S3Test, text
 
 HEADER = "x-amz-server-side-encryption"
-METHOD = "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>%s</SSEAlgorithm>%s</ApplyServerSideEncryptionByDefault>"
+METHOD = ("<ApplyServerSideEncryptionByDefault><SSEAlgorithm>%s</SSEAlgorithm>%s"
+          "</ApplyServerSideEncryptionByDefault>")
 AES = METHOD % ("AES256", "")
 NOT_FOUND = "ServerSideEncryptionConfigurationNotFoundError"
 
@@ -28,7 +29,8 @@ class Encryption(S3Test):
         c = self.store(volumes=2, volume_options=["--encrypted-disks"])
         self.refused(self.s3.get(self.b, encryption=""), 404, NOT_FOUND)
         poll("the volumes' reports", 10 * SLOW, lambda: self.configure(AES).status == 200)
-        self.ok(self.configure(METHOD % ("AES256", "<KMSMasterKeyID/>") + "<BucketKeyEnabled>true</BucketKeyEnabled>"
+        self.ok(self.configure(METHOD % ("AES256", "<KMSMasterKeyID/>") +
+                               "<BucketKeyEnabled>true</BucketKeyEnabled>"
                                "<BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType>"
                                "</BlockedEncryptionTypes>"))
         for rule in (METHOD % ("aws:kms", ""), METHOD % ("AES256", "<KMSMasterKeyID>k</KMSMasterKeyID>")):

@@ -9,13 +9,13 @@
 
 static uint64_t limit = 100;
 static const struct bucket_settings settings = {.bucket = "b", .parsed[SETTING_QUOTA] = &limit};
-static struct master master;
-static struct worker worker = {.master = &master};
+static struct master the_master;
+static struct worker worker = {.master = &the_master};
 static struct http_source source;
 static const struct put_operation put = {.source = &source};
 static struct edit edit;
 
-const struct bucket_settings *bucket_settings_of(const struct master *of UNUSED,
+const struct bucket_settings *bucket_settings_of(const struct master *master UNUSED,
                                                  const char *path UNUSED, size_t len UNUSED)
 {
     return &settings;
@@ -46,20 +46,20 @@ static enum status after(uint64_t ms)
 
 static void count(int64_t all, int64_t parts)
 {
-    ledger_begin_count(master.ledger, "b");
-    ledger_end_count(master.ledger, "b", &(struct usage_bytes){all, parts});
+    ledger_begin_count(the_master.ledger, "b");
+    ledger_end_count(the_master.ledger, "b", &(struct usage_bytes){all, parts});
 }
 
 static void setup(void)
 {
-    master.ledger = ledger_new();
-    ck_assert(master.ledger && ledger_set_buckets(master.ledger, (const char *[]){"b"}, 1));
+    the_master.ledger = ledger_new();
+    ck_assert(the_master.ledger && ledger_set_buckets(the_master.ledger, (const char *[]){"b"}, 1));
     begin_write(10);
 }
 
 static void teardown(void)
 {
-    ledger_free(master.ledger);
+    ledger_free(the_master.ledger);
 }
 
 START_TEST(a_new_quota_waits_for_a_quick_count)
@@ -83,11 +83,11 @@ END_TEST
 
 START_TEST(a_count_that_may_have_missed_a_change_is_discarded)
 {
-    ledger_begin_count(master.ledger, "b");
-    ledger_forget(master.ledger);
-    ledger_end_count(master.ledger, "b", &(struct usage_bytes){.all = 100});
+    ledger_begin_count(the_master.ledger, "b");
+    ledger_forget(the_master.ledger);
+    ledger_end_count(the_master.ledger, "b", &(struct usage_bytes){.all = 100});
     ck_assert_int_eq(after(1000), ST_OK);
-    ck_assert(ledger_take_uncounted(master.ledger));
+    ck_assert(ledger_take_uncounted(the_master.ledger));
 }
 END_TEST
 
@@ -96,7 +96,7 @@ START_TEST(a_write_waits_while_parts_are_being_removed)
     count(140, 70);
     ck_assert_int_eq(after(0), ST_BUSY);
     for (int i = 0; i < 5; i++) {
-        ledger_add(master.ledger, "b", (struct usage_bytes){-10, -10});
+        ledger_add(the_master.ledger, "b", (struct usage_bytes){-10, -10});
         ck_assert_int_eq(after(2000), i < 4 ? ST_BUSY : ST_OK);
     }
 }
@@ -105,7 +105,7 @@ END_TEST
 START_TEST(a_write_gives_up_if_the_usage_stays)
 {
     count(50, _i ? 0 : 50);
-    ledger_set_elsewhere(master.ledger, "b", 45);
+    ledger_set_elsewhere(the_master.ledger, "b", 45);
     ck_assert_int_eq(after(0), ST_BUSY);
     ck_assert_int_eq(after(2999), ST_BUSY);
     ck_assert_int_eq(after(1), ST_QUOTA);
