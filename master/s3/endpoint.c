@@ -259,7 +259,8 @@ static void endpoint_open(struct s3 *s3)
     }
     if (s3_is_minio_admin(s3))
         s3_refuse(s3, S3_NotImplemented, NULL);
-    else if (s3_may_be_form(s3) && !s3->target_error && s3->bucket_len && s3->key.len == s3->bucket_len)
+    else if (s3_may_be_form(s3) && !s3->target_error && s3->bucket_len &&
+             s3->key.len == s3->bucket_len)
         s3_read_form(s3, form_read);
     else if (authenticate(s3, open_again) && merge_query_headers(s3))
         route(s3);

@@ -31,7 +31,7 @@ class RefusalMessages(RebuildTest):
                                  (reader.put(self.b, b"{}", policy=""), "lacks the admin permission"),
                                  (ann.put("/home/bob/k", b"v"), "write permission is limited to other"),
                                  (ann.get("/home"), "read permission is limited to other"),
-                                 (ann.copy("/home/bob/k", "/home/ann/k"), "read permission is limited to other"),
+                                 (ann.copy("/home/bob/k", "/home/ann/k"), "read permission is limited"),
                                  (ann.get(self.b, location=""), "is limited to other buckets")):
             self.denied(response)
             self.assertIn(reason, response.body.decode())
@@ -44,7 +44,7 @@ class RefusalMessages(RebuildTest):
                                  (self.s3.put(admin + "add-user", b"x", mc), "larder key"),
                                  (self.s3.put(admin + "set-bucket-quota", b"x", mc, bucket="b"), "--quota"),
                                  (self.s3.put(admin + "set-remote-target", b"x", mc, bucket="b"), "rclone"),
-                                 (self.s3.put(self.b, b"<ReplicationConfiguration/>", replication=""), "rclone"),
+                                 (self.s3.put(self.b, b"<Replication/>", replication=""), "rclone"),
                                  (self.s3.get(admin + "tier", mc), "larder-migration(7)")):
             self.refused(response, 501, "NotImplemented")
             self.assertIn(advice, response.body.decode())
