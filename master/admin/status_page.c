@@ -64,6 +64,7 @@
 #include "common/http/http_tls.h"
 #include "master/admin/admin.h"
 #include "master/admin/availability.h"
+#include "master/admin/bucket_metrics.h"
 #include "master/admin/status_shards.h"
 #include "master/admin/survival.h"
 #include "master/admin/totals_page.h"
@@ -595,6 +596,7 @@ static void reply_metrics(struct page_request *request)
     janitor_metrics(master->janitor, &text);
     cluster_metrics(master->cluster, &text);
     volumes_metrics(master->volumes, &text);
+    bucket_metrics(master, &text);
     http_text_reply(request->req, 200, HTTP_TEXT_METRICS, &text);
     buf_free(&text);
     release(request);

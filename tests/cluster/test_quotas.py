@@ -1,5 +1,6 @@
 """A quota limits the bytes of a bucket, through every API and on every master and shard."""
 import json
+import re
 
 from access import basic, file_with
 from harness import SLOW, Cluster, fetch, free_port, poll
@@ -132,6 +133,32 @@ class Enforcement(QuotaTest):
         self.expect(self.s3.delete(self.b + "/abandoned", uploadId=abandoned), 204)
         self.wait_usage(self.master, size - 7)
         self.ok(self.s3.put(self.b + "/more", b"x" * 7))
+
+    def test_metrics(self):
+        self.ok(self.s3.put(self.k, b"x" * 60))
+        self.limit(self.master, 100, used=60)
+        self.full(self.s3.put(self.b + "/more", b"x" * 41))
+        self.expect(self.cluster.put('/a "b"\\/k', b"abc"), 201)
+        expected = {'larder_bucket_%s{bucket="%s"} %d' % sample for sample in (
+            ("bytes", self.b[1:], 60), ("objects", self.b[1:], 1), ("quota_bytes", self.b[1:], 100),
+            ("quota_refusals_total", self.b[1:], 1), ("bytes", "a%20%22b%22%5C", 3))}
+        poll("the metrics", 30 * SLOW, lambda: expected <= set(self.metrics().splitlines()), every=0.1)
+
+    def test_metrics_prefer_quotas_and_then_large_buckets(self):
+        self.limit(self.master, 100)
+        self.expect(self.cluster.put("/zzz-large/k", b"x" * 1000), 201)
+        for number in range(1001):
+            self.expect(self.cluster.put("/many-%04d/k" % number, b"x"), 201)
+
+        def shown():
+            names = re.findall(r'^larder_bucket_bytes\{bucket="(.*)"', self.metrics(), re.M)
+            return len(names) >= 1000 and "zzz-large" in names and names
+        names = poll("the metrics", 30 * SLOW, shown, every=0.1)
+        self.assertEqual((len(names), len(set(names))), (1000, 1000))
+        self.assertIn(self.b[1:], names)
+
+    def metrics(self):
+        return self.expect(fetch("GET", self.master.url + "/admin/metrics"), 200).body.decode()
 
 
 class Permissions(QuotaTest):
