@@ -37,7 +37,7 @@
  * `exact` is true if that is the sum of the actual sizes, and `at_most` if it is only an upper
  * bound. `used` is the space in use, and `usable` is `free` without the reserves. `fits`,
  * `fits_replicas` and `fits_in_zones` are the members of struct forecast, and are left out if they
- * are not known.
+ * are not known, and with ?part.
  *
  * `cluster` has `role`, `address`, `writer`, `term`, `members` and three sequence numbers: `head`
  * is the last change in the log, `applied` the last in this index, and `synced` the last that this
@@ -89,7 +89,8 @@ enum {
 /* --- Reading the roster --- */
 
 /* A request for either page. It first reads the roster on the thread pool. The pages are needed
- * most when the index disk hangs, so the read may outlast the response. */
+ * most when the index disk hangs, so the read may outlast the response. The same job makes the
+ * status's forecast, which takes many milliseconds in a large store. */
 struct page_request {
     struct worker *worker;
     struct http_request *req;
@@ -98,7 +99,11 @@ struct page_request {
     unsigned references;
     struct loop_timer *timeout; /* NULL once `respond` has been called. */
     struct pool_job job;
-    struct availability_input read; /* It belongs to the job until that is done. */
+    bool wants_forecast, is_read; /* `is_read` says that the job was done in time. */
+    /* The remaining members belong to the job until it is done. */
+    struct availability_input read;
+    struct forecast forecast;
+    bool has_forecast;
 };
 
 static void release(struct page_request *request)
@@ -117,10 +122,18 @@ static void stop_waiting(void *arg)
     request->respond(request);
 }
 
+static bool make_forecast(struct master *master, struct forecast *forecast)
+{
+    const struct config *config = master->config;
+    return forecast_space(master->volumes, config->replicas, config->min_replicas, forecast);
+}
+
 static void read_input(void *arg)
 {
     struct page_request *request = arg;
-    availability_read(request->worker->master, &request->read);
+    struct master *master = request->worker->master;
+    availability_read(master, &request->read);
+    request->has_forecast = request->wants_forecast && make_forecast(master, &request->forecast);
 }
 
 static void input_read(void *arg)
@@ -132,10 +145,11 @@ static void input_read(void *arg)
     }
     request->references--;
     request->input = request->read;
+    request->is_read = true;
     stop_waiting(request);
 }
 
-static void begin_page(struct worker *worker, struct http_request *req,
+static void begin_page(struct worker *worker, struct http_request *req, bool wants_forecast,
                        void (*respond)(struct page_request *request))
 {
     struct page_request *request = malloc(sizeof *request);
@@ -148,6 +162,7 @@ static void begin_page(struct worker *worker, struct http_request *req,
         .req = req,
         .respond = respond,
         .references = 1,
+        .wants_forecast = wants_forecast,
         .timeout = loop_timer_new(worker->loop, stop_waiting, request),
         .job = {.run = read_input, .done = input_read, .arg = request, .loop = worker->loop}};
     /* A shard that collects the parts of a status does not use the others' availability. */
@@ -295,10 +310,18 @@ static void add_index(struct master *master, struct buf *out)
     json_break(out);
 }
 
-static void add_room(struct master *master, const struct capacity *capacity, bool exact,
-                     struct buf *out)
+/* The event loop makes the forecast itself only if the pool was full or too slow. */
+static bool get_forecast(const struct page_request *request, struct forecast *forecast)
 {
-    const struct config *config = master->config;
+    if (!request->is_read)
+        return request->wants_forecast && make_forecast(request->worker->master, forecast);
+    *forecast = request->forecast;
+    return request->has_forecast;
+}
+
+static void add_room(const struct page_request *request, const struct capacity *capacity,
+                     bool exact, struct buf *out)
+{
     struct forecast forecast;
     json_open_object(out, "room");
     json_put_uint(out, "total", capacity->total);
@@ -308,7 +331,7 @@ static void add_room(struct master *master, const struct capacity *capacity, boo
     json_put_bool(out, "exact", exact);
     json_put_uint(out, "used", capacity->used);
     json_put_uint(out, "usable", capacity->usable);
-    if (forecast_space(master->volumes, config->replicas, config->min_replicas, &forecast)) {
+    if (get_forecast(request, &forecast)) {
         json_put_uint(out, "fits", forecast.bytes);
         json_put_uint(out, "fits_replicas", forecast.replicas);
         json_put_uint(out, "fits_in_zones", forecast.bytes_in_zones);
@@ -376,7 +399,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     json_put_uint(&text, "settled", settled);
     json_break(&text);
     census_json(&census, config->replicas, &text);
-    add_room(master, &capacity, census.exact, &text);
+    add_room(request, &capacity, census.exact, &text);
     totals_page_status(master, all, &text);
     if (all)
         status_write_shards(all, &text);
@@ -418,7 +441,7 @@ static void gather_status(struct page_request *request)
 
 void status_page_start(struct worker *worker, struct http_request *req)
 {
-    begin_page(worker, req, gather_status);
+    begin_page(worker, req, !http_request_has(req, "part"), gather_status);
 }
 
 /* --- GET /admin/metrics --- */
@@ -604,5 +627,5 @@ static void reply_metrics(struct page_request *request)
 
 void status_page_metrics(struct worker *worker, struct http_request *req)
 {
-    begin_page(worker, req, reply_metrics);
+    begin_page(worker, req, false, reply_metrics);
 }

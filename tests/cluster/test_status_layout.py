@@ -74,6 +74,7 @@ class LayoutTest(ClusterTest):
                             "objects: 0, counted a moment ago")
         self.assertNotRegex(screen, "warning|encryption|sequence|scrub|ERRORS")
         self.assertRegex(on_terminal(c, "--verbose"), r"(?s)requests? without a response.*\nsequence ")
+        self.assertNotIn("fits", json.loads(fetch("GET", c.url + "/admin/status?part").body)["room"])
         console.shows("Directories on " + HOST)
         console.shows("\xa0MiB more data fits, with 2 replicas")
 
@@ -146,6 +147,10 @@ class LayoutTest(ClusterTest):
         c.larder("add-volume", address)
         screen = self.shows(c, address + " foreign", "added by mistake")
         self.assertEqual(words(screen).count("belongs to store"), 1, screen)
+        with Console(c) as console:
+            console.shows(address + " foreign")
+            card = re.search(rb"(?s)>foreign<.*?</details>", console.get().body)[0]
+            self.assertNotIn(b"<li>", card)
         command = re.search(r"added by mistake, run\s+'larder (.*)'", screen)[1]
         self.assertEqual(c.larder(*command.split()).returncode, 0)
         self.assertNotIn(address, on_terminal(c))

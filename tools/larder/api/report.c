@@ -127,6 +127,11 @@ bool report_is_offline(const struct json *volume)
     return report_is(volume, "down") || report_is(volume, "lost");
 }
 
+bool report_lists_disks(const struct json *volume)
+{
+    return !report_is_offline(volume) && !report_is(volume, "foreign");
+}
+
 const char *report_disk_state(const struct json *disk)
 {
     if (report_flag(disk, "given_up"))

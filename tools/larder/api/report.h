@@ -33,6 +33,8 @@ const char *report_address(const struct json *volume);
 const char *report_directory(const struct json *volume);
 /* Returns true if the volume is down or lost. What it last said about its disks is then stale. */
 bool report_is_offline(const struct json *volume);
+/* Returns false if the volume is offline or foreign, so that the store cannot use its disks. */
+bool report_lists_disks(const struct json *volume);
 
 /* Calls `fn` for each volume, machine by machine. `first` is true for a machine's first volume. */
 void report_each_volume(const struct json *volumes,

@@ -346,7 +346,7 @@ static void add_volume(void *arg, const char *machine, bool first, const struct 
     html(out, "<details id='volume:$u'>", name);
     add_volume_summary(out, volume);
     html(out, "<ul aria-label=Disks>");
-    if (!report_is_offline(volume))
+    if (report_lists_disks(volume))
         json_each(json_member(volume, "subvolumes"), add_disk, out);
     html(out,
          "</ul><div class=work><p>A $t volume at $t; $n request$p without a response since the "

@@ -84,8 +84,7 @@ static const char *directory_of(const struct json *volume)
     if (*string_member(volume, "dir"))
         return string_member(volume, "dir");
     bool webdav = strcmp(string_member(volume, "kind"), "plain") == 0 &&
-                  !report_is_offline(volume) && !report_is(volume, "unknown") &&
-                  !report_is(volume, "foreign");
+                  report_lists_disks(volume) && !report_is(volume, "unknown");
     return webdav ? "(WebDAV server)" : "(not reported)";
 }
 
@@ -179,7 +178,7 @@ static void print_volume(void *arg, const char *machine, bool first, const struc
         say("  %s", *zone ? zone : "-");
     say("\n");
     table->volume = volume;
-    if (!report_is_offline(volume) && !report_is(volume, "foreign"))
+    if (report_lists_disks(volume))
         json_each(json_member(volume, "subvolumes"), print_disk, table);
     print_remarks(table, volume);
     if (table->verbose)
