@@ -1,6 +1,7 @@
 """S3 confirms encryption only while every volume declares that its disks are encrypted."""
 from harness import SLOW, poll
-from s3 import S3Test, text
+from s3 import text
+from s3_stores import ShardedS3Test
 
 HEADER = "x-amz-server-side-encryption"
 METHOD = ("<ApplyServerSideEncryptionByDefault><SSEAlgorithm>%s</SSEAlgorithm>%s"
@@ -9,14 +10,14 @@ AES = METHOD % ("AES256", "")
 NOT_FOUND = "ServerSideEncryptionConfigurationNotFoundError"
 
 
-class Encryption(S3Test):
+class Encryption(ShardedS3Test):
     def configure(self, rule):
         body = "<ServerSideEncryptionConfiguration><Rule>%s</Rule></ServerSideEncryptionConfiguration>" % rule
         return self.s3.put(self.b, body.encode(), encryption="")
 
-    def confirmations(self):
+    def confirmations(self, key):
         """Returns the values of the header in the responses to all requests about an object's data."""
-        key, asked = self.b + "/k", {HEADER: "AES256"}
+        asked = {HEADER: "AES256"}
         created = self.s3.post(key, None, asked, uploads="")
         upload = text(self.ok(created), "UploadId")
         responses = [created, self.s3.put(key, b"v", uploadId=upload, partNumber=1),
@@ -42,7 +43,7 @@ class Encryption(S3Test):
         self.assertEqual([text(stored, "Rule/" + path) for path in (
             "ApplyServerSideEncryptionByDefault/SSEAlgorithm", "BucketKeyEnabled",
             "BlockedEncryptionTypes/EncryptionType")], ["AES256", "true", "SSE-C"])
-        self.assertEqual(self.confirmations(), {"AES256"})
+        self.assertEqual(self.confirmations(self.b + "/k"), {"AES256"})
         self.refused(self.s3.put(self.b + "/k", b"v", {HEADER: "aws:kms"}), 501, "NotImplemented")
         self.expect(self.s3.delete(self.b, encryption=""), 204)
         self.refused(self.s3.get(self.b, encryption=""), 404, NOT_FOUND)
@@ -56,5 +57,10 @@ class Encryption(S3Test):
         refusal = self.configure(AES)
         self.refused(refusal, 501, "NotImplemented")
         self.assertIn("--encrypted-disks", text(refusal, "Message"))
-        self.assertEqual(self.confirmations(), {None})
+        self.assertEqual(self.confirmations(self.b + "/k"), {None})
         self.expect(self.s3.delete(self.b, encryption=""), 204)
+
+    def test_a_forwarded_write_is_confirmed(self):
+        self.sharded(2, volume_options=["--encrypted-disks"])
+        key = next(self.keys_at(2, [1, 2]))
+        poll("the confirmations", 10 * SLOW, lambda: self.confirmations(key) == {"AES256"}, every=0.1)
