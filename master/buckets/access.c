@@ -155,17 +155,21 @@ static enum access_decision ask_acls(const struct bucket_settings *settings,
                : ACCESS_NOT_GRANTED;
 }
 
-/* As in S3, no policy can stop an administrator from repairing the policy itself. */
-static bool is_about_policy(enum action action)
+/* As in S3, no policy can stop an administrator from repairing the policy itself. Nor can a
+ * bucket's admin keep the store's admin from its quota. */
+static bool overrides_policy(const struct access *access)
 {
-    return action == ACTION_GetBucketPolicy || action == ACTION_PutBucketPolicy ||
-           action == ACTION_DeleteBucketPolicy;
+    enum action action = access->action;
+    if (action == ACTION_GetBucketQuota)
+        return account_may(access->account, RIGHT_ADMIN, "/", 1);
+    return (action == ACTION_GetBucketPolicy || action == ACTION_PutBucketPolicy ||
+            action == ACTION_DeleteBucketPolicy) &&
+           account_may(access->account, RIGHT_ADMIN, access->key, access->len);
 }
 
 static enum access_decision decide_action(const struct master *master, const struct access *access)
 {
-    if (!access->account || (is_about_policy(access->action) &&
-                             account_may(access->account, RIGHT_ADMIN, access->key, access->len)))
+    if (!access->account || overrides_policy(access))
         return ACCESS_ALLOWED;
     if (access->len < 2 || !memchr(access->key + 1, '/', access->len - 1)) {
         if (actions[access->action].scope == SCOPE_LISTING)

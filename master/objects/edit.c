@@ -4,8 +4,7 @@
  * 1. edit_try() waits until the volumes are ready. If the index is slow, a prefetch of the
  *    key's entries precedes it.
  * 2. edit_lock() locks the key, reads its record, and runs the flow's `check`. Versioning may
- *    replace the flow at this point (history.h).
- *    edit_check_quota() then refuses an object that is too large for its bucket.
+ *    replace the flow at this point (history.h). edit_check_quota() then applies the quota.
  * 3. edit_check_conditions() evaluates If-Match and similar conditions, which may need requests to
  *    the volume servers.
  * 4. edit_begin() hands over to the flow.

@@ -43,8 +43,8 @@ struct census_report {
      *   counts then cover only the keys counted so far.
      * - The volumes have changed. The counts are usually updated within a second. If they cannot be
      *   (see census.c), the first case applies.
-     * - census_invalidate() was called, and the keys have not been counted again yet. On a
-     * follower, the same goes for any change to the index while some replicas are bad.
+     * - census_invalidate() was called, and the keys have not been counted again yet.
+     * - This master is a follower, some replicas are bad, and the index has changed.
      */
     bool complete;
     /* Totals from the last complete count, or from the count in progress if that has seen more

@@ -187,13 +187,16 @@ static bool authenticate(struct s3 *s3, void (*retry)(void *s3))
  * (query_headers.h). Returns false if the request was refused. */
 static bool merge_query_headers(struct s3 *s3)
 {
-    enum status st = query_headers_merge(s3->sent, &s3->merged);
-    if (st == ST_BAD_REQUEST)
+    struct http_head *merged;
+    enum status st = query_headers_merge(s3->head, &merged);
+    if (st == ST_BAD_REQUEST) {
         s3_refuse(s3, S3_InvalidArgument,
                   "An x-amz- query parameter is not valid as a header, or is given twice with "
                   "different values. Send each one once, without control characters");
-    else if (s3_check(s3, st, NULL) && s3->merged)
-        s3->head = s3->merged;
+    } else if (s3_check(s3, st, NULL) && merged) {
+        free(s3->merged);
+        s3->head = s3->merged = merged;
+    }
     return !st;
 }
 
@@ -337,7 +340,7 @@ static bool is_on_buckets_route(const struct s3_operation *operation)
 
 static void route_buckets(struct s3 *s3)
 {
-    if (!remove_buckets_prefix(s3))
+    if (!remove_buckets_prefix(s3) || !merge_query_headers(s3))
         return;
     read_target(s3);
     if (s3->head->path_len == 1 && s3_reads(s3) && s3_has_parameter(s3, "summary"))

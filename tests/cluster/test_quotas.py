@@ -58,6 +58,11 @@ class Enforcement(QuotaTest):
         self.expect(self.s3.delete(self.b, quota=""), 204)
         self.refused(self.s3.get(self.b, quota=""), 404, "NoSuchQuotaConfiguration")
 
+    def test_the_native_port_heeds_headers_in_the_query(self):
+        url = self.master.url + "/admin/buckets" + self.b + "?quota&x-amz-checksum-crc32="
+        self.assertIn(b"BadDigest", self.expect(fetch("PUT", url + "AAAAAQ%3D%3D", quota(5)), 400).body)
+        self.refused(self.s3.get(self.b, quota=""), 404, "NoSuchQuotaConfiguration")
+
     def test_every_way_of_adding_bytes_is_refused(self):
         c, new = self.cluster, self.b + "/new"
         self.ok(self.s3.put(self.k, b"x" * 60))
@@ -181,6 +186,9 @@ class Permissions(QuotaTest):
         self.ok(self.s3.get(self.b + "/k", uploadId=upload))
         self.expect(fetch("PUT", c.master.url + "/admin/settings" + self.b, b'{"quota":""}',
                           basic("owner:owner-secret")), 403)
+        policy["Statement"][0].update(Effect="Deny", Action="s3:Get*")
+        self.expect(door_of(c.master, account=OWNER).put(self.b, json.dumps(policy).encode(), policy=""), 204)
+        self.ok(self.s3.put(self.b, quota(50), quota=""))
         self.expect(self.s3.delete(self.b), 204)
         self.ok(self.s3.put(self.b))
         self.ok(self.s3.put(self.b + "/k", b"x" * 101))
