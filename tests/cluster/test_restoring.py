@@ -207,6 +207,15 @@ class SharedStoreTest(FolderTest):
         self.larder("rm", "-r", "--versions", "--yes", self.b + "/d")
         self.assertEqual([v["key"] for v in self.versions()], [self.b + "/d2"] * 2)
 
+    def test_an_object_that_was_current_at_the_prompt_is_kept(self):
+        self.versioning()
+        for name in "aabbcc":
+            self.write(name, name.encode())
+        self.assertIn("3 destroyed", self.on_terminal(
+            "rm", "-r", "--old-versions", self.b, answer=b"y\n",
+            at_prompt=lambda: (self.moment(), self.larder("rm", self.b + "/a"), self.write("b", b"late"))))
+        self.assertEqual([v["size"] for v in self.versions()], [0, 1, 4, 1, 1])
+
     def test_locked_versions_are_reported_and_stay_hidden(self):
         self.b += "-locked"
         self.ok(self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}))
@@ -276,6 +285,10 @@ class AccessTest(FolderTest):
         for _ in range(2):
             self.larder("undo", "-r", self.b, "--at", then)
             self.assertEqual([v["md5"] for v in self.versions("a2")], [md5(b"then"), md5(b"late"), ""])
+        for number in range(12):
+            self.write(str(number), b"data")
+        self.assertRegex(self.larder("rm", "-ry", "--versions", "--jobs", "1", self.b, "--credentials",
+                                     file_with("reader secret\n"), status=1), "10 failed.*\n.*gave up")
 
 
 class ShardTest(FolderTest, ShardsTest):

@@ -53,8 +53,10 @@ bool destroy_versions(const struct destruction *destruction, const struct key *k
     list.objects.retry = true;
     enum status st = versions_next(&list, &newest);
     bool has_newest = !st;
+    uint64_t replaced_ms = has_newest ? newest.time_ms : 0;
     while (!st && outcome != STOPPED && !(st = versions_next(&list, &version))) {
-        version.latest = false;
+        version.latest = replaced_ms > destruction->until_ms; /* It was current at that time. */
+        replaced_ms = version.time_ms;
         outcome =
             destroy_chooses(destruction, &version) ? destroy_one(destruction, &version) : REMAINS;
         object_remains |= outcome != DESTROYED && !version.marker;

@@ -6,8 +6,8 @@
 
 struct destruction {
     struct client *client;
-    bool keeps_current; /* A current object is not destroyed. */
-    uint64_t until_ms;  /* Nor is a version that is newer than this. */
+    uint64_t until_ms;  /* A version that is newer than this is not destroyed. */
+    bool keeps_current; /* Nor is an object that was current at that time, or is now. */
     /* Is called for each version that was chosen. `why` is NULL if it has been destroyed, and
      * otherwise has the form of client_why(). Returns whether to continue. */
     bool (*report)(void *arg, const struct listed_object *version, const struct buf *why);

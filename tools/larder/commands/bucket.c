@@ -56,8 +56,7 @@ static bool list_buckets(struct job *job)
     return listed;
 }
 
-/* `summary` is NULL if the master is too old for it, or if the access key may not list the bucket.
- */
+/* `summary` is NULL if it could not be fetched. */
 static void add_text(struct buf *out, const struct shown_settings *settings,
                      const struct bucket_summary *summary)
 {
@@ -159,7 +158,8 @@ static bool remove_bucket(struct job *job)
     if (removed)
         buf_addf(&job->out, "removed the bucket %s\n", job->bucket);
     else if (strstr(buf_text(&job->why), "not empty"))
-        buf_addf(&job->why, ". To destroy everything in it, run 'larder rm -r --versions %s/'",
+        buf_addf(&job->why,
+                 ". To destroy its objects and versions, run 'larder rm -r --versions %s/'",
                  job->bucket);
     return removed;
 }

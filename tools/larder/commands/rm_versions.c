@@ -56,6 +56,8 @@ static enum status visit_one(struct removal *removal, struct client *client,
         if (!is_folder && version.key.len != prefix->len)
             continue;
         found = true;
+        if (!removal->batch && version.time_ms > removal->newest_ms)
+            removal->newest_ms = version.time_ms;
         if (destroy_chooses(&removal->destruction, &version) && !visit(removal, &version))
             st = ST_CLOSED;
     }
@@ -70,7 +72,9 @@ static void report_missing(struct removal *removal, const struct buf *prefix)
     if (removal->options->recursive)
         output_error("no key begins with %s", buf_text(&name));
     else
-        output_error("%s has no versions; removing a folder needs -r", buf_text(&name));
+        output_error("%s has no versions. A folder needs -r, and an unlinked key needs 'larder rm' "
+                     "without this option",
+                     buf_text(&name));
     removal->has_missing = true;
     buf_free(&name);
 }
@@ -103,8 +107,6 @@ static bool count_version(struct removal *removal, const struct listed_object *v
     removal->versions += !version->marker;
     removal->markers += version->marker;
     removal->bytes += version->size;
-    if (version->time_ms > removal->newest_ms)
-        removal->newest_ms = version->time_ms;
     if (!removal->options->dry_run)
         return true;
     struct buf name = BUF_INIT;
@@ -174,7 +176,8 @@ struct key_work {
     enum batch_result result;
 };
 
-/* A lock says nothing about the other versions, so it never stops the work. */
+/* A lock says nothing about the other versions, so it never stops the work. A permission that the
+ * access key lacks does, although both get 403. */
 static bool report(void *arg, const struct listed_object *version, const struct buf *why)
 {
     struct key_work *work = arg;
@@ -186,7 +189,7 @@ static bool report(void *arg, const struct listed_object *version, const struct 
     (void)snprintf(action, sizeof action, "destroy version %s of",
                    version_id_text(version->version, id));
     work->result = batch_fail_request(work->job, action, why);
-    if (client_status(work->job->client) == 403)
+    if (client_status(work->job->client) == 403 && !strstr(buf_text(why), "this access key"))
         work->result = BATCH_FAILED;
     return work->result == BATCH_FAILED && !interrupt_seen();
 }

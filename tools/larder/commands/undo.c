@@ -172,7 +172,7 @@ static const char summary[] =
     "'2030-01-31 14:30:05', 2030-01-31T14:30Z or '2h ago'.\n"
     "No data is destroyed, and an object that another client stores meanwhile stays current.\n"
     "'larder ls --versions KEY' shows the times, and the IDs for --version-id.\n"
-    "Exit status: 0 the objects are back, 1 some are not, 2 usage error.";
+    "Exit status: 0 the objects are back, 1 some are not or there is no history, 2 usage error.";
 
 int undo_run(int argc, char **argv)
 {
