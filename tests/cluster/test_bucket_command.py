@@ -249,6 +249,19 @@ class FollowerTest(BucketCommandTest, MastersTest):
         self.assertIn("Days: 3\n", self.bucket("photos", *follower))
         self.assertEqual(list(self.listing(*follower)), ["photos"])
 
+        def larder(*args):
+            done = self.cluster.larder(*follower, *args, data=b"data")
+            self.assertEqual(done.returncode, 0, done)
+            return done.stdout.decode()
+        for command in ("put photos/a", "put photos/b", "unlink photos/a", "bucket photos --versioning on",
+                        "put photos/b", "rm photos/b", "undo -r photos", "undo photos/b",
+                        "rm -ry --old-versions photos"):
+            larder(*command.split())
+        self.assertEqual([line.split()[1] for line in larder("ls", "--versions", "photos/").splitlines()],
+                         ["current"] * 2)
+        larder("rm", "-ry", "--versions", "photos")
+        self.bucket("photos", *follower, "--remove")
+
 
 class OldMasterTest(BucketCommandTest):
     def test_the_command_says_that_the_master_is_too_old(self):
@@ -259,3 +272,9 @@ class OldMasterTest(BucketCommandTest):
             server.start()
         for args in ((), ("photos", "--create", "--versioning", "on")):
             self.assertIn("master is too old", self.bucket(*args, status=1))
+        self.expect(self.cluster.put("/photos/a", "data"), 201)
+        self.cluster.larder("unlink", "photos/a").check_returncode()
+        for command in ("undo photos/a", "undo -r photos", "share photos/a"):
+            done = self.cluster.larder(*command.split())
+            self.assertEqual((done.returncode, b"master is too old" in done.stderr), (1, True), done)
+        self.assertEqual(self.cluster.larder("ls", "-u").stdout, b"/photos/a\n")
