@@ -122,7 +122,7 @@ void route_object(struct visit *visit)
 
 static bool read_tag_form(struct visit *visit, struct tag_form *form)
 {
-    char name[16], value[16];
+    char name[24], value[24];
     form->count = 0;
     for (int i = 0; i < TAGS_PER_OBJECT; i++) {
         (void)snprintf(name, sizeof name, "name%d", i);
