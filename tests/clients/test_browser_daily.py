@@ -8,6 +8,7 @@ from access import Secret, basic, file_with
 from browser import ENTER, BrowserCase
 from console import Console
 from harness import fetch
+from lossy_relay import LossyRelay
 from s3 import door_of, text, texts, with_door
 
 SECRET = Secret().options
@@ -123,6 +124,12 @@ class DailyWorkTest(BrowserCase):
 
     def test_the_other_settings_and_deleting_a_bucket(self):
         b = self.browser
+        self.open("/buckets")
+        self.type("#create [name=name]", ODD + ENTER)
+        b.shows("A bucket name has 3 to 63 characters")
+        self.assertEqual(b.value("[create.elements.name.value, document.querySelector('main img')]"),
+                         [ODD, None])
+        self.open("/keys")
         self.create_bucket("archive")
         values = {"retention": "2d", "expire-old": "7d", "cors": "https://app.example"}
         for name, value in {**values, "quota": ODD}.items():
@@ -259,6 +266,50 @@ class DailyWorkTest(BrowserCase):
         self.replace("at", time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(then)) + ENTER)
         b.shows("1 object restored")
         self.assertEqual(contents(), [b"old", b"old", b"old", None])
+
+    def test_a_slow_restore_continues_in_further_rounds(self):
+        keys = [f"/rounds/{ODD}/{i} {ODD}\n" for i in range(3)]
+        self.versioned_bucket("/rounds")
+        for key in keys:
+            self.put(key, "old")
+            self.expect(self.s3.delete(key), 204)
+        relay = LossyRelay(self, self.cluster.master.port)
+        with Console(self.cluster, "-m", "http://" + relay.address, *SECRET) as console:
+            query = urllib.parse.urlencode({"prefix": f"/rounds/{ODD}/"})
+            self.browser.do("url", url=f"{console.url}/restore-folder?{query}")
+            # This uses up the three seconds of the first round, which therefore restores one object.
+            relay.lose("GET /admin/buckets/rounds?versioning", lambda: time.sleep(3.1))
+            self.click("#restore button")
+            self.browser.shows("The folder was restored")
+            self.browser.shows("3 objects restored")
+            self.assertRegex(self.browser.value("location.search"), "restored=[12]")
+        self.assertEqual([self.content(key) for key in keys], [b"old"] * 3)
+
+    def test_finding_objects_and_using_them_by_name(self):
+        b, key = self.browser, f"/named/{ODD}/{ODD}/file.txt"
+        self.put(key, SCRIPT)
+        self.open("/keys")
+        self.replace("prefix", key[:-4] + ENTER)
+        b.shows("file.txt")
+        self.click("nav [href='/access-keys']")
+        self.type("#add [name=name]", "courier")
+        self.browser.value("void (add.elements.permissions.selectedOptions[0].value = 'download,write')")
+        self.type("[name=buckets]", "named" + ENTER)
+        b.shows("Save the secret key now")
+        secret = self.shown("Secret key")
+        self.click("#user button")
+        b.shows("Sign in")
+        self.sign_in(ODD, ODD, "the secret key is wrong")
+        self.sign_in("courier", secret, "named/")
+        self.click("#prefixes a")
+        self.type("#download-by-name input", key.removeprefix("/named/") + ENTER)
+        saved = b.downloads / "file.txt"
+        b.until("it is saved", lambda: saved.exists() and saved.read_text() == SCRIPT)
+        self.type("#delete-by-name input", key.removeprefix("/named/") + ENTER)
+        b.shows(key)
+        self.click("#confirm button")
+        b.shows("Deleted.")
+        self.assertIsNone(self.content(key))
 
     def test_pages_fit_a_phone_and_label_their_controls(self):
         b, key = self.browser, "/" + "long" * 15 + "/" + "name" * 40

@@ -13,6 +13,7 @@ from s3 import door_of, text, texts, with_door
 
 ACCOUNTS = """root root-secret keys
 monitor monitor-secret admin
+editor editor-secret read,write
 owner owner-secret admin /team/
 writer writer-secret read,write /team/
 reader reader-secret read /team/
@@ -34,7 +35,7 @@ class DailyWorkTest(ClusterTest):
         super().setUpClass()
         cls.console = cls.enterClassContext(Console(cls.cluster, "--login", *SECRET))
         cls.s3 = door_of(cls.cluster.master, account=("root", "root-secret"))
-        for name in ("root", "monitor", "owner", "writer", "reader"):
+        for name in ("root", "monitor", "editor", "owner", "writer", "reader"):
             setattr(cls, name, User(cls.console, name, name + "-secret"))
         cls.s3.put("/team")
         cls.s3.put("/team/plan", b"text")
@@ -89,6 +90,36 @@ class DailyWorkTest(ClusterTest):
         self.assertEqual(endpoint, "http://" + self.s3.host)
         self.assertEqual(door_of(self.cluster.master, account=(name, secret)).get("/team/plan").body, b"text")
         self.assertNotIn(secret, self.root.get("/access-keys").body.decode() + self.console.log_text())
+
+    def test_a_bucket_or_folder_does_not_cover_longer_names(self):
+        created = self.root.post("/add-access-key", name="narrow", permissions="write", buckets="/one, two/a")
+        name, secret, _ = copyable(self.expect(created, 200))
+        for key, status in (("/one/x", 201), ("/one-more/x", 403), ("/two/a/x", 201), ("/two/ab", 403)):
+            self.expect(self.cluster.put(key, "x", **basic(f"{name}:{secret}")), status)
+
+    def test_the_last_admin_stays(self):
+        store = self.new_cluster(**with_door("--credentials", file_with("reader reader-secret read\n"),
+                                             *SECRET, volume_options=SECRET, volumes=1, subvolumes=1))
+        user = User(self.enterContext(Console(store, *SECRET)))
+        self.expect(user.post("/add-access-key", name="boss", permissions="keys"), 200)
+        refusal = text_of(self.expect(user.post("/remove-access-key", name="boss"), 409))
+        self.assertIn("is the last account that can administer", refusal)
+        self.assertNotIn("--force", refusal)
+
+    def test_a_bucket_that_cannot_be_deleted_keeps_its_objects(self):
+        for bucket, setting, status, words in (("limited", {"quota": "1G"}, 502, "has a quota"),
+                                               ("open", {"public": "on"}, 502, "has a policy"),
+                                               ("history", {"versioning": "on"}, 409, "rm -r --versions")):
+            folder = f"/{bucket}/"
+            self.put(folder + "a")
+            self.expect(self.root.post("/bucket", prefix=folder, **setting), 303)
+            self.assertIn(words, text_of(self.expect(self.editor.delete_folder(folder), status)))
+            self.expect(self.s3.get(folder + "a"), 200)
+        self.expect(self.root.get("/delete?prefix=/history/"), 409)
+        self.put("/Not <a> bucket/a")
+        for folder in ("/limited/", "/open/", "/Not <a> bucket/"):
+            self.expect(self.root.delete_folder(folder), 303)
+            self.expect(self.cluster.get(folder + "a", **ROOT), 404)
 
     def test_only_changed_settings_are_stored(self):
         self.expect(self.s3.put("/shared"), 200)

@@ -79,8 +79,10 @@ static const char *add_prefix(const char *text, bool is_bucket, struct buf *out)
     if (strchr(path, '*'))
         return "leave out the '*', because a prefix covers all keys that start with it (write a "
                "literal '*' as %2A)";
-    if (is_bucket && ((slash && slash[1]) || strpbrk(path, " ;")))
+    if (is_bucket && slash && slash[1])
         return "separate buckets with commas, and use --prefix for a part of a bucket";
+    if (is_bucket && strpbrk(path, " ;"))
+        return "separate buckets with commas";
     char bytes[KEY_MAX];
     long len = key_decode(bytes, KEY_MAX - 2, path, strlen(path));
     if (len < 0 || memchr(bytes, 0, (size_t)len))

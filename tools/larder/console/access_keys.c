@@ -67,6 +67,14 @@ void route_access_keys(struct visit *visit)
     json_free(list);
 }
 
+/* The master ends some refusals with an option of `larder key` that the console lacks. */
+static void drop_force_advice(struct buf *why)
+{
+    const char *advice = strstr(buf_text(why), ", or use --force");
+    if (advice)
+        buf_truncate(why, (size_t)(advice - why->data));
+}
+
 /* Applies the change, and renders the new secret key or redirects to the list. */
 static bool apply(struct visit *visit, enum account_action action, const char *name,
                   struct account_text *wanted, struct buf *why)
@@ -87,9 +95,20 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
         visit_redirect(visit, "/access-keys?done=remove");
     else
         visit->request->status = call.was_unavailable ? 502 : 409;
+    drop_force_advice(why);
     permissions_free(&may);
     account_text_free(&stored);
     return ok;
+}
+
+/* Adds a bucket or a folder. The final slash keeps "/photos" from covering "/photos-old/" too. */
+static bool add_folder(const struct option_list *item, struct buf *prefixes, struct buf *why)
+{
+    if (!account_options_prefixes(item, !strchr(item->items[0], '/'), prefixes, why))
+        return false;
+    if (prefixes->len && prefixes->data[prefixes->len - 1] != '/')
+        buf_addc(prefixes, '/');
+    return true;
 }
 
 /* Parses a list whose items are separated by commas. A list of nothing but commas is invalid,
@@ -106,9 +125,8 @@ static bool parse_list(const char *text, bool is_permissions, struct account_tex
         if (!*item && (any || rest))
             continue;
         any = true;
-        ok = is_permissions
-                 ? account_options_permissions(&list, &wanted->permissions, why)
-                 : account_options_prefixes(&list, !strchr(item, '/'), &wanted->prefixes, why);
+        ok = is_permissions ? account_options_permissions(&list, &wanted->permissions, why)
+                            : add_folder(&list, &wanted->prefixes, why);
     }
     return ok;
 }

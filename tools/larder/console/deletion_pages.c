@@ -54,8 +54,7 @@ static const char *consequence(const struct deletion *deletion)
     if (deletion->versioning == BUCKET_UNKNOWN)
         return "This cannot be undone, unless the bucket keeps versions.";
     if (*deletion->bucket)
-        return "This bucket keeps versions. It cannot be deleted while any version is left, and "
-               "deleting its objects here does not remove their versions.";
+        return "This bucket keeps versions. It cannot be deleted while any version is left.";
     if (deletion->versioning == BUCKET_SUSPENDED)
         return "Versioning is suspended, so this cannot be undone for a version with the ID null. "
                "All other versions stay, and still take up space.";
@@ -87,8 +86,7 @@ static void begin_progress(struct page *page, const char *what, uint64_t deleted
     page_begin(page, "Deleting");
     html(&page->out,
          "<section id=deleting class=panel data-continue><h1>Deleting $t</h1><p>$n object$p "
-         "deleted so far. The "
-         "deletion stops if you leave this page.</p>"
+         "deleted so far. The deletion stops if you leave this page.</p>"
          "<progress class=busy aria-label=Progress></progress>",
          what, deleted);
 }

@@ -61,6 +61,13 @@ static struct json *list_folder(struct visit *visit, const char *folder, const c
     return NULL;
 }
 
+static void refuse_versioned_bucket(struct visit *visit)
+{
+    visit_refuse(visit, 409, "The bucket was not deleted",
+                 "It keeps versions, which the console cannot destroy. To destroy everything in "
+                 "it, run 'larder rm -r --versions BUCKET/'. Then delete the bucket.");
+}
+
 static void confirm_folder(struct visit *visit, struct deletion *deletion)
 {
     struct json *first = list_folder(visit, deletion->key, ""), *list = first;
@@ -78,10 +85,13 @@ static void confirm_folder(struct visit *visit, struct deletion *deletion)
             json_free(list);
         list = next;
     }
-    if (list)
-        page_confirm_delete(&visit->page, deletion);
-    else
+    if (!list)
         visit_fail(visit, "list the folder");
+    else if (*deletion->bucket && deletion->objects &&
+             (deletion->versioning == BUCKET_VERSIONED || deletion->versioning == BUCKET_SUSPENDED))
+        refuse_versioned_bucket(visit);
+    else
+        page_confirm_delete(&visit->page, deletion);
     if (list != first)
         json_free(list);
     json_free(first);
@@ -140,16 +150,33 @@ static bool delete_round(struct visit *visit, struct deletion *deletion, uint64_
     return ok;
 }
 
-/* A bucket that no client has created disappears with its last key, which causes a 404. */
-static void remove_bucket(struct visit *visit, const char *name)
+/*
+ * Asks the master to remove the bucket, and responds to the browser. The exception is a bucket that
+ * has not been `emptied` yet, and that only its objects keep from being removed. In that case, it
+ * returns false. The master checks the permission first, so a user who may not remove the bucket
+ * loses no objects.
+ *
+ * A bucket that no client has created disappears with its last key, which causes a 404.
+ */
+static bool try_remove_bucket(struct visit *visit, const char *name, bool emptied)
 {
     struct client *client = visit->session.client;
     struct buf why = BUF_INIT;
-    if (buckets_remove(client, name, &why) || client_status(client) == 404)
+    bool gone = buckets_remove(client, name, &why) || client_status(client) == 404;
+    bool has_content = !gone && client_status(client) == 409 && strstr(buf_text(&why), "not empty");
+    bool responds = true;
+    if (gone)
         visit_redirect(visit, "/buckets?done=delete");
+    else if (has_content && strstr(buf_text(&why), "versions"))
+        refuse_versioned_bucket(visit);
+    else if (has_content && !emptied)
+        responds = false;
     else
-        visit_fail_with(visit, "delete the bucket after deleting its objects", &why);
+        visit_fail_with(
+            visit, emptied ? "delete the bucket after deleting its objects" : "delete the bucket",
+            &why);
     buf_free(&why);
+    return responds;
 }
 
 /* A large folder takes several requests. Each responds with a page that continues the deletion. */
@@ -161,13 +188,15 @@ void route_delete(struct visit *visit)
         return;
     if (!visit_number(visit, "deleted", &deletion.objects))
         deletion.objects = 0;
+    if (*deletion.bucket && try_remove_bucket(visit, deletion.bucket, false))
+        return;
     if (deletion.folder && !delete_round(visit, &deletion, loop_now_ms() + ROUND_MS))
         return;
     deletion_parent(&deletion, parent);
     if (deletion.more)
         page_deleting(&visit->page, &deletion);
     else if (*deletion.bucket)
-        remove_bucket(visit, deletion.bucket);
+        (void)try_remove_bucket(visit, deletion.bucket, true);
     else if (deletion.folder || store_request(&visit->session, "DELETE", visit->path.data, NULL))
         visit_return(visit, "/keys", "prefix", parent, "delete");
     else
