@@ -88,7 +88,8 @@ class BrowserTest(ClusterTest):
         b.emulate("setScriptExecutionDisabled", value=True)
         b.emulate("setDeviceMetricsOverride", width=340, height=700, deviceScaleFactor=1, mobile=True)
         b.do("url", url=self.console.url)
-        for label, words in (("Repair now", "The repair has started"), ("Objects", "longlong")):
+        for label, words in (("Repair now", "The repair has started"), ("Scrub now", "The scrub has started"),
+                             ("Objects", "longlong")):
             b.choose(label)
             b.shows(words)
             self.assertEqual(b.value("document.documentElement.scrollWidth"), 340)

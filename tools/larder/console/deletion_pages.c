@@ -39,11 +39,12 @@ static void end_with_buttons(struct page *page, const struct deletion *deletion,
 static void add_examples(struct buf *out, const struct deletion *deletion)
 {
     struct key key;
+    size_t above = strlen(deletion->key);
     html(out, "<ul>");
     for (size_t i = 0; i < json_count(deletion->examples) && i < EXAMPLES; i++)
         if (page_read_key(json_member(json_item(deletion->examples, i), "key"), deletion->key,
                           &key))
-            html(out, "<li>$t", key.bytes);
+            html(out, "<li>$t", key.bytes[above] ? key.bytes + above : key.bytes);
     html(out, deletion->objects > EXAMPLES ? "<li>…</ul>" : "</ul>");
 }
 

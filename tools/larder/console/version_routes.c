@@ -155,7 +155,8 @@ void route_restore_folder(struct visit *visit)
     if (buf_ok(&prefix) && restore_step(&restore, ROUND_MS))
         page_restoring(&visit->page, &restore, *refusal ? refusal : buf_text(&restore.why));
     else
-        visit_fail_with(visit, "restore", &restore.why);
+        visit_fail_with(visit, *buf_text(&restore.why) == ' ' ? "restore" : "restore the folder",
+                        &restore.why);
     restore_free(&restore);
     buf_free(&prefix);
 }
