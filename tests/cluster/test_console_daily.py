@@ -2,12 +2,13 @@
 import html
 import json
 import re
+import subprocess
 from urllib.parse import urlencode
 
 from access import Secret, basic, file_with
 from console import Console
 from console_user import User, text_of
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import BIN, SLOW, ClusterTest, fetch, poll
 from http11 import quote
 from s3 import door_of, text, texts, with_door
 
@@ -87,6 +88,7 @@ class DailyWorkTest(ClusterTest):
         created = self.root.post("/add-access-key", name=" app ", permissions="read", buckets="team,")
         self.assertEqual(self.expect(created, 200).headers["cache-control"], "no-store")
         name, secret, endpoint = copyable(created)
+        self.assertNotIn("do not exist", text_of(created))
         self.assertEqual(endpoint, "http://" + self.s3.host)
         self.assertEqual(door_of(self.cluster.master, account=(name, secret)).get("/team/plan").body, b"text")
         self.assertNotIn(secret, self.root.get("/access-keys").body.decode() + self.console.log_text())
@@ -94,6 +96,7 @@ class DailyWorkTest(ClusterTest):
     def test_a_bucket_or_folder_does_not_cover_longer_names(self):
         created = self.root.post("/add-access-key", name="narrow", permissions="write", buckets="/one, two/a")
         name, secret, _ = copyable(self.expect(created, 200))
+        self.assertIn("do not exist yet: one, two.", text_of(created))
         for key, status in (("/one/x", 201), ("/one-more/x", 403), ("/two/a/x", 201), ("/two/ab", 403)):
             self.expect(self.cluster.put(key, "x", **basic(f"{name}:{secret}")), status)
 
@@ -120,6 +123,25 @@ class DailyWorkTest(ClusterTest):
         for folder in ("/limited/", "/open/", "/Not <a> bucket/"):
             self.expect(self.root.delete_folder(folder), 303)
             self.expect(self.cluster.get(folder + "a", **ROOT), 404)
+
+    def test_the_pages_of_a_bucket_with_versions(self):
+        self.expect(self.s3.put("/past"), 200)
+        self.expect(self.root.post("/bucket", prefix="/past/", versioning="on"), 303)
+        for folder in ("a+ b", "gone", "here"):
+            self.put(f"/past/{folder}/x")
+        self.expect(self.root.delete_folder("/past/gone/"), 303)
+        page = self.root.get("/deleted?prefix=/past/").body.decode()
+        self.assertEqual(re.findall(r"aria-label='Restore ([^']*)'", page), ["/past/gone/"])
+        self.assertIn("rm -r --old-versions past/", text_of(self.root.get("/bucket?prefix=/past/")))
+        for bucket, versioned in (("past", True), ("team", False)):
+            self.assertEqual(b"data-versioned" in self.root.get(f"/keys?prefix=/{bucket}/").body, versioned)
+
+    def test_the_key_command_names_missing_buckets(self):
+        for name, buckets, words in (("cli1", "team", ""), ("cli2", "Team,team", "do not exist yet: Team.")):
+            done = subprocess.run([BIN + "/larder", "key", "add", name, "--bucket", buckets, "-m",
+                                   self.cluster.url, *SECRET], capture_output=True, text=True, check=True)
+            self.assertIn(words, done.stderr)
+            self.assertEqual("creates no bucket" in done.stderr, bool(words))
 
     def test_only_changed_settings_are_stored(self):
         self.expect(self.s3.put("/shared"), 200)

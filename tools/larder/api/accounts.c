@@ -1,6 +1,8 @@
 /* Implements api/accounts.h on top of the client for masters. */
 #include "tools/larder/api/accounts.h"
 
+#include <string.h>
+
 #include "common/access/account_table.h"
 #include "common/access/seal.h"
 #include "common/access/secret.h"
@@ -9,6 +11,7 @@
 #include "common/base/json.h"
 #include "common/format/url.h"
 #include "common/http/http_client.h"
+#include "tools/larder/api/buckets.h"
 #include "tools/larder/api/client.h"
 
 enum { RESPONSE_MS = 60 * 1000 };
@@ -80,6 +83,28 @@ bool accounts_generate_secret(struct account_text *wanted, struct buf *why)
     }
     buf_adds(&wanted->secret, random);
     return true;
+}
+
+bool accounts_add_missing_buckets(struct client *client, const struct account_text *account,
+                                  struct buf *names)
+{
+    struct buf why = BUF_INIT;
+    bool ok = true;
+    for (const char *at = buf_text(&account->prefixes); ok && (at = strchr(at, '/'));) {
+        char bucket[KEY_BUCKET_MAX + 1];
+        struct key prefix;
+        bool exists = true;
+        size_t len = strcspn(at, " ");
+        if (!key_from_path(&prefix, at, len) && settings_bucket_of(prefix.bytes, bucket))
+            ok = buckets_exists(client, bucket, &exists, &why);
+        if (ok && !exists) {
+            buf_adds(names, names->len ? ", " : "");
+            key_encode(names, bucket, strlen(bucket));
+        }
+        at += len;
+    }
+    buf_free(&why);
+    return ok;
 }
 
 bool accounts_apply(struct client *client, const struct account_change *change,

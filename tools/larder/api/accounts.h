@@ -29,6 +29,11 @@ struct json *accounts_call(struct client *client, struct accounts_call *call,
  * changes nothing more. */
 bool accounts_generate_secret(struct account_text *wanted, struct buf *why) MUST_CHECK;
 
+/* Appends the names of the buckets that the account's prefixes lie in but that do not exist,
+ * percent-encoded and separated by commas. Returns false if the master could not be asked. */
+bool accounts_add_missing_buckets(struct client *client, const struct account_text *account,
+                                  struct buf *names) MUST_CHECK;
+
 struct account_change {
     enum account_action action;
     const char *name;

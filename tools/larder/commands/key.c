@@ -395,6 +395,22 @@ static bool print_account(struct key_command *key, const char *secret)
     return ok;
 }
 
+static void note_missing_buckets(const struct key_command *key)
+{
+    struct buf names = BUF_INIT, note = BUF_INIT;
+    bool known = key->client && accounts_add_missing_buckets(key->client, &key->wanted, &names);
+    if (names.len)
+        buf_addf(&note, "These buckets do not exist yet: %s. ", names.data);
+    buf_adds(&note,
+             "This command creates no bucket. Create one with 'larder bucket NAME --create', "
+             "or with an S3 client ('aws s3 mb s3://NAME'). An access key with the write "
+             "permission may create its own buckets.");
+    if (names.len || !known)
+        output_note(buf_text(&note));
+    buf_free(&names);
+    buf_free(&note);
+}
+
 /* Points out the consequences that the user may not expect. */
 static void print_notes(const struct key_command *key)
 {
@@ -408,10 +424,7 @@ static void print_notes(const struct key_command *key)
         output_note("No account can administer the store yet. Add one with 'larder key add admin "
                     "--permissions admin'.");
     if (key->buckets.count && !key->json)
-        output_note(
-            "This command creates no bucket. Create one with 'larder bucket BUCKET --create', "
-            "or with an S3 client ('aws s3 mb s3://BUCKET'). An access key with the write "
-            "permission may create its own buckets.");
+        note_missing_buckets(key);
     const char *prefixes = buf_text(&key->wanted.prefixes);
     for (const char *at = prefixes; *at; at++)
         if (*at != '/' && (at[1] == ' ' || !at[1])) {

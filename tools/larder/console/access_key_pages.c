@@ -137,7 +137,8 @@ void page_confirm_access_key(struct page *page, const char *name, bool rotates)
          rotates ? "rotate" : "remove", name, page->token, verb);
 }
 
-void page_secret_key(struct page *page, const char *name, const char *secret, const char *endpoint)
+void page_secret_key(struct page *page, const char *name, const char *secret, const char *endpoint,
+                     const char *missing)
 {
     page_begin(page, "Secret key");
     html(&page->out,
@@ -147,6 +148,11 @@ void page_secret_key(struct page *page, const char *name, const char *secret, co
     page_add_copyable(&page->out, "Secret key", secret);
     if (*endpoint)
         page_add_copyable(&page->out, "S3 endpoint", endpoint);
+    if (*missing)
+        html(&page->out,
+             "<p class='problem care'>These buckets do not exist yet: <b>$t</b>. Check the "
+             "spelling, or create them.</p>",
+             missing);
     html(&page->out, "<p>The region is <code>us-east-1</code>.</p>"
                      "<p class=buttons><a href=/access-keys>Done</a></p></section></main>\n");
 }

@@ -84,13 +84,17 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
     struct accounts_call call = {0};
     struct account_text stored = {0};
     struct permissions may = {0};
+    struct buf missing = BUF_INIT;
     /* This is asked first, because the change may end the user's own access. */
     if (change.generated)
         (void)!store_permissions(&visit->session, "/", &may);
     bool ok = (!change.generated || accounts_generate_secret(wanted, why)) &&
               accounts_apply(visit->session.client, &change, &call, &stored, why);
+    if (ok)
+        (void)!accounts_add_missing_buckets(visit->session.client, wanted, &missing);
     if (ok && change.generated)
-        page_secret_key(&visit->page, name, wanted->secret.data, string_member(may.account, "s3"));
+        page_secret_key(&visit->page, name, wanted->secret.data, string_member(may.account, "s3"),
+                        buf_text(&missing));
     else if (ok)
         visit_redirect(visit, "/access-keys?done=remove");
     else
@@ -98,6 +102,7 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
     drop_force_advice(why);
     permissions_free(&may);
     account_text_free(&stored);
+    buf_free(&missing);
     return ok;
 }
 

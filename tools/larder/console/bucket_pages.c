@@ -199,6 +199,12 @@ static void add_figures(struct buf *out, const struct bucket_summary *bucket)
     html(out, "</div><div><h2>Access</h2>");
     add_access(out, bucket);
     html(out, "</div></section>\n");
+    if (bucket->versioning == BUCKET_VERSIONED || bucket->versioning == BUCKET_SUSPENDED)
+        html(out,
+             "<section id=old-versions><small>Deleted and replaced objects still take up space. To "
+             "free it, let old versions expire, or run <code>larder rm -r --old-versions "
+             "$u/</code>.</small></section>\n",
+             bucket->name);
 }
 
 /* Appends one line with the titles of the settings that are unset, or that may not be read. */

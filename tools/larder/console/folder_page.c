@@ -43,9 +43,9 @@ static void add_actions(struct page *page, const struct folder *folder, const ch
     html(out, "<section id=actions>");
     if (folder->may.write)
         html(out,
-             "<p id=upload data-folder='$u' data-token=$t><button class='primary busy'>Upload "
+             "<p id=upload data-folder='$u' data-token=$t$t><button class='primary busy'>Upload "
              "files</button> <small>or drop files and folders on this page</small></p>",
-             parent, page->token);
+             parent, page->token, folder->versioning == BUCKET_VERSIONED ? " data-versioned" : "");
     html(out, "<p id=bucket-links>");
     if (folder->list && page_may_have_versions(folder->versioning))
         html(out, "<a href='/deleted?prefix=$u'>Deleted objects</a> ", parent);

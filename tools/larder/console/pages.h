@@ -116,6 +116,7 @@ struct version_page {
     const char *key; /* The object's key, or the prefix of the folder. */
     struct permissions may;
     struct json *list; /* The response to ?list&versions. */
+    struct json *live; /* A listing of current objects, from the first folder in `list`, or NULL. */
 };
 
 void page_add_versions(struct page *page, const struct version_page *versions);
@@ -195,7 +196,9 @@ void page_access_keys(struct page *page, const struct json *list,
 void page_open_store(struct page *page);
 /* Asks whether to rotate, or else to remove, an access key. */
 void page_confirm_access_key(struct page *page, const char *name, bool rotates);
-/* `endpoint` is the S3 endpoint, or "" if it is not known. */
-void page_secret_key(struct page *page, const char *name, const char *secret, const char *endpoint);
+/* `endpoint` is the S3 endpoint, or "" if it is not known. `missing` names the access key's
+ * buckets that do not exist. */
+void page_secret_key(struct page *page, const char *name, const char *secret, const char *endpoint,
+                     const char *missing);
 
 #endif

@@ -71,9 +71,11 @@ function reason(response) {
 async function mayReplace(item) {
   if (batch.replace !== undefined) return batch.replace;
   const all = element("input", {type: "checkbox"});
+  const effect = document.querySelector("[data-versioned]") ? "Its content is kept as an old version."
+    : "Replacing it cannot be undone without versioning.";
   const dialog = element("dialog", {className: "panel"},
     element("h1", {}, "Replace this object?"),
-    element("p", {}, element("b", {}, item.name), " already exists. Replacing it cannot be undone."),
+    element("p", {}, element("b", {}, item.name), " already exists. " + effect),
     ...queue.length > 1 ? [element("label", {}, all, " Do the same for the remaining files")] : [],
     element("form", {method: "dialog", className: "buttons"},
       element("button", {autofocus: true}, "Skip"),

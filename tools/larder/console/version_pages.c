@@ -88,12 +88,25 @@ void page_versions(struct page *page, const struct version_page *versions)
 
 /* --- Deleted objects --- */
 
+static bool has_objects(const struct version_page *versions, const char *folder)
+{
+    const struct json *live = json_member(versions->live, "folders");
+    struct key key;
+    for (size_t i = 0; i < json_count(live); i++)
+        if (page_read_key(json_item(live, i), folder, &key))
+            return true;
+    return false;
+}
+
+/* Only the folder's own page can tell whether some of its objects are deleted. */
 static void add_folder_row(struct page *page, const struct version_page *versions,
                            const char *folder, size_t above)
 {
     html(&page->out, "<tr><td><a class=folder href='/deleted?prefix=$u'>$t</a><td class=wide><td>",
          folder, folder + above);
-    if (versions->may.write)
+    if (has_objects(versions, folder))
+        html(&page->out, "<small>open to check</small>");
+    else if (versions->may.write)
         html(
             &page->out,
             "<a class=button href='/restore-folder?prefix=$u' aria-label='Restore $t'>Restore…</a>",

@@ -16,6 +16,19 @@ enum {
     SEARCH_VERSIONS = 1000
 };
 
+/* Finds out which folders still have objects. After a failure, they all count as deleted. */
+static void read_live_folders(struct visit *visit, struct version_page *versions)
+{
+    const char *first = json_text(json_item(json_member(versions->list, "folders"), 0));
+    struct buf path = BUF_INIT;
+    if (!first)
+        return;
+    key_encode(&path, visit->key, strlen(visit->key));
+    buf_addf(&path, "?list&sizes&delimiter=/&limit=%d&start=%s", SEARCH_VERSIONS, first);
+    versions->live = buf_ok(&path) ? store_json(&visit->session, path.data) : NULL;
+    buf_free(&path);
+}
+
 /* Fetches one page of the versions below the parameter `name`, and renders it with `render`. A
  * position among a key's versions may contain any byte, so `start` stays percent-encoded. */
 static void show_listing(struct visit *visit, const char *name, const char *query, int limit,
@@ -33,12 +46,15 @@ static void show_listing(struct visit *visit, const char *name, const char *quer
     url_put_flag(&visit->path, "start=");
     buf_adds(&visit->path, start);
     if (!buf_ok(&visit->path) || !store_permissions(&visit->session, visit->key, &versions.may) ||
-        !(versions.list = store_json(&visit->session, visit->path.data)))
+        !(versions.list = store_json(&visit->session, visit->path.data))) {
         visit_fail(visit, "list the versions");
-    else if (!json_member(versions.list, "versions"))
+    } else if (!json_member(versions.list, "versions")) {
         visit_refuse(visit, 502, "The master is too old", "It cannot list versions. Upgrade it.");
-    else
+    } else {
+        read_live_folders(visit, &versions);
         render(&visit->page, &versions);
+    }
+    json_free(versions.live);
     json_free(versions.list);
     permissions_free(&versions.may);
 }
