@@ -140,6 +140,35 @@ bool ledger_next(struct ledger *ledger, struct usage *usage)
     return found;
 }
 
+static bool has_space(const struct usage *entry, uint64_t bytes, uint64_t limit)
+{
+    uint64_t taken =
+        (entry->here.all > 0 ? (uint64_t)entry->here.all : 0) + entry->elsewhere + entry->reserved;
+    return entry->state == USAGE_KNOWN && taken <= limit && bytes <= limit - taken;
+}
+
+bool ledger_reserve(struct ledger *ledger, const char *bucket, uint64_t bytes, uint64_t limit,
+                    struct reservation *held)
+{
+    struct usage *entry = lock_entry(ledger, bucket);
+    bool reserved = entry && has_space(entry, bytes, limit);
+    if (reserved) {
+        entry->reserved += bytes;
+        *held = (struct reservation){bytes, entry->added_ms};
+    }
+    unlock(ledger);
+    return reserved;
+}
+
+void ledger_release(struct ledger *ledger, const char *bucket, struct reservation *held)
+{
+    struct usage *entry = lock_entry(ledger, bucket);
+    if (entry && entry->added_ms == held->added_ms && entry->reserved >= held->bytes)
+        entry->reserved -= held->bytes;
+    unlock(ledger);
+    *held = (struct reservation){0};
+}
+
 void ledger_begin_count(struct ledger *ledger, const char *bucket)
 {
     struct usage *entry = lock_entry(ledger, bucket);

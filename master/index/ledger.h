@@ -34,8 +34,15 @@ struct usage {
     enum usage_state state;
     struct usage_bytes here; /* It is meaningful only in USAGE_KNOWN. */
     uint64_t elsewhere;      /* The bytes that the other shards last reported. */
+    uint64_t reserved;       /* The bytes that writes in progress are about to add. */
     uint64_t added_ms;       /* When the bucket joined the ledger, from loop_now_ms(). */
     uint64_t refusals;       /* The number of writes that were refused since then. */
+};
+
+/* Space that is set aside for one write. It starts out zeroed. */
+struct reservation {
+    uint64_t bytes;
+    uint64_t added_ms; /* Identifies the entry, because a bucket may leave the ledger and return. */
 };
 
 /* Finds the bucket whose usage includes a key, which may be internal. Returns false if there is
@@ -58,6 +65,13 @@ bool ledger_get(struct ledger *ledger, const char *bucket, struct usage *usage) 
 /* Replaces `usage` with the entry that follows it by name. Start with a zeroed struct. Returns
  * false at the end. */
 bool ledger_next(struct ledger *ledger, struct usage *usage) MUST_CHECK;
+
+/* Reserves `bytes`, unless the usage is not known, or would exceed `limit` together with all
+ * reservations. `held` must be empty. */
+bool ledger_reserve(struct ledger *ledger, const char *bucket, uint64_t bytes, uint64_t limit,
+                    struct reservation *held);
+/* Ends the reservation, and empties `held`. */
+void ledger_release(struct ledger *ledger, const char *bucket, struct reservation *held);
 
 /* The next five functions do nothing for a bucket that has no entry. */
 

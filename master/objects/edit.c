@@ -440,6 +440,7 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
 
 static void unlock(struct edit *edit)
 {
+    quota_release(edit);
     if (edit->history)
         history_release(edit);
     if (edit->locked)

@@ -1,6 +1,9 @@
 /*
- * Compares a write with the usage in the ledger (index/ledger.h). No space is reserved, so writes
- * that are in progress at the same time may exceed the quota together.
+ * Compares a write with the usage in the ledger (index/ledger.h).
+ *
+ * A write of known length reserves what it adds, for as long as it has its key locked. A stalled
+ * upload that yields its key (put_yield.c) therefore does not block its own retry. Reservations
+ * only make other writes wait, and never cause a refusal, because their writes may still fail.
  *
  * Clients do not retry a refusal, so a write first waits a little if the usage may be about to
  * fall. Two parts of it are "unsettled" in that way: the parts of an upload are removed only after
@@ -20,6 +23,8 @@
 enum {
     COUNT_MS = 1000,  /* How long writes wait for a bucket's first count. */
     SETTLE_MS = 3000, /* How long a write waits for the unsettled bytes to fall. */
+    /* A smaller write reserves its whole size if it can, which saves reading the old object's. */
+    SMALL_BYTES = 1 << 20,
 };
 
 /* What the check knows about a bucket. */
@@ -93,6 +98,23 @@ static bool fits(const struct edit *edit, struct standing *standing, uint64_t si
     return size <= space_left(standing, 0);
 }
 
+static void add_advice(struct buf *why, const struct standing *standing, uint64_t size)
+{
+    const char *bucket = standing->settings->bucket;
+    if (size > standing->quota) {
+        buf_adds(why, "This write alone is larger than the quota, so");
+    } else if (standing->settings->versioning == VERSIONING_NEVER) {
+        buf_adds(why, "Delete some of them, or");
+    } else {
+        buf_adds(why, "Deleted objects remain as old versions. Destroy those with 'larder rm -r "
+                      "--old-versions ");
+        key_encode(why, bucket, strlen(bucket));
+        buf_adds(why, "/', or");
+    }
+    buf_adds(why, " ask an admin of the store to raise the quota with 'larder bucket NAME --quota "
+                  "SIZE'");
+}
+
 static void refuse(const struct edit *edit, const struct standing *standing, uint64_t size,
                    struct buf *why)
 {
@@ -100,14 +122,11 @@ static void refuse(const struct edit *edit, const struct standing *standing, uin
     ledger_note_refusal(edit->worker->master->ledger, bucket);
     buf_adds(why, "the write would exceed the quota of the bucket '");
     key_encode(why, bucket, strlen(bucket));
-    buf_addf(
-        why,
-        "', which is %" PRIu64 " bytes. The bucket holds %" PRIu64
-        " bytes, including old versions, unlinked objects and open uploads. %s an admin of the "
-        "store to raise the quota with 'larder bucket NAME --quota SIZE'",
-        standing->quota, standing->used,
-        size > standing->quota ? "This write alone is larger than the quota, so ask"
-                               : "Delete some of them, or ask");
+    buf_addf(why,
+             "', which is %" PRIu64 " bytes. The bucket holds %" PRIu64
+             " bytes, including old versions, unlinked objects and open uploads. ",
+             standing->quota, standing->used);
+    add_advice(why, standing, size);
 }
 
 /* Returns true until `ms` have passed since the first call, or since the wait was last extended. */
@@ -131,27 +150,80 @@ static bool awaits_space(struct quota_check *check, const struct standing *stand
     return size <= space_left(standing, standing->unsettled) && may_wait(check, SETTLE_MS, extend);
 }
 
+/* Admits the edit if it adds nothing, or if `growth` bytes can be reserved within `limit`. */
+static bool reserve(struct edit *edit, const struct standing *standing, uint64_t growth,
+                    uint64_t limit)
+{
+    struct quota_check *check = &edit->quota;
+    if (growth && !ledger_reserve(edit->worker->master->ledger, standing->settings->bucket, growth,
+                                  limit, &check->held))
+        return false;
+    check->growth = growth;
+    check->allowed = UINT64_MAX;
+    return true;
+}
+
+/* Admits a write of known length that fits, unless other writes have reserved the space. */
+static enum status reserve_growth(struct edit *edit, const struct standing *standing, uint64_t size,
+                                  struct buf *why)
+{
+    uint64_t freed =
+        standing->freed ? standing->freed : size_freed(edit, standing->settings->versioning);
+    if (reserve(edit, standing, size > freed ? size - freed : 0, standing->quota))
+        return ST_OK;
+    buf_adds(why, "uploads in progress have reserved the rest of the bucket's quota. Try again "
+                  "when they have ended");
+    return ST_BUSY;
+}
+
+static enum status admit_by_usage(struct edit *edit, struct standing *standing, int64_t length,
+                                  struct buf *why)
+{
+    struct quota_check *check = &edit->quota;
+    uint64_t added_ms, size = length < 0 ? 1 : (uint64_t)length;
+    if (!find_usage(edit, standing, &added_ms)) {
+        if (awaits_count(check, added_ms))
+            return ST_BUSY;
+        check->allowed = UINT64_MAX;
+        return ST_OK;
+    }
+    if (!fits(edit, standing, size)) {
+        if (awaits_space(check, standing, size))
+            return ST_BUSY;
+        refuse(edit, standing, size, why);
+        return ST_QUOTA;
+    }
+    if (length > 0)
+        return reserve_growth(edit, standing, size, why);
+    check->allowed = space_left(standing, 0);
+    return ST_OK;
+}
+
 enum status quota_admit(struct edit *edit, struct buf *why)
 {
     struct quota_check *check = &edit->quota;
     struct standing standing;
-    uint64_t added_ms;
-    if (check->allowed)
-        return ST_OK;
-    int64_t length = edit->op.put && edit->op.put->source ? edit->op.put->source->length : 0;
-    uint64_t size = length < 0 ? 1 : (uint64_t)length;
-    bool limited = size && find_quota(edit, &standing);
-    bool known = limited && find_usage(edit, &standing, &added_ms);
-    if (limited && !known && awaits_count(check, added_ms))
-        return ST_BUSY;
-    if (!known || fits(edit, &standing, size)) {
-        check->allowed = known && length < 0 ? space_left(&standing, 0) : UINT64_MAX;
+    if (check->allowed) {
+        if (check->growth && !check->held.bytes && find_quota(edit, &standing))
+            (void)reserve(edit, &standing, check->growth, UINT64_MAX);
         return ST_OK;
     }
-    if (awaits_space(check, &standing, size))
-        return ST_BUSY;
-    refuse(edit, &standing, size, why);
-    return ST_QUOTA;
+    int64_t length = edit->op.put && edit->op.put->source ? edit->op.put->source->length : 0;
+    if (!length || !find_quota(edit, &standing)) {
+        check->allowed = UINT64_MAX;
+        return ST_OK;
+    }
+    bool is_small = length > 0 && length < SMALL_BYTES;
+    if (is_small && reserve(edit, &standing, (uint64_t)length, standing.quota))
+        return ST_OK;
+    return admit_by_usage(edit, &standing, length, why);
+}
+
+void quota_release(struct edit *edit)
+{
+    char bucket[KEY_BUCKET_MAX + 1];
+    if (edit->quota.held.bytes && ledger_bucket_of(edit->key.bytes, edit->key.len, bucket))
+        ledger_release(edit->worker->master->ledger, bucket, &edit->quota.held);
 }
 
 bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why)

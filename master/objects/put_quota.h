@@ -7,6 +7,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
+#include "master/index/ledger.h"
 
 struct buf;
 struct edit;
@@ -16,12 +17,16 @@ struct quota_check {
     uint64_t allowed;   /* The bytes that the edit may store without another check, or 0. */
     uint64_t until_ms;  /* When the edit stops waiting for space, from loop_now_ms(). */
     uint64_t unsettled; /* The bytes that it was waiting for at the last check. */
+    uint64_t growth;    /* The bytes that it reserves whenever it has locked its key. */
+    struct reservation held;
 };
 
 /* Checks an edit before it reads any data. Its key must be locked. Returns ST_OK, ST_BUSY if the
- * caller should ask again soon, or ST_QUOTA, which is explained in `why`. An edit that has been
- * admitted once is always admitted. */
+ * caller should ask again soon, or ST_QUOTA. `why` explains ST_QUOTA, and an ST_BUSY that may
+ * last. An edit that has been admitted once is always admitted. */
 enum status quota_admit(struct edit *edit, struct buf *why) MUST_CHECK;
+/* Releases the space that quota_admit() has reserved, if any. Call it when the key is unlocked. */
+void quota_release(struct edit *edit);
 /* Checks a body of unknown length, of which `received` bytes have arrived. Returns false, and
  * explains that in `why`, if it has grown too large. */
 bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why) MUST_CHECK;

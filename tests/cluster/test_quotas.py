@@ -1,6 +1,8 @@
 """A quota limits the bytes of a bucket, through every API and on every master and shard."""
 import json
+import pathlib
 import re
+import tempfile
 
 from access import basic, file_with
 from harness import SLOW, Cluster, fetch, free_port, poll
@@ -109,6 +111,31 @@ class Enforcement(QuotaTest):
         self.expect(self.s3.delete(self.b, quota=""), 204)
         self.ok(self.s3.put(self.b + "/more", b"x"))
 
+    def test_concurrent_uploads_share_the_quota(self):
+        self.limit(self.master, 1 << 20)
+        with tempfile.TemporaryDirectory() as folder:
+            for number in range(30):
+                pathlib.Path(folder, str(number)).write_bytes(b"x" * 400000)
+            done = self.cluster.larder("put", "-r", folder, self.b + "/")
+        self.assertEqual(done.returncode, 1, done)
+        self.assertIn(b"would exceed the quota", done.stderr)
+        self.assertEqual(self.usage(self.master), 800000)
+        self.ok(self.s3.put(self.k, b"x" * ((1 << 20) - 800000)))
+
+    def test_failed_and_stalled_uploads_release_their_space(self):
+        self.limit(self.master, 100)
+        body, expect = b"x" * 100, {"Expect": "100-continue"}
+        self.expect(self.s3.put(self.k, body, {"Content-MD5": "A" * 22 + "=="}), 400)
+        self.expect(self.s3.put(self.k, body, {"If-Match": '"other"'}), 404, 412)
+        with self.s3.begin("PUT", self.k, body, expect) as abandoned:
+            self.expect(abandoned.answer(), 100)
+        with self.s3.begin("PUT", self.k, body, expect) as stalled:
+            self.expect(stalled.answer(), 100)
+            self.ok(self.s3.put(self.k, body))
+            self.ok(stalled.send(body).answer())
+        self.expect(self.s3.delete(self.k), 204)
+        self.ok(self.s3.put(self.b + "/other", body))
+
     def test_old_versions_count(self):
         self.ok(self.s3.put(self.k, b"x" * 10))
         self.ok(self.s3.put(self.b, VERSIONING % b"Enabled", versioning=""))
@@ -118,6 +145,8 @@ class Enforcement(QuotaTest):
         self.full(self.s3.put(self.k, b"x"))
         marker = self.expect(self.s3.delete(self.k), 204).headers["x-amz-version-id"]
         self.full(self.s3.put(self.k, b"x"))
+        self.assertRegex(text(self.s3.put(self.k, b"x"), "Message"),
+                         "'larder rm -r --old-versions %s/', or ask .* SIZE'" % self.b[1:])
         for doomed, left in ((marker, 100), (version, 40), ("null", 30)):
             self.expect(self.s3.delete(self.k, versionId=doomed), 204)
             self.assertEqual(self.usage(self.master), left)

@@ -1,4 +1,6 @@
 /* When a write waits for a bucket's usage, and when it stops waiting, on the fake clock. */
+#include <string.h>
+
 #include "common/http/http_source.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
@@ -14,6 +16,7 @@ static struct worker worker = {.master = &the_master};
 static struct http_source source;
 static const struct put_operation put = {.source = &source};
 static struct edit edit;
+static uint64_t old_size; /* The size of the object that the write replaces. */
 
 const struct bucket_settings *bucket_settings_of(const struct master *master UNUSED,
                                                  const char *path UNUSED, size_t len UNUSED)
@@ -23,9 +26,10 @@ const struct bucket_settings *bucket_settings_of(const struct master *master UNU
 
 enum status index_get_meta(struct index *index UNUSED, const struct key *key UNUSED,
                            const struct record *rec UNUSED, struct buf *text UNUSED,
-                           struct meta *meta UNUSED)
+                           struct meta *meta)
 {
-    return ST_NOT_FOUND;
+    meta->size = old_size;
+    return ST_OK;
 }
 
 static void begin_write(int64_t length)
@@ -44,6 +48,28 @@ static enum status after(uint64_t ms)
     return st;
 }
 
+static void begin_overwrite(int64_t length, uint64_t replaced)
+{
+    begin_write(length);
+    edit.rec = (struct record){.state = KEY_LIVE, .place_count = 1};
+    old_size = replaced;
+}
+
+static void assert_waits_for_others(void)
+{
+    struct buf why = BUF_INIT;
+    ck_assert_int_eq(quota_admit(&edit, &why), ST_BUSY);
+    ck_assert(strstr(buf_text(&why), "uploads in progress"));
+    buf_free(&why);
+}
+
+static uint64_t reserved(void)
+{
+    struct usage usage;
+    ck_assert(ledger_get(the_master.ledger, "b", &usage));
+    return usage.reserved;
+}
+
 static void count(int64_t all, int64_t parts)
 {
     ledger_begin_count(the_master.ledger, "b");
@@ -54,6 +80,7 @@ static void setup(void)
 {
     the_master.ledger = ledger_new();
     ck_assert(the_master.ledger && ledger_set_buckets(the_master.ledger, (const char *[]){"b"}, 1));
+    limit = 100;
     begin_write(10);
 }
 
@@ -114,6 +141,68 @@ START_TEST(a_write_gives_up_if_the_usage_stays)
 }
 END_TEST
 
+START_TEST(a_write_waits_for_the_outcome_of_another)
+{
+    count(85, 0);
+    ck_assert_int_eq(after(0), ST_OK);
+    struct edit first = edit;
+    begin_write(10);
+    assert_waits_for_others();
+    fake_now += 60000;
+    assert_waits_for_others();
+    ledger_add(the_master.ledger, "b", (struct usage_bytes){.all = _i ? 10 : 0});
+    quota_release(&first);
+    ck_assert_int_eq(after(0), _i ? ST_QUOTA : ST_OK);
+    quota_release(&edit);
+    ck_assert_uint_eq(reserved(), 0);
+}
+END_TEST
+
+START_TEST(an_overwrite_reserves_only_what_it_adds)
+{
+    limit = 10 << 20;
+    count(4 << 20, 0);
+    begin_overwrite(5 << 20, 4 << 20);
+    ck_assert_int_eq(after(0), ST_OK);
+    ck_assert_uint_eq(reserved(), 1 << 20);
+    begin_write(5 << 20);
+    ck_assert_int_eq(after(0), ST_OK);
+    begin_overwrite(10, 10);
+    ck_assert_int_eq(after(0), ST_OK);
+    begin_overwrite(11, 10);
+    assert_waits_for_others();
+}
+END_TEST
+
+START_TEST(a_write_that_resumes_reserves_again)
+{
+    count(0, 0);
+    ck_assert_int_eq(after(0), ST_OK);
+    quota_release(&edit);
+    ck_assert_uint_eq(reserved(), 0);
+    count(100, 0);
+    for (int i = 0; i < 2; i++)
+        ck_assert_int_eq(after(0), ST_OK);
+    ck_assert_uint_eq(reserved(), 10);
+}
+END_TEST
+
+START_TEST(a_reservation_ends_with_its_quota)
+{
+    count(0, 0);
+    ck_assert_int_eq(after(0), ST_OK);
+    struct edit first = edit;
+    ck_assert(ledger_set_buckets(the_master.ledger, NULL, 0));
+    fake_now++;
+    ck_assert(ledger_set_buckets(the_master.ledger, (const char *[]){"b"}, 1));
+    count(0, 0);
+    begin_write(30);
+    ck_assert_int_eq(after(0), ST_OK);
+    quota_release(&first);
+    ck_assert_uint_eq(reserved(), 30);
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{a_new_quota_waits_for_a_quick_count, 1},
@@ -121,6 +210,10 @@ int main(void)
                                    {a_count_that_may_have_missed_a_change_is_discarded, 1},
                                    {a_write_waits_while_parts_are_being_removed, 1},
                                    {a_write_gives_up_if_the_usage_stays, 2},
+                                   {a_write_waits_for_the_outcome_of_another, 2},
+                                   {an_overwrite_reserves_only_what_it_adds, 1},
+                                   {a_write_that_resumes_reserves_again, 1},
+                                   {a_reservation_ends_with_its_quota, 1},
                                    {NULL, 0}};
     return play_all("master_put_quota", tests, setup, teardown);
 }
