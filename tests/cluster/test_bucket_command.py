@@ -73,8 +73,8 @@ class SecuredTest(BucketCommandTest):
                               ("object-lock", "<Mode>COMPLIANCE</Mode><Years>2<"),
                               ("lifecycle", "<Days>30<"), ("lifecycle", "<NoncurrentDays>7<")):
             self.assertIn(part, self.ok(self.s3.get("/create", **{setting: ""})).body.decode())
-        self.assertIn("Quota:\n  Bytes: 10737418240\nEncryption: not configured\nPublic: yes (policy)\n",
-                      self.bucket("create"))
+        self.assertRegex(self.bucket("create"),
+                         r"Quota: 10 GiB \(.*\)\nEncryption: not configured\nPublic: yes \(policy\)\n")
         nobody = door_of(self.cluster.master)
         preflight = {"Origin": "https://app.example", "Access-Control-Request-Method": "PUT"}
         self.ok(nobody.request("OPTIONS", "/create/a", None, preflight))
@@ -183,6 +183,17 @@ class SecuredTest(BucketCommandTest):
         self.assertIn("may not list all of it", self.run_bucket(user="partial")[1])
         self.expect(fetch("GET", self.cluster.url + "/admin/buckets/?summary&prefix=a/", None,
                           basic("partial:secret")), 400)
+        self.assertRegex(self.bucket("listed"), r"\nQuota: 1 MiB \(~?12B used\)\n")
+        self.assertIn("Quota: 1 MiB (usage not known)\n", self.bucket("listed", user="reader"))
+        self.assertIn("quota: 1 byte.", self.bucket("listed", "--quota", "1"))
+        self.assertRegex(self.bucket("listed"), r"\nQuota: 1 byte \(~?12B used, over the quota\)\n")
+
+    def test_ls_names_the_slash_that_a_limited_access_key_needs(self):
+        login = ("--credentials", file_with("owner secret\n"))
+        for name in ("owned", "other"):
+            done = self.cluster.larder(*login, "ls", name)
+            self.assertEqual((done.returncode, f"'larder ls /{name}/'" in done.stderr.decode()),
+                             (1, name == "owned"), done)
 
     def test_a_failure_names_what_was_not_applied(self):
         said, errors = self.run_bucket("owned", "--create", "--quota", "1G", "--versioning", "on",

@@ -202,6 +202,8 @@ class FoldersTest(Tool, ClusterTest):
         self.tool("get", "-r", p, "-", status=2, cwd=top)
         for command in ("get", "rm"):
             self.assertIn("needs -r", self.tool(command, p, status=1))
+        self.assertIn("needs -r", self.tool("rm", p.rstrip("/"), status=1))
+        self.assertNotIn("needs -r", self.tool("rm", p + "missing", status=1))
 
     def test_rm_and_du(self):
         p = self.stored({"photos/a": b"1", "photos/b/c": b"22", "photos2/a": b"333", "z": b"4444"})

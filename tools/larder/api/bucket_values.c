@@ -209,7 +209,7 @@ static void add_size(struct buf *out, uint64_t bytes)
     size_t unit = 0;
     for (; unit + 1 < sizeof units / sizeof *units && bytes % 1024 == 0; unit++)
         bytes /= 1024;
-    buf_addf(out, "%" PRIu64 " %s", bytes, units[unit]);
+    buf_addf(out, "%" PRIu64 " %s", bytes, !unit && bytes == 1 ? "byte" : units[unit]);
 }
 
 static void add_period(struct buf *out, unsigned days, unsigned years)

@@ -136,3 +136,20 @@ enum object_lookup object_list_find(struct client *client, const struct key *key
     json_free(page);
     return found;
 }
+
+enum object_lookup object_list_find_folder(struct client *client, const char *path, size_t len)
+{
+    struct buf target = BUF_INIT;
+    key_encode(&target, path, len);
+    buf_adds(&target, "/?list&limit=1");
+    bool listed = buf_ok(&target) && !client_request(client, "GET", target.data) &&
+                  client_status(client) == 200;
+    struct json *page = listed ? client_json(client) : NULL;
+    const struct json *keys = json_member(page, "keys");
+    enum object_lookup found = !json_is_list(keys)  ? OBJECT_UNKNOWN
+                               : json_item(keys, 0) ? OBJECT_FOUND
+                                                    : OBJECT_ABSENT;
+    json_free(page);
+    buf_free(&target);
+    return found;
+}

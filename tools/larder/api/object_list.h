@@ -51,5 +51,8 @@ enum object_lookup { OBJECT_FOUND, OBJECT_ABSENT, OBJECT_UNKNOWN };
  * if the master sent no listing. Prints nothing. */
 enum object_lookup object_list_find(struct client *client, const struct key *key,
                                     struct listed_object *object, enum status *st) MUST_CHECK;
+/* Looks for any object in the folder whose name is `path` and a slash, in the same way. */
+enum object_lookup object_list_find_folder(struct client *client, const char *path,
+                                           size_t len) MUST_CHECK;
 
 #endif

@@ -56,16 +56,37 @@ static bool list_buckets(struct job *job)
     return listed;
 }
 
+/* The usage comes from the last count, so it is marked as in the table unless that is current. */
+static void add_quota(struct buf *out, const struct bucket_summary *summary, bool is_current)
+{
+    buf_adds(out, "Quota: ");
+    bucket_values_format(out, &(struct bucket_values){.quota = summary->quota}, BUCKET_QUOTA);
+    if (summary->bytes == BUCKET_NO_FIGURE || summary->version_bytes == BUCKET_NO_FIGURE ||
+        summary->upload_bytes == BUCKET_NO_FIGURE) {
+        buf_adds(out, " (usage not known)\n");
+        return;
+    }
+    uint64_t used = summary->bytes + summary->version_bytes + summary->upload_bytes;
+    buf_adds(out, is_current ? " (" : " (~");
+    progress_bytes(out, used);
+    buf_addf(out, " used%s)\n", used > summary->quota ? ", over the quota" : "");
+}
+
 /* `summary` is NULL if it could not be fetched. */
 static void add_text(struct buf *out, const struct shown_settings *settings,
-                     const struct bucket_summary *summary)
+                     const struct bucket_summary *summary, bool is_current)
 {
+    bool has_quota = summary && summary->quota && summary->quota != BUCKET_NO_FIGURE;
     bool by_account =
         summary && summary->public_by & (PUBLIC_BY_ANONYMOUS | PUBLIC_BY_ANONYMOUS_PREFIX);
     for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
         const struct shown_setting *setting = &settings->list[i];
         bool configured = setting->document.len > 0;
         const char *text = buf_text(&setting->text);
+        if (has_quota && !strcmp(setting->name, "quota")) {
+            add_quota(out, summary, is_current);
+            continue;
+        }
         if (by_account && !strcmp(text, "private\n"))
             text = "only the owner, but the account 'anonymous' needs no ACL\n";
         buf_addf(out, "%s:%s", setting->title, configured ? "\n" : "");
@@ -117,7 +138,7 @@ static bool show_bucket(struct job *job)
     else if (job->options->json)
         add_json(&job->out, job->bucket, &settings, summary);
     else
-        add_text(&job->out, &settings, summary);
+        add_text(&job->out, &settings, summary, list.is_current);
     buckets_free(&list);
     settings_free(&settings);
     return fetched;

@@ -224,6 +224,19 @@ static bool use_records(const struct ls *ls, struct client *client)
            (client_status(client) != 401 && client_status(client) != 403);
 }
 
+/* An access key for the folder "photos/" may not list "photos", which also matches "photos2/". */
+static void suggest_slash(struct client *client, const struct buf *prefix)
+{
+    struct buf name = BUF_INIT;
+    if (client_status(client) != 403 || !prefix->len || prefix->data[prefix->len - 1] == '/' ||
+        object_list_find_folder(client, prefix->data, prefix->len) == OBJECT_UNKNOWN)
+        return;
+    key_encode(&name, prefix->data, prefix->len);
+    output_error("to list only the bucket or folder, add a slash: 'larder ls %s/'",
+                 buf_text(&name));
+    buf_free(&name);
+}
+
 /* Runs the command. The JSON document is closed even after a failure, so that the partial result
  * can be parsed; the exit status reports the failure. */
 static int list_keys(void *arg, char *const *args, int count)
@@ -244,6 +257,8 @@ static int list_keys(void *arg, char *const *args, int count)
             st = print_objects(ls);
         else if (!is_refused(client))
             st = print_records(ls, client, &prefix);
+        if (st == ST_PEER && !ls->has_records)
+            suggest_slash(client, &prefix);
         if (st == ST_NO_MEMORY)
             output_error("%s", status_text(st));
         if (ls->json)

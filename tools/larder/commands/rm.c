@@ -13,6 +13,7 @@
 #include "common/http/http_client.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/versions.h"
 #include "tools/larder/commands/rm_versions.h"
@@ -58,7 +59,9 @@ static int delete_key(const struct deletion *deletion, struct client *client, co
     client_explain(client, st, *query ? "delete this version of" : deletion->verb->action, &key);
     if (client_status(client) == 404 && *query)
         output_error("there is no such version; see 'larder ls --versions'");
-    else if (client_status(client) == 404 && arguments_is_folder(key.bytes))
+    else if (client_status(client) == 404 &&
+             (arguments_is_folder(key.bytes) ||
+              object_list_find_folder(client, key.bytes, key.len) == OBJECT_FOUND))
         output_error("removing a folder needs -r");
     return EXIT_FAILED;
 }

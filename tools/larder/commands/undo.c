@@ -170,6 +170,7 @@ static const char summary[] =
     "alone. With --at, each key gets the content that it had then, and newer keys are kept.\n"
     "Both are safe to repeat. TIME is local unless it has a zone: 2030-01-31, 14:30,\n"
     "'2030-01-31 14:30:05', 2030-01-31T14:30Z or '2h ago'.\n"
+    "Try --at first, with --dry-run, because it cannot see a delete that was undone.\n"
     "No data is destroyed, and an object that another client stores meanwhile stays current.\n"
     "'larder ls --versions KEY' shows the times, and the IDs for --version-id.\n"
     "Exit status: 0 the objects are back, 1 some are not or there is no history, 2 usage error.";
