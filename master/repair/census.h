@@ -44,7 +44,7 @@ struct census_report {
      * - The volumes have changed. The counts are usually updated within a second. If they cannot be
      *   (see census.c), the first case applies.
      * - census_invalidate() was called, and the keys have not been counted again yet.
-     * - This master is a follower, some replicas are bad, and the index has changed.
+     * - This master is a follower, some replicas await repair, and the index has changed.
      */
     bool complete;
     /* Totals from the last complete count, or from the count in progress if that has seen more

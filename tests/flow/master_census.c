@@ -240,6 +240,12 @@ START_TEST(a_follower_does_not_vouch_for_a_count_from_before_a_repair)
     assert_all_have(3);
     changes_made++;
     ck_assert(report().complete);
+
+    /* Nothing can repair a key that has lost all its replicas. */
+    fake_volumes[0].replaced = fake_volumes[1].replaced = fake_volumes[2].replaced = true;
+    lives_for(5000);
+    changes_made++;
+    ck_assert(report().complete && report().count.doubtful);
 }
 END_TEST
 
