@@ -63,7 +63,7 @@ class VerifyTest(Checks, ClusterTest):
         self.assertNotIn("is copying", status)
         self.assertEqual(replicas.metric(c.master, "larder_keys_below"), 2)
         with Console(c) as console:
-            console.shows("2 of 5 keys have fewer than 3 available replicas")
+            console.shows("2 of 5 objects have fewer than 3 available replicas")
         c.master.kill()
         c.start_master()
         poll("the master still knows them", 30, lambda: self.below(c) == 2)

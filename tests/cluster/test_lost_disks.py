@@ -75,7 +75,7 @@ class ReplacedTest(ClusterTest):
         count_below(c, missing)
         self.assertEqual(replicas.metric(c.master, "larder_keys_below"), missing)
         with Console(c) as console:
-            console.shows("%d of %d keys have fewer than 3 available replicas" % (missing, len(objects)))
+            console.shows("%d of %d objects have fewer than 3 available replicas" % (missing, len(objects)))
             self.assertNotIn("is safe", console.text())
         volume.stop()
         del volume.argv[-2:]
