@@ -21,6 +21,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/log.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "master/api/api.h"
@@ -188,6 +189,8 @@ static void list_send(void *arg, enum status st, const char *why)
         }
         http_reply_piece(list->req, text.data, text.len, list_piece_sent, list);
     } else if (list->started) {
+        log_event(LOG_WARN, "list", "request=%s event=incomplete status=%d error=\"%s\"",
+                  http_request_id(list->req), status_http(st), why ? why : status_text(st));
         http_reply_end(list->req, false); /* The client can detect that the list is incomplete. */
     } else if (st) {
         http_reply_status(list->req, st, why);

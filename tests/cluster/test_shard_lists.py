@@ -51,6 +51,17 @@ class Asking(ShardsTest):
     def page(self, master, target):
         return json.loads(self.ask(master, "GET", target).body)
 
+    def streamed(self, master, target):
+        """Like ask(), this repeats a request after a 503. Once a stream has begun, only the log has that."""
+        refusal = "event=incomplete status=503"
+        while True:
+            before = master.log_text().count(refusal)
+            try:
+                return self.page(master, target)["keys"]
+            except ConnectionError:
+                poll("a 503 has ended the list", 10 * SLOW,
+                     lambda n=before: master.log_text().count(refusal) > n)
+
     def paged(self, master, target, limit, *members):
         """All pages but the last are full."""
         found, start = [], ""
@@ -108,7 +119,7 @@ class Lists(Asking):
 
         def same(found):
             self.assertTrue(found == keys, set(found) ^ set(keys))
-        with meanwhile(write, lambda: same(self.page(store.master, "/k?list")["keys"]),
+        with meanwhile(write, lambda: same(self.streamed(store.master, "/k?list")),
                        lambda: same(self.paged(store.master, "/k?list", 900, "keys")),
                        lambda: same([v["key"]
                                      for v in self.paged(store.master, "/k?list&sizes", 1000, "values")])):
