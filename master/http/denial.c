@@ -5,21 +5,21 @@
 
 #define ADVICE(option) ". An admin can change that with 'larder key add NAME --update " option "'"
 
-#define DENIAL(right, verb, name)                                                                  \
-    {                                                                                              \
-        right,                                                                                     \
-            "this access key may not " verb ": it lacks the " name                                 \
-            " permission" ADVICE("--permissions LIST"),                                            \
-            "this access key may not " verb " there: its " name                                    \
-            " permission is limited to other buckets or prefixes" ADVICE("--bucket LIST")          \
-    }
+#define NOWHERE(verb, name)                                                                        \
+    "this access key may not " verb ": it lacks the " name                                         \
+    " permission" ADVICE("--permissions LIST")
+#define ELSEWHERE(verb, name)                                                                      \
+    "this access key may not " verb " there: its " name                                            \
+    " permission is limited to other buckets or prefixes" ADVICE("--bucket LIST")
+#define TEXTS(verb, name) NOWHERE(verb, name), ELSEWHERE(verb, name)
 
 static const struct {
     unsigned right;
     const char *nowhere, *elsewhere;
-} denials[] = {DENIAL(RIGHT_ADMIN, "do this", "admin"), DENIAL(RIGHT_WRITE, "write", "write"),
-               DENIAL(RIGHT_LIST, "read lists or versions", "read"),
-               DENIAL(RIGHT_DOWNLOAD, "read", "download or read")};
+} denials[] = {{RIGHT_ADMIN, TEXTS("do this", "admin")},
+               {RIGHT_WRITE, TEXTS("write", "write")},
+               {RIGHT_LIST, TEXTS("read lists or versions", "read")},
+               {RIGHT_DOWNLOAD, TEXTS("read", "download or read")}};
 
 const char *denial_text(const struct account *account, unsigned right, const char *key, size_t len)
 {

@@ -64,30 +64,29 @@ static struct volumes *store_of(const struct sample *list, unsigned replicas)
     return volumes;
 }
 
-#define VOLUME(...)                                                                                \
-    {                                                                                              \
-        .space = __VA_ARGS__                                                                       \
-    }
-
 static const struct {
     unsigned wanted, replicas, units, units_in_zones;
     struct sample list[VOLUMES_MAX];
 } examples[] = {
-    {1, 1, 400, 400, {VOLUME({100}), VOLUME({300})}},
-    {3, 3, 100, 100, {VOLUME({100}), VOLUME({200}), VOLUME({900})}},
+    {1, 1, 400, 400, {{.space = {100}}, {.space = {300}}}},
+    {3, 3, 100, 100, {{.space = {100}}, {.space = {200}}, {.space = {900}}}},
     /* The large disk helps only if its weight says so. */
-    {2, 2, 150, 150, {VOLUME({100}), VOLUME({100}), VOLUME({900})}},
-    {2, 2, 200, 200, {VOLUME({100}), VOLUME({100}), VOLUME({900}, .weight = 9)}},
-    {2, 2, 50, 50, {VOLUME({100}), VOLUME({100}, .shares_with = 1)}},
+    {2, 2, 150, 150, {{.space = {100}}, {.space = {100}}, {.space = {900}}}},
+    {2, 2, 200, 200, {{.space = {100}}, {.space = {100}}, {.space = {900}, .weight = 9}}},
+    {2, 2, 50, 50, {{.space = {100}}, {.space = {100}, .shares_with = 1}}},
     /* The second volume stops earlier, because its reserve is larger. */
-    {2, 2, 20, 20, {VOLUME({100}), VOLUME({40}, .shares_with = 1)}},
-    {2, 2, 950, 100, {VOLUME({100}, "a"), VOLUME({900}, "b"), VOLUME({900}, "b")}},
-    {2, 2, 900, 0, {VOLUME({100}, "a", .condition = DOWN), VOLUME({900}, "b"), VOLUME({900}, "b")}},
-    {2, 2, 100, 100, {VOLUME({100}), VOLUME({100}), VOLUME({900}, .condition = DRAINING)}},
-    {3, 2, 100, 100, {VOLUME({100}), VOLUME({200}), VOLUME({900}, .condition = DOWN)}},
-    {2, 0, 0, 0, {VOLUME({100}), VOLUME({900}, .condition = DOWN)}},
+    {2, 2, 20, 20, {{.space = {100}}, {.space = {40}, .shares_with = 1}}},
+    {2, 2, 950, 100, {{.space = {100}, "a"}, {.space = {900}, "b"}, {.space = {900}, "b"}}},
+    {2,
+     2,
+     900,
+     0,
+     {{.space = {100}, "a", .condition = DOWN}, {.space = {900}, "b"}, {.space = {900}, "b"}}},
+    {2, 2, 100, 100, {{.space = {100}}, {.space = {100}}, {.space = {900}, .condition = DRAINING}}},
+    {3, 2, 100, 100, {{.space = {100}}, {.space = {200}}, {.space = {900}, .condition = DOWN}}},
+    {2, 0, 0, 0, {{.space = {100}}, {.space = {900}, .condition = DOWN}}},
     /* Half of the keys belong on the small disk. */
-    {1, 1, 200, 200, {VOLUME({100, 900})}},
+    {1, 1, 200, 200, {{.space = {100, 900}}}},
 };
 
 START_TEST(worked_examples)
@@ -109,7 +108,8 @@ END_TEST
 
 START_TEST(nothing_is_forecast_for_a_webdav_server)
 {
-    const struct sample list[VOLUMES_MAX] = {VOLUME({100}), VOLUME({100}, .condition = WEBDAV)};
+    const struct sample list[VOLUMES_MAX] = {{.space = {100}},
+                                             {.space = {100}, .condition = WEBDAV}};
     struct volumes *volumes = store_of(list, 1);
     struct forecast found;
     ck_assert(!forecast_space(volumes, 1, 1, &found));
