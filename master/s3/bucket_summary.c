@@ -58,10 +58,15 @@ static bool allows(const struct summary *summary, enum action action, const stru
     return s3_allows(summary->s3, action, row->prefix, strlen(row->prefix));
 }
 
-/* A bucket that outdated totals lack may have been filled since, and must not look empty. */
+/* A bucket that was empty or absent in outdated totals may have been filled since, and must not
+ * look empty. */
 static bool is_counted(const struct summary *summary, const struct row *row)
 {
-    return summary->complete && (row->is_in_totals || (summary->listed && summary->current));
+    bool had_data = false;
+    for (size_t i = 0; i < TOTAL_FIGURES; i++)
+        had_data = had_data || row->figures[i];
+    return summary->complete &&
+           (had_data || (summary->current && (row->is_in_totals || summary->listed)));
 }
 
 static void write_figures(const struct summary *summary, const struct row *row, struct buf *out)

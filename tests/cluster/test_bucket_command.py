@@ -164,6 +164,7 @@ class SecuredTest(BucketCommandTest):
 
     def test_the_list_shows_what_the_access_key_may_see(self):
         self.bucket("listed", "--create", "--versioning", "--quota", "1M")
+        self.assertEqual(self.listing()["listed"]["objects"], 0)  # This count will be outdated.
         for body in (b"old", b"newer"):
             self.ok(self.s3.put("/listed/a/x", body))
         self.upload("/listed/open", [b"part"])
