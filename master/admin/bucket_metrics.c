@@ -87,7 +87,7 @@ static void add_with_quota(struct choice *choice, struct master *master,
     if (totals_page_read(master, NULL, &page) && page.complete)
         set_totals(row, page.total);
     if (ledger_get(master->ledger, settings->bucket, &usage) && usage.state == USAGE_KNOWN)
-        set(row, BYTES, usage.here.all > 0 ? (uint64_t)usage.here.all : 0);
+        set(row, BYTES, usage_size(usage.here.all));
     set(row, QUOTA, quota_bytes(settings));
     set(row, REFUSALS, usage.refusals);
 }

@@ -142,8 +142,7 @@ bool ledger_next(struct ledger *ledger, struct usage *usage)
 
 static bool has_space(const struct usage *entry, uint64_t bytes, uint64_t limit)
 {
-    uint64_t taken =
-        (entry->here.all > 0 ? (uint64_t)entry->here.all : 0) + entry->elsewhere + entry->reserved;
+    uint64_t taken = usage_size(entry->here.all) + entry->elsewhere + entry->reserved;
     return entry->state == USAGE_KNOWN && taken <= limit && bytes <= limit - taken;
 }
 

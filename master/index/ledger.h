@@ -39,6 +39,12 @@ struct usage {
     uint64_t refusals;       /* The number of writes that were refused since then. */
 };
 
+/* Returns a figure of struct usage_bytes as a size, which is never negative. */
+static inline uint64_t usage_size(int64_t bytes)
+{
+    return bytes > 0 ? (uint64_t)bytes : 0;
+}
+
 /* Space that is set aside for one write. It starts out zeroed. */
 struct reservation {
     uint64_t bytes;

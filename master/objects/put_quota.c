@@ -34,11 +34,6 @@ struct standing {
     uint64_t freed; /* The size of the object that the write destroys. */
 };
 
-static uint64_t at_least_0(int64_t bytes)
-{
-    return bytes > 0 ? (uint64_t)bytes : 0;
-}
-
 /* Returns false if no quota limits the edit. */
 static bool find_quota(const struct edit *edit, struct standing *standing)
 {
@@ -64,8 +59,8 @@ static bool find_usage(const struct edit *edit, struct standing *standing, uint6
     if (!ledger_get(edit->worker->master->ledger, standing->settings->bucket, &usage))
         return false;
     *added_ms = usage.added_ms;
-    standing->used = at_least_0(usage.here.all) + usage.elsewhere;
-    standing->unsettled = at_least_0(usage.here.parts) + usage.elsewhere;
+    standing->used = usage_size(usage.here.all) + usage.elsewhere;
+    standing->unsettled = usage_size(usage.here.parts) + usage.elsewhere;
     return usage.state == USAGE_KNOWN;
 }
 

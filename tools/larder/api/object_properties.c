@@ -57,9 +57,7 @@ static enum fetched fetch_one(struct client *client, const struct key *key,
 /* For the key "/BUCKET/", S3 would use the tags of the bucket. */
 static bool has_properties(const struct key *key)
 {
-    char bucket[KEY_BUCKET_MAX + 1];
-    return !key_is_internal(key->bytes, key->len) && settings_bucket_of(key->bytes, bucket) &&
-           key->len != strlen(bucket) + 2;
+    return !key_is_internal(key->bytes, key->len) && settings_is_in_bucket(key);
 }
 
 void object_properties_fetch(struct client *client, const struct key *key,

@@ -31,6 +31,12 @@ bool settings_bucket_of(const char *path, char bucket[KEY_BUCKET_MAX + 1])
     return len && len <= KEY_BUCKET_MAX && path[len + 1] == '/' && *bucket != '.';
 }
 
+bool settings_is_in_bucket(const struct key *key)
+{
+    char bucket[KEY_BUCKET_MAX + 1];
+    return settings_bucket_of(key->bytes, bucket) && key->len > strlen(bucket) + 2;
+}
+
 enum bucket_versioning settings_versioning(struct client *client, const char *path)
 {
     char bucket[KEY_BUCKET_MAX + 1];

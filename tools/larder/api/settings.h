@@ -30,6 +30,8 @@ struct shown_settings {
 /* Copies the first component of a key or prefix, which begins with '/'. Returns false if the path
  * cannot be inside a bucket. */
 bool settings_bucket_of(const char *path, char bucket[KEY_BUCKET_MAX + 1]) MUST_CHECK;
+/* Returns whether a key has the form /BUCKET/NAME, which S3 can address. */
+bool settings_is_in_bucket(const struct key *key) MUST_CHECK;
 
 /* Reads all settings. It fails if the access key may read none of them. The caller must call
  * settings_free() even if this returns false. */

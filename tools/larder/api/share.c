@@ -44,7 +44,7 @@ static bool fail(struct share *share, enum status st)
 
 static bool check_object(struct share *share)
 {
-    char query[VERSIONS_QUERY], bucket[KEY_BUCKET_MAX + 1];
+    char query[VERSIONS_QUERY];
     const struct key *key = share->key;
     enum status st =
         client_key_request(share->client, "HEAD", key,
@@ -58,8 +58,7 @@ static bool check_object(struct share *share)
         return refuse(share, ": the access key may not read it, so the URL would not work");
     if (http != 200)
         return fail(share, st);
-    return (settings_bucket_of(key->bytes, bucket) && key->len > strlen(bucket) + 2) ||
-           refuse(share, no_bucket);
+    return settings_is_in_bucket(key) || refuse(share, no_bucket);
 }
 
 /* Sets `url` to the endpoint, and `host` to the Host header that a browser sends to it. That is in

@@ -6,9 +6,8 @@
 #include "tools/larder/console/visit.h"
 #include "tools/larder/files/media_type.h"
 
-enum {
-    UPLOAD_STALL_MS = 300 * 1000
-}; /* The master may need long to make a large object durable. */
+/* The master may need long to make a large object durable. */
+enum { UPLOAD_STALL_MS = 300 * 1000 };
 
 static void refuse_existing(struct visit *visit, const struct permissions *may)
 {

@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "common/access/secret.h"
-#include "common/access/signature.h"
 #include "common/base/json.h"
 #include "common/base/pool.h"
 #include "common/format/key.h"
@@ -56,16 +55,6 @@ struct store {
     struct drain *drains; /* One entry for each volume that has been seen draining. */
 };
 
-static void sign_with(const char *name, const char *secret, struct buf *lines,
-                      const struct http_head *head)
-{
-    char target[HTTP_HEAD_MAX];
-    (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
-                   (int)head->query_len, head->query);
-    signature_sign(lines, name, secret, head->method_name, http_head_header(head, "Host"), target,
-                   loop_wall_ms());
-}
-
 /* Signs with the key of the struct session in `arg`. If `arg` is NULL, the request stays unsigned.
  */
 static void sign_as_user(void *arg, struct buf *lines, const struct http_head *head)
@@ -75,7 +64,7 @@ static void sign_as_user(void *arg, struct buf *lines, const struct http_head *h
         return;
     if (session->browser)
         secret_add_browser(lines, head, session->browser);
-    sign_with(session->key->name, session->key->secret, lines, head);
+    access_key_sign(session->key->name, session->key->secret, lines, head);
 }
 
 static void sign_for(struct session *session)
@@ -136,16 +125,10 @@ bool session_begin(struct store *store, struct user_key *key, const char *browse
     return session->client != NULL;
 }
 
-static void sign_as_process(void *arg UNUSED, struct buf *lines, const struct http_head *head)
-{
-    if (access_key_is_set())
-        sign_with(access_key_name(), access_key_secret(), lines, head);
-}
-
 void session_drop_secret(struct session *session)
 {
     if (!session->key)
-        http_signing_override(sign_as_process, NULL);
+        access_key_drop_secret();
 }
 
 void session_end(struct session *session)

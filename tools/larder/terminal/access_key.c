@@ -25,13 +25,19 @@ enum { WORD_SIZE = 1024 };
 
 static char name[WORD_SIZE], secret[WORD_SIZE];
 
-static void sign(struct buf *lines, const struct http_head *head)
+void access_key_sign(const char *access_key, const char *secret_key, struct buf *lines,
+                     const struct http_head *head)
 {
     char target[HTTP_HEAD_MAX];
     (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
                    (int)head->query_len, head->query);
-    signature_sign(lines, name, secret, head->method_name, http_head_header(head, "Host"), target,
-                   loop_wall_ms());
+    signature_sign(lines, access_key, secret_key, head->method_name, http_head_header(head, "Host"),
+                   target, loop_wall_ms());
+}
+
+static void sign(struct buf *lines, const struct http_head *head)
+{
+    access_key_sign(name, secret, lines, head);
 }
 
 /* Copies the next word of `text` to `word`, and returns the text after the word's delimiter. A word
@@ -135,9 +141,14 @@ static void sign_if_set(void *arg UNUSED, struct buf *lines, const struct http_h
         sign(lines, head);
 }
 
+void access_key_drop_secret(void)
+{
+    http_signing_override(sign_if_set, NULL);
+}
+
 void access_key_use_alone(void)
 {
     if (!*name && local_config_accounts())
         load_local_admin(local_config_accounts());
-    http_signing_override(sign_if_set, NULL);
+    access_key_drop_secret();
 }
