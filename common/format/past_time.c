@@ -46,7 +46,7 @@ static uint64_t from_local(uint64_t ms)
 }
 
 /* `date` begins with YYYY-MM-DD, and `clock` has the form H:MM[:SS[.FRACTION]][ZONE]. */
-static const char *parse_clock(const char *date, const char *clock, bool utc, uint64_t *ms)
+static const char *parse_clock(const char *date, const char *clock, uint64_t *ms)
 {
     char iso[2 * TEXT_MAX];
     size_t hours = strspn(clock, DIGITS), len = strspn(clock, DIGITS ":.");
@@ -58,35 +58,34 @@ static const char *parse_clock(const char *date, const char *clock, bool utc, ui
                    (int)len, clock, rest, zone, strlen(zone) == 3 ? ":00" : "");
     if (!iso_time_parse(iso, ms))
         return invalid;
-    if (!*zone && !utc)
+    if (!*zone)
         *ms = from_local(*ms);
     return NULL;
 }
 
-static const char *parse_any(const char *text, bool utc, uint64_t now_ms, uint64_t *ms)
+static const char *parse_any(const char *text, uint64_t now_ms, uint64_t *ms)
 {
     size_t digits = strspn(text, DIGITS);
     if (text[digits] == ':') {
         char today[TEXT_MAX];
         struct tm tm;
         time_t now = (time_t)(now_ms / 1000);
-        bool known = (utc ? gmtime_r(&now, &tm) : localtime_r(&now, &tm)) &&
-                     strftime(today, sizeof today, "%F", &tm);
-        return known ? parse_clock(today, text, utc, ms) : invalid;
+        bool known = localtime_r(&now, &tm) && strftime(today, sizeof today, "%F", &tm);
+        return known ? parse_clock(today, text, ms) : invalid;
     }
     if (digits != 4 || text[digits] != '-' || strlen(text) < DATE_LENGTH)
         return parse_ago(text, now_ms, ms);
     const char *clock = text + DATE_LENGTH;
     size_t gap = strspn(clock, "Tt ");
-    return *clock && !gap ? invalid : parse_clock(text, *clock ? clock + gap : "0:00", utc, ms);
+    return *clock && !gap ? invalid : parse_clock(text, *clock ? clock + gap : "0:00", ms);
 }
 
-const char *past_time_parse(const char *text, bool utc, uint64_t now_ms, uint64_t *ms)
+const char *past_time_parse(const char *text, uint64_t now_ms, uint64_t *ms)
 {
     char copy[TEXT_MAX];
     if (snprintf(copy, sizeof copy, "%s", text) >= TEXT_MAX)
         return invalid;
-    const char *why = parse_any(text_trim(copy), utc, now_ms, ms);
+    const char *why = parse_any(text_trim(copy), now_ms, ms);
     if (why)
         return why;
     return !*ms ? "is before 1970" : *ms > now_ms + SKEW_MS ? "is in the future" : NULL;

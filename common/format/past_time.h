@@ -16,9 +16,9 @@
  * - "14:30", which is today.
  * - "2h" or "2 hours ago", counted from `now_ms`.
  *
- * A time without a zone is in local time, unless `utc` is set. Returns NULL, or a phrase that the
- * caller can print after the quoted text.
+ * A time without a zone is in local time. Returns NULL, or a phrase such as "is in the future" that
+ * the caller can print after the quoted text.
  */
-const char *past_time_parse(const char *text, bool utc, uint64_t now_ms, uint64_t *ms) MUST_CHECK;
+const char *past_time_parse(const char *text, uint64_t now_ms, uint64_t *ms) MUST_CHECK;
 
 #endif

@@ -10,9 +10,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     const uint64_t now_ms = 1900000000000;
     char *text = len ? strndup((const char *)bytes, len) : NULL;
     uint64_t ms;
-    for (int utc = 0; text && utc <= 1; utc++)
-        if (!past_time_parse(text, utc, now_ms, &ms))
-            check(ms && ms <= now_ms + 60000, "the time is in the past");
+    if (text && !past_time_parse(text, now_ms, &ms))
+        check(ms && ms <= now_ms + 60000, "the time is in the past");
     free(text);
     return 0;
 }

@@ -7,14 +7,14 @@
 #include "tests/unit/suite.h"
 
 /* It is 00:30 on 2 July 2030 in a zone that is one hour ahead of UTC, and two in summer. */
-static const char *parse(const char *text, bool utc)
+static const char *parse(const char *text)
 {
     static char iso[ISO_TIME_TEXT];
     uint64_t now_ms, ms;
     ck_assert(!setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1));
     tzset();
     ck_assert(iso_time_parse("2030-07-01T22:30:00Z", &now_ms));
-    const char *why = past_time_parse(text, utc, now_ms, &ms);
+    const char *why = past_time_parse(text, now_ms, &ms);
     return why ? why : iso_time_text(ms, iso);
 }
 
@@ -34,8 +34,7 @@ START_TEST(forms)
         {"2 hours ago", "2030-07-01T20:30:00.000Z"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
-        ck_assert_str_eq(parse(cases[i][0], false), cases[i][1]);
-    ck_assert_str_eq(parse("14:30", true), "2030-07-01T14:30:00.000Z");
+        ck_assert_str_eq(parse(cases[i][0]), cases[i][1]);
 }
 END_TEST
 
@@ -45,9 +44,9 @@ START_TEST(refusals)
         "",         "ago",   "2030", "20300131", "2030-02-30", "01/02/2030", "2030-01-3114:30",
         "0:10 PST", "2:30pm"};
     for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
-        ck_assert_msg(strstr(parse(invalid[i], false), "is not a time"), "%s", invalid[i]);
-    ck_assert_str_eq(parse("14:30", false), "is in the future");
-    ck_assert_str_eq(parse("99999d", false), "is before 1970");
+        ck_assert_msg(strstr(parse(invalid[i]), "is not a time"), "%s", invalid[i]);
+    ck_assert_str_eq(parse("14:30"), "is in the future");
+    ck_assert_str_eq(parse("99999d"), "is before 1970");
 }
 END_TEST
 

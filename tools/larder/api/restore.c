@@ -5,15 +5,9 @@
 #include <string.h>
 
 #include "common/base/loop.h"
-#include "common/format/past_time.h"
 #include "tools/larder/api/client.h"
 
 enum { IN_VERSIONS = 'v', IN_UNLINKED = 'u' };
-
-const char *restore_parse_time(const char *text, bool utc, uint64_t *at_ms)
-{
-    return past_time_parse(text, utc, loop_wall_ms(), at_ms);
-}
 
 /* --- Walking the folder --- */
 

@@ -8,11 +8,6 @@
 
 #include "tools/larder/api/versions.h"
 
-/* Parses a point in time as people write it: a date, a time with or without a zone, or a duration
- * that has passed since. `utc` says whether a time without a zone is in UTC or in local time.
- * Returns NULL, or a phrase such as "is in the future" that can follow the quoted text. */
-const char *restore_parse_time(const char *text, bool utc, uint64_t *at_ms) MUST_CHECK;
-
 /* The caller sets the first four members, and zeroes the rest. */
 struct restore {
     struct client *client;

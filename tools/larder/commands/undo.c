@@ -1,6 +1,8 @@
 /* Implements `larder undo`, which brings back deleted, overwritten or unlinked objects. */
 #include <stdatomic.h>
 
+#include "common/base/loop.h"
+#include "common/format/past_time.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/restore.h"
@@ -147,7 +149,7 @@ static int undo_any(void *arg, char *const *args, int count)
 {
     struct undo_command *command = arg;
     const char *at = command->at_text;
-    const char *why = at ? restore_parse_time(at, false, &command->at_ms) : NULL;
+    const char *why = at ? past_time_parse(at, loop_wall_ms(), &command->at_ms) : NULL;
     const struct s3_url_plan plan = {.master = command->options.master,
                                      .raw = command->options.raw,
                                      .last = command->recursive ? S3_URL_FOLDER : S3_URL_KEY};

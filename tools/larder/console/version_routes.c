@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/format/past_time.h"
 #include "common/format/url.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/restore.h"
@@ -131,7 +133,7 @@ static bool begin_restore(struct visit *visit, struct restore *restore)
     struct buf problem = BUF_INIT;
     if (!visit_field(visit, "at", typed))
         return false;
-    const char *fault = *typed ? restore_parse_time(typed, false, &restore->at_ms) : NULL;
+    const char *fault = *typed ? past_time_parse(typed, loop_wall_ms(), &restore->at_ms) : NULL;
     if (fault) {
         buf_addf(&problem, "Nothing was restored, because '%s' %s", typed, fault);
         visit->request->status = 400;
