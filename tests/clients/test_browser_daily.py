@@ -285,6 +285,40 @@ class DailyWorkTest(BrowserCase):
             self.assertRegex(self.browser.value("location.search"), "restored=[12]")
         self.assertEqual([self.content(key) for key in keys], [b"old"] * 3)
 
+    def test_long_lists_continue_on_the_next_page(self):
+        b, folder = self.browser, f"/paged/{ODD}/"
+        self.versioned_bucket("/paged")
+        # A page has 200 objects or versions, and the search for deleted objects reads 1,000 versions.
+        for i in range(201):
+            self.put(f"{folder}{i:03} {ODD}", "x")
+        for _ in range(799):
+            self.put(f"{folder}200 {ODD}", "x")
+        self.put(f"{folder}gone {ODD}", "x")
+        self.expect(self.s3.delete(f"{folder}gone {ODD}"), 204)
+
+        def turn_page():
+            link = b.value("document.querySelector('[rel=next]').href")
+            self.click("[rel=next]")
+            b.until("the next page is loaded",
+                    lambda: b.value("[location.href, document.readyState]") == [link, "complete"])
+
+        def column():
+            return b.value("[...document.querySelectorAll('tbody td:first-child a')].map(a => a.textContent)")
+        self.open("/keys", prefix=folder)
+        self.assertEqual(column(), [f"{i:03} {ODD}" for i in range(200)])
+        turn_page()
+        self.assertEqual(column(), [f"200 {ODD}"])
+
+        self.open("/deleted", prefix=folder)
+        b.shows("This part of the folder has no deleted objects")
+        turn_page()
+        self.assertEqual(column(), [f"gone {ODD}"])
+
+        self.open("/versions", key=f"{folder}200 {ODD}")
+        newest = column()
+        turn_page()
+        self.assertEqual(len(set(newest + column())), 400)
+
     def test_finding_objects_and_using_them_by_name(self):
         b, key = self.browser, f"/named/{ODD}/{ODD}/file.txt"
         self.put(key, SCRIPT)

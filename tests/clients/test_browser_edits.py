@@ -66,7 +66,7 @@ class BrowserEditTest(BrowserCase):
 
         self.pick(*(self.write(name, "new") for name in NAMES[:2]))
         for name, button in zip(NAMES, ("dialog [autofocus]", "dialog [value=replace]"), strict=False):
-            b.shows(name + " already exists")
+            b.shows(name + " already exists. Replacing it cannot be undone")
             self.click(button)
         b.shows("1 uploaded, 1 skipped")
         self.assertEqual([self.stored("/photos/" + name).body for name in NAMES[:2]], [b"a b.txt", b"new"])
@@ -84,6 +84,24 @@ class BrowserEditTest(BrowserCase):
         self.click("#confirm button")
         b.shows("Deleted.")
         self.assertNotIn("photos", self.buckets())
+
+    def test_one_choice_replaces_all_files_of_a_versioned_bucket(self):
+        b, s3 = self.browser, door_of(self.cluster.master, account=("root", "root-secret"))
+        self.expect(s3.put("/drafts"), 200)
+        self.expect(s3.put("/drafts", b"<VersioningConfiguration><Status>Enabled</Status>"
+                                      b"</VersioningConfiguration>", versioning=""), 200)
+        for name in NAMES:
+            self.expect(s3.put("/drafts/" + name, b"old"), 200)
+        self.sign_in("root", "root-secret", "Maintenance")
+        b.do("url", url=self.console.url + "/keys?prefix=/drafts/")
+        self.element("body.uploads #upload")
+        self.pick(*(self.write(name, "new") for name in NAMES))
+        b.shows("already exists. Its content is kept as an old version")
+        self.click("dialog [type=checkbox]")
+        self.click("dialog [value=replace]")
+        b.shows("5 uploaded")
+        self.assertEqual({self.stored("/drafts/" + name).body for name in NAMES}, {b"new"})
+        self.assertEqual(len(texts(s3.get("/drafts", versions=""), "Version/Key")), 10)
 
     def test_a_limited_key_drops_files_and_signs_out(self):
         b = self.browser
