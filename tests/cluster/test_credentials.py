@@ -17,6 +17,7 @@ from harness import (BIN, SLOW, ClusterTest, curl, fetch, file_path, free_port, 
                      start_together)
 from http11 import SIGNERS
 from masters import MastersTest
+from timing import no_stalls
 
 ACCOUNTS = """root pw admin
 app pw read,write /app/
@@ -166,6 +167,7 @@ class StoreTest(ClusterTest):
             skewed = SECRET.sign("GET", volume.address, path, {}, life)
             self.assertIn(b"clock", self.expect(fetch("GET", volume.url + path, None, skewed), 403).body)
 
+    @no_stalls  # A volume gives up on the source of a copy after three seconds.
     def test_the_signature_decides_who_asks_for_copies(self):
         (volume, other), path = self.cluster.volumes, file_path(self.stored())
         os.unlink(volume.dir + path)

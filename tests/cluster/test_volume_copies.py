@@ -12,6 +12,7 @@ from harness import SLOW, Cluster, poll
 from replicas import metric
 from s3 import MIB, S3Test, etag, files_of, text, with_door
 from s3_stores import ShardedS3Test
+from timing import no_stalls
 
 DATA = random.Random(3).randbytes(3 * MIB + 77)
 FALLBACK = "event=copy-through-master"
@@ -138,6 +139,7 @@ class LocalTest(CopyTest):
         self.assertEqual(files_of(c, copy), [])
 
 
+@no_stalls  # A volume gives up on the source of a copy after three seconds.
 class RemoteTest(CopyTest):
     """Most candidates have no replica of the source."""
     SHARED = True
@@ -196,6 +198,7 @@ class FallbackTest(CopyTest):
 
 
 class ShardTest(ShardedS3Test, CopyTest):
+    @no_stalls  # A volume gives up on the source of a copy after three seconds.
     def test_a_source_on_another_shard(self):
         store = self.sharded(2)
         source, copy = next(self.keys_at(2, [1, 2])), next(self.keys_at(1, [1, 2]))

@@ -5,6 +5,7 @@ import os
 import unittest
 
 from harness import ClusterTest, Raw, fetch, file_path
+from timing import no_stalls
 
 FIELDS = {"Content-Type": "text/html;\tcharset=utf-8",
           "Content-Encoding": "gzip",
@@ -54,6 +55,7 @@ class FieldsTest(ClusterTest):
             self.put("S%d" % size, value, {"Content-Type": FIELDS["Content-Type"]}, status=204)
             self.expect_fields(fetch("GET", url), 200, {"Content-Type"})
 
+    @no_stalls  # A volume gives up on the source of a copy after three seconds.
     def test_carried_along(self):
         for size in SIZES:
             value = os.urandom(size)
