@@ -119,6 +119,7 @@ class LocalTest(CopyTest):
             self.expect(self.s3.get(copy), 404)
         self.has(source, other)
 
+    @no_stalls  # A volume gives up on the source of a copy after three seconds.
     def test_a_corrupt_or_missing_replica_is_replaced_by_another(self):
         c, source, copy = self.cluster, self.source(), self.b + "/copy"
         corrupt, missing, _ = files_of(c, source)
