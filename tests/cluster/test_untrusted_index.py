@@ -18,7 +18,13 @@ class WrongIndexTest(BackupTest):
         self.expect(fetch("HEAD", c.url + "/b/k"), 503)
         self.expect(fetch("DELETE", c.url + "/b/k"), 503)
         self.assertNotEqual(c.larder("ls").returncode, 0)
-        self.assertIn(b"reads are refused", c.larder("status").stdout)
+
+        # While the master checks a volume that has just registered, reads wait, and the status says to wait.
+        def says_so():
+            status = c.larder("status").stdout
+            self.assertRegex(status, b"^writes (and reads )?are refused")
+            return status.startswith(b"writes and reads")
+        poll("the status says that reads are refused", 30 * SLOW, says_so)
 
     @no_stalls  # A master without volumes waits 1.5 seconds for them to register.
     def test_empty_index(self):
