@@ -376,6 +376,11 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
         index_put_id(index, index->id);
     index_apply_usage(index);
     enum status st = index_write(index, sync);
+    /* If only the sync failed, the changes are in LevelDB's log, and appear when it is reopened.
+     * That must happen while their keys are still locked. Otherwise the next edit of such a key
+     * would start from the old record, and undo a change that clients may have read by then. */
+    if (st && sync && index->db)
+        (void)reopen(index);
     if (st)
         ledger_forget(index->options.ledger);
     if (!st)

@@ -97,7 +97,7 @@ struct index {
 
     /* Serializes writes, and protects the members from `broken` to `synced`. */
     pthread_mutex_t write_lock;
-    bool broken;         /* The last write failed. */
+    bool broken;         /* A write failed, and the database has not been reopened since. */
     bool reopened;       /* The database was reopened, and watchers have not been reset yet. */
     bool shards_changed; /* options.shards needs to be called. */
     bool buckets_stale;  /* options.buckets needs to be called for all buckets. */

@@ -1,4 +1,6 @@
 /* The index over a real LevelDB, with a real loop and committer. */
+#include <errno.h>
+
 #include "tests/unit/index_fixture.h"
 
 static struct index_options options(void)
@@ -354,6 +356,35 @@ START_TEST(after_a_failed_write_the_database_is_opened_anew)
 }
 END_TEST
 
+static atomic_bool next_sync_fails;
+
+/* Replaces the C library's function for LevelDB. */
+// NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
+int fdatasync(int fd)
+{
+    if (!atomic_exchange(&next_sync_fails, false))
+        return fsync(fd);
+    errno = EIO;
+    return -1;
+}
+// NOLINTEND(readability-inconsistent-declaration-parameter-name)
+
+/* If the write appeared later, the next edit of the key would start from the old record, and so
+ * undo a write that clients may have read. */
+START_TEST(a_write_whose_sync_fails_does_not_appear_later)
+{
+    ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
+    next_sync_fails = true;
+    ck_assert_int_eq(save("/a", "v:2", ""), ST_IO);
+    const char *seen_first = is_at("/a", "v:2") ? "v:2" : "v:1";
+    ck_assert_int_eq(save("/b", "v:1", ""), ST_OK);
+    ck_assert(is_at("/a", seen_first));
+    close_index();
+    open_index();
+    ck_assert(is_at("/a", seen_first) && is_at("/b", "v:1"));
+}
+END_TEST
+
 /* A write fails, and the next one opens the database anew: both while somebody looks at a key. */
 static bool write_meanwhile(void *arg, const char *key UNUSED, size_t len UNUSED,
                             const struct record *rec UNUSED)
@@ -400,6 +431,7 @@ int main(void)
                                   work_is_found,
                                   volumes_are_kept,
                                   after_a_failed_write_the_database_is_opened_anew,
+                                  a_write_whose_sync_fails_does_not_appear_later,
                                   a_scan_holds_up_nobody,
                                   NULL};
     Suite *suite = suite_create("master_index");
