@@ -135,7 +135,7 @@ class Sharded(Store):
     def __init__(self, disks=None, **options):
         if not os.path.exists(MKVDB):
             means.skip("needs CLUSTER_MKVDB, the program of tests/cluster/mkvdb.c")
-        self.shards, self.etcds, self.last, self.disks = [], [], 1, disks
+        self.shards, self.retired, self.etcds, self.last, self.disks = [], [], [], 1, disks
         super().__init__(start=False, place=self._place, **options)
         self.shards = [Shard(1, [self.master])]
         self.master.disk = "index"
@@ -150,6 +150,9 @@ class Sharded(Store):
 
     def servers(self):
         return self.masters + self.volumes + self.etcds
+
+    def logs(self):
+        return "\n".join(server.log_tail() for server in self.retired + self.servers())
 
     def new_client(self, name="test", timeout=20):
         return ShardedClient(self, name, timeout)
@@ -208,6 +211,7 @@ class Sharded(Store):
         """Ends the masters of one that has left. Returns complaints about its index."""
         complaints = self.misplaced(shard, set())
         self.check()
+        self.retired += shard.masters
         self.shards = [s for s in self.shards if s is not shard]
         self.url = self.masters[0].url
         return complaints
