@@ -5,11 +5,12 @@ import unittest
 import zlib
 
 from batches import Objects
-from harness import BIN, SLOW, build_release, free_port, from_release, poll, start_together
+from harness import BIN, SLOW, build_release, fetch, free_port, from_release, poll, start_together
 from histories import HistoryTest
 from masters import have_etcd
 from s3 import b64, door_of, files_of, joined_etag, text, with_door
 from shards import Groups, Shards, ShardsTest
+from timing import no_stalls
 
 VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
           "/ü /%41?": b"odd", "/" + "long" * 200: b"long", "/large": bytes(range(256)) * 8000}
@@ -218,6 +219,8 @@ class ShardedUpgradeTest(UpgradeTest):
 
 class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
     EARLIER = "d51e1cb"  # It added bucket settings, policies, versions, tags, locks and sidecars.
+    ATTRIBUTES = ("fields", "info", "type")  # Those of a small object with a checksum.
+    VOLUME_OPTIONS = ()
     SETTINGS = {
         "object-lock": b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
                        b"</ObjectLockConfiguration>",
@@ -253,7 +256,7 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
         self.start(store, self.earlier)
         store.settle()
         self.ok(s3.put("/bucket"))
-        self.assertEqual(put("/bucket/text"), ["user.larder." + name for name in ("fields", "info", "type")])
+        self.assertEqual(put("/bucket/text"), ["user.larder." + name for name in self.ATTRIBUTES])
         self.start(store, BIN)
         store.settle()
         self.assertEqual(put("/bucket/packed"), ["user.larder.info"])
@@ -270,7 +273,8 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
         assert_served()
 
     def test_versions_locks_and_settings(self):
-        store = self.new_store(**with_door(volumes=2, subvolumes=2, start=False))
+        store = self.new_store(**with_door(volumes=2, subvolumes=2, start=False,
+                                           volume_options=self.VOLUME_OPTIONS))
         self.start(store, self.earlier)
         store.settle()
         self.enter(store.master)
@@ -297,3 +301,34 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
                   "--replicas", "2", "--subvolumes", "2")
         store.start_master()
         assert_unchanged()
+
+
+class FailoverUpgradeTest(VersionedUpgradeTest):
+    """test_server_upgrade.py covers the directories of this release's `larder server`."""
+
+    EARLIER = "86706ca"  # It added quotas, encryption settings, the packed attribute and the audit position.
+    ATTRIBUTES = ("info",)
+    VOLUME_OPTIONS = ("--encrypted-disks",)
+    SETTINGS = {
+        **VersionedUpgradeTest.SETTINGS,
+        "quota": b"<BucketQuota><Bytes>1000000000</Bytes></BucketQuota>",
+        "encryption": b"<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>"
+                      b"<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>"
+                      b"</ServerSideEncryptionConfiguration>"}
+
+    @no_stalls
+    def test_audit_position(self):
+        """The audit resumes a minute after the start, so only `make soak` waits for that."""
+        store = self.old_store()
+        store.volumes[0].pause()
+        self.expect(fetch("POST", store.url + "/admin/scrub"), 204)
+        poll("the audit runs", 20 * SLOW, lambda: store.admin("/admin/status")["audit"]["running"])
+        store.master.ask_to_end()
+        poll("the master stops", 20 * SLOW, lambda: "event=stopping" in store.master.log_text())
+        store.volumes[0].resume()
+        store.master.stop()
+        self.assertIn("event=interrupted", store.master.log_text())
+        self.start(store, BIN)
+        self.assert_whole(store)
+        if os.environ.get("SOAK"):
+            poll("the audit resumes", 120 * SLOW, lambda: "event=resumed" in store.master.log_text())

@@ -1,0 +1,153 @@
+"""The directories of `larder server` from the release 86706ca open whole, also in a running cluster."""
+import contextlib
+import itertools
+import json
+import subprocess
+import threading
+
+from access import basic
+from failover import FailoverTest, roster
+from harness import build_release, fetch
+from histories import versioning
+from supervised import LARDER, Endpoint, ServerTest, objects
+
+EARLIER = "86706ca"
+ROOT = ("root", "root-password")
+VARIABLES = [f"LARDER_ROOT_USER={ROOT[0]}", f"LARDER_ROOT_PASSWORD={ROOT[1]}", "LARDER_BUCKETS=photos"]
+DOCUMENTS = {
+    ("/photos", "quota"): b"<BucketQuota><Bytes>1000000000</Bytes></BucketQuota>",
+    ("/photos", "object-lock"): b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
+                                b"</ObjectLockConfiguration>",
+    ("/photos/held", "tagging"): b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>",
+    ("/photos/held", "legal-hold"): b"<LegalHold><Status>ON</Status></LegalHold>"}
+
+
+class EarlierStore:
+    """Gives a store of the earlier release access keys, versions and settings, and checks them later."""
+
+    def use_earlier(self, *machines):
+        program = build_release(EARLIER) + "/larder"
+        for machine in machines:
+            machine.program = program
+
+    def earlier_command(self, machine, *args):
+        """The earlier release's own command writes its files, as it did for the operator."""
+        return subprocess.run([*machine.prefix, machine.program, "--store", machine.home, *args],
+                              stdout=subprocess.PIPE, text=True, check=True).stdout
+
+    def add_key(self, machine, name):
+        output = self.earlier_command(machine, "key", "add", name, "--json")
+        [line] = [line for line in output.splitlines() if line.startswith("{")]
+        return name, json.loads(line)["secret_key"]
+
+    def await_key(self, machine, account, status):
+        machine.until(f"the access key {account[0]} gets {status}", lambda: fetch(
+            "GET", machine.url + "/admin/account", None, basic(":".join(account))).status == status)
+
+    def furnish(self, machine):
+        self.kept, self.removed = self.add_key(machine, "kept"), self.add_key(machine, "removed")
+        self.await_key(machine, self.removed, 200)
+        self.earlier_command(machine, "key", "remove", "removed")
+        self.await_key(machine, self.removed, 403)
+        s3 = Endpoint(machine.settings["s3"], ROOT)
+        self.patiently(lambda: versioning(s3, "/photos"), 200)
+        self.versions = {self.expect(s3.put("/photos/held", body), 200).headers["x-amz-version-id"]: body
+                         for body in (b"old", b"new")}
+        for (path, name), body in DOCUMENTS.items():
+            self.expect(s3.put(path, body, **{name: ""}), 200)
+        self.documents = self.read_documents(s3)
+
+    def read_documents(self, s3):
+        return [self.patiently(lambda path=path, name=name: s3.get(path, **{name: ""}), 200).body
+                for path, name in DOCUMENTS]
+
+    def assert_furnished(self, machine):
+        for account, status in (ROOT, 200), (self.kept, 200), (self.removed, 403):
+            self.await_key(machine, account, status)
+        s3 = Endpoint(machine.settings["s3"], ROOT)
+        self.assertEqual(self.read_documents(s3), self.documents)
+        for version, body in self.versions.items():
+            response = self.patiently(lambda version=version: s3.get("/photos/held", versionId=version), 200)
+            self.assertEqual(response.body, body)
+        self.patiently(lambda: s3.delete("/photos/held", versionId=list(self.versions)[-1]), 403)
+
+
+class OneMachine(EarlierStore, ServerTest):
+    def test_directories(self):
+        store = self.local_machine()
+        self.use_earlier(store)
+        store.start("a", "b", "--state-file", "has-store", "--zone", "cellar", env=VARIABLES)
+        stored = self.fill(store, objects(5))
+        self.furnish(store)
+        before = store.record()
+        store.stop()
+
+        store.program = LARDER
+        self.assert_refused(store, ["c", "--state-file", "has-store"], "this machine has had a store")
+        store.start("b", "a", "--state-file", "has-store")
+        self.assert_furnished(store)
+        self.assert_readable(store, stored)
+        for name in "store", "machine", "replicas", "settings":
+            self.assertEqual(store.record()[name], before[name])
+        store.larder("verify", "--deep")
+
+        # The store still knows which access key is the root key, so a new name removes it.
+        store.stop()
+        store.start("a", "b", env=["LARDER_ROOT_USER=renamed", "LARDER_ROOT_PASSWORD=another"])
+        self.await_key(store, ROOT, 403)
+        self.await_key(store, self.kept, 200)
+
+
+class ThreeMachines(EarlierStore, FailoverTest):
+    @contextlib.contextmanager
+    def writing(self, machine):
+        """Writes through the machine meanwhile, and adds the acknowledged objects to `stored`."""
+        done, written = threading.Event(), {}
+
+        def write():
+            for number in itertools.count():
+                key = f"/load/{len(self.stored)}-{number}"
+                with contextlib.suppress(OSError):
+                    if machine.request("PUT", key, key.encode()).status == 201:
+                        written[key] = key.encode()
+                if done.wait(0.2):
+                    return
+        thread = threading.Thread(target=write)
+        thread.start()
+        try:
+            yield
+        finally:
+            done.set()
+            thread.join()
+        self.stored |= written
+
+    def test_one_machine_at_a_time(self):
+        first, second, third = machines = self.new_hosts(3)
+        self.use_earlier(*machines)
+        first.env, first.more["master"] = VARIABLES, ["--repair-share=50"]
+        self.start_cluster(*machines)
+        self.furnish(second)
+        first.env, first.more["master"] = [], []
+        before = roster(first)
+        self.assertEqual((first.record()["format"], before["options"]["repair-share"]), (2, "50"))
+        seats = [machine.record()["seat"] for machine in machines]
+
+        for machine, other in (second, third), (first, second), (third, first):
+            with self.writing(other):
+                machine.stop()
+                self.assert_serves(other)
+                machine.program = LARDER
+                machine.start("a")
+                self.await_cluster(*machines)
+            self.assert_serves(machine)
+            for each in machines:
+                self.assert_furnished(each)
+
+        # The cluster is still the same one, with the same members of etcd.
+        for name in "log", "seats", "options", "replicas":
+            self.assertEqual(roster(third)[name], before[name])
+        for machine, seat in zip(machines, seats, strict=True):
+            self.assertEqual(machine.record()["seat"]["peers"], seat["peers"])
+            self.assertFalse((machine / "a/index.old").exists())
+        first.until("the store is intact", lambda: "all is well" in first.larder(
+            "verify", "--deep", status=None))
