@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/access/account_table.h"
+#include "common/access/account_merge.h"
 #include "common/access/secret.h"
 #include "common/base/text.h"
 #include "common/format/address.h"

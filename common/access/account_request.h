@@ -5,6 +5,7 @@
 
 #include "common/access/account_table.h"
 #include "common/access/account_text.h"
+#include "common/base/status.h"
 
 enum account_action { ACCOUNT_ADD, ACCOUNT_UPDATE, ACCOUNT_REMOVE };
 

@@ -1,11 +1,8 @@
 /*
- * The accounts that belong to a store, and the rules by which a credentials file changes them.
+ * The accounts that belong to a store. account_merge.h has the rules by which files change them.
  *
  * Every change raises the table's revision, and each name remembers the revision at which it last
- * changed, even after its removal. That is how the table tells an edit of a file from an old file.
- *
- * A master applies the same rules to its own file in memory. An edit is therefore in force on that
- * master even while it cannot be stored.
+ * changed, even after its removal. The table also remembers when it revoked a secret key.
  */
 #ifndef LARDER_COMMON_ACCOUNT_TABLE_H
 #define LARDER_COMMON_ACCOUNT_TABLE_H
@@ -14,29 +11,23 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
-#include "common/base/status.h"
-
-struct buf;
+#include "common/base/buf.h"
 
 /* The route, and the purposes (seal.h) under which its bodies are sealed. */
 #define ACCOUNTS_PATH     "/admin/accounts"
 #define ACCOUNTS_REQUEST  "accounts request"
 #define ACCOUNTS_RESPONSE "accounts response"
 
-/* A mirror has a line that consists of this text and the revision that it was written from. */
-#define ACCOUNTS_STAMP "#revision="
+/* JSON can represent this and many later revisions. */
+#define ACCOUNTS_REVISION_MAX (UINT64_C(1) << 52)
 
-/* How a credentials file relates to the stored accounts. */
-enum account_source {
-    /* The file's accounts exist in addition to the stored ones, and hide those of the same name. */
-    SOURCE_SEPARATE,
-    /* The file is a copy of the table, which may have been edited. It can change only the names
-     * that have not changed since its stamp. Without a stamp, it removes and revives nothing. */
-    SOURCE_MIRROR,
-    /* The file is never written. The lines that differ from its last import count. */
-    SOURCE_IMPORT
-};
-#define ACCOUNT_SOURCES "separate|mirror|import"
+/* The parts of a normalized line. Each includes those before it. */
+enum account_part { ACCOUNT_NAME, ACCOUNT_SECRET, ACCOUNT_LINE };
+
+size_t account_line_length(const char *line, enum account_part part);
+bool account_lines_match(const char *a, const char *b, enum account_part part) MUST_CHECK;
+/* Returns 0 only if memory runs out. */
+uint64_t account_line_digest(const char *line, enum account_part part);
 
 struct account_entry {
     struct account_entry *next; /* The entries are in the order of their creation. */
@@ -55,12 +46,15 @@ struct account_table {
     uint64_t revision;
     uint64_t horizon; /* Removals up to this revision may have been forgotten. */
     struct account_entry *first, *last;
-    void *tree;   /* The entries by name. */
-    bool changed; /* The table differs from its stored form. */
-    /* The table has only caught up with a mirror. An even newer mirror may still replace it, so its
-     * next revision does not follow the clock. */
-    bool follows_mirror;
-    bool failed; /* Memory has run out. */
+    void *tree;          /* The entries by name. */
+    bool changed;        /* The table differs from its stored form. */
+    bool follows_mirror; /* The changes have only caught up with a mirror. */
+    bool is_doubtful;    /* The table may be outdated, so a mirror may know better. */
+    /* If this is not 0, the table is full. A file can then only shrink it, and the stored form
+     * forgets removals until it has at most this size. */
+    size_t size_limit;
+    struct buf refused; /* For messages, the names for which the table did not follow a file. */
+    bool failed;        /* Memory has run out. */
 };
 
 /* Parses the stored form into an empty table. Returns false if it is invalid. */
@@ -70,21 +64,25 @@ bool account_table_parse(struct account_table *table, const char *text) MUST_CHE
 void account_table_commit(struct account_table *table, uint64_t now_ms, struct buf *out);
 void account_table_free(struct account_table *table); /* Leaves an empty table. */
 
+/* Returns true if the table is empty, or has been restored from a mirror and not changed since. A
+ * newer mirror may then replace it. */
+bool account_table_is_provisional(const struct account_table *table) MUST_CHECK;
+
+struct account_entry *account_table_find(const struct account_table *table, const char *name);
+/* Returns NULL if memory runs out. */
+struct account_entry *account_table_find_or_add(struct account_table *table, const char *name);
 /* Returns the line of an account, or NULL. */
 const char *account_table_line(const struct account_table *table, const char *name);
-/* Sets the line of an account, or removes the account if `line` is NULL. */
+/* Sets the line of an account, or removes the account if `line` is NULL. The former secret key, if
+ * it was another, counts as revoked. */
 void account_table_set(struct account_table *table, const char *name, const char *line);
-
-/* Applies the content of a credentials file. A file without accounts changes nothing. If the file
- * is invalid, it appends the reason to `why`, and the table must not be used any more. */
-enum status account_table_merge(struct account_table *table, const struct buf *content,
-                                enum account_source source, struct buf *why) MUST_CHECK;
+/* Works like that, but revokes nothing, because a file may put back what it has replaced itself. */
+void account_table_import(struct account_table *table, const char *name, const char *line);
+/* Returns the revision at which the secret key of this line was last revoked, or 0. */
+uint64_t account_table_revoked_at(const struct account_table *table, const char *line);
 
 /* Appends the accounts as the lines of a credentials file. With `confirmed`, it leaves out those
  * whose secret key the merged file does not have. */
 void account_table_add_lines(const struct account_table *table, bool confirmed, struct buf *out);
-
-/* Returns the stamp in the content of a credentials file, or 0 if it has none. */
-uint64_t account_table_stamp(const char *content);
 
 #endif

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/access/account_request.h"
+#include "common/access/account_stamp.h"
 #include "common/access/seal.h"
 #include "common/access/secret.h"
 #include "common/base/json_writer.h"
@@ -129,7 +130,24 @@ static void editing_free(struct editing *editing)
 static enum status merge_file(void *arg, struct account_table *table, struct buf *why)
 {
     const struct editing *editing = arg;
-    return account_table_merge(table, &editing->body, (enum account_source)editing->source, why);
+    return account_merge(table, &editing->body, (enum account_source)editing->source, why);
+}
+
+/* The waiting edits of the mirror do not fit, so only the one for the request's account is stored.
+ * The mirror's other accounts are in force on this master, and become `others`. */
+static enum status merge_one_account(const struct editing *editing, struct account_table *table,
+                                     struct account_table *others)
+{
+    const struct master *master = editing->change.worker->master;
+    const char *name = buf_text(&editing->request.name);
+    struct stored_accounts stored = {0};
+    enum status st = accounts_read_stored(master, &stored)
+                         ? ST_LAGGING
+                         : accounts_merge_file(master, &stored.table);
+    *others = stored.table;
+    account_table_set(table, name, account_table_line(others, name));
+    account_table_import(others, name, NULL);
+    return st;
 }
 
 /* The request first stores the edits of a mirror that are still waiting. An imported file has no
@@ -140,9 +158,13 @@ static enum status apply_request(void *arg, struct account_table *table, struct 
     const struct master *master = editing->change.worker->master;
     struct account_table others = {0};
     unsigned role = master->config->credentials_role;
-    enum status st = role == SOURCE_IMPORT
-                         ? ST_OK
-                         : accounts_merge_file(master, role == SOURCE_SEPARATE ? &others : table);
+    enum status st = ST_OK;
+    if (role == SOURCE_SEPARATE)
+        st = accounts_merge_file(master, &others);
+    else if (role == SOURCE_MIRROR && table->size_limit)
+        st = merge_one_account(editing, table, &others);
+    else if (role == SOURCE_MIRROR)
+        st = accounts_merge_file(master, table);
     if (!st)
         st = account_request_apply(&editing->request, table, &others, why);
     account_table_free(&others);
@@ -156,6 +178,13 @@ static void describe_result(const struct editing *editing, const struct account_
     const char *name = buf_text(&request->name), *line = account_table_line(table, name);
     if (editing->change.edit == merge_file) {
         account_table_add_lines(table, false, out);
+        if (table->refused.len) {
+            buf_addf(out, ACCOUNTS_REFUSED "%s\n", buf_text(&table->refused));
+            log_event(LOG_WARN, "master",
+                      "request=%s peer=%s event=accounts-refused accounts=\"%s\"",
+                      http_request_id(editing->req), http_request_peer(editing->req),
+                      buf_text(&table->refused));
+        }
         buf_addf(out, ACCOUNTS_STAMP "%" PRIu64 "\n", table->revision);
         return;
     }
@@ -178,6 +207,13 @@ static void edited(void *arg, enum status st, const char *why, const struct acco
 {
     struct editing *editing = arg;
     struct buf out = BUF_INIT;
+    bool is_file = editing->change.edit == merge_file;
+    if (is_file && !st && table->size_limit) { /* Only the file's removals have been stored. */
+        st = ST_TOO_LARGE;
+        why = ACCOUNTS_TOO_LARGE;
+    }
+    if (is_file && (!st || st == ST_TOO_LARGE))
+        accounts_note_oversized_file(editing->change.worker->master, st == ST_TOO_LARGE);
     if (st) {
         http_reply_status(editing->req, st, why);
     } else {

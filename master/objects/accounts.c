@@ -12,6 +12,7 @@
 #include "common/access/seal.h"
 #include "common/access/secret.h"
 #include "common/base/log.h"
+#include "common/base/loop.h"
 #include "master/buckets/sealed_accounts.h"
 #include "master/buckets/table.h"
 #include "master/cluster/cluster.h"
@@ -37,9 +38,12 @@
 /* The bits of the inputs. The digest of the stored accounts follows them. */
 enum { VALID = 1, EXISTS = 2, UNKNOWN = 4, TRUSTED = 8, AWAITED = 16, DIGEST_SHIFT = 8 };
 
+enum { UNSTORED_MS = 10000, OVERSIZED_MS = 30000 };
+
 struct accounts {
     struct credentials *in_force;
     _Atomic uint64_t inputs; /* What `in_force` was made from, or 0 if it must be made again. */
+    _Atomic uint64_t unstored_since_ms, oversized_until_ms; /* These are 0 if all is well. */
     /* The lock protects the remaining members, and serializes the changes of `in_force`. */
     pthread_mutex_t lock;
     struct buf file; /* The last content of the file that was valid and had accounts. */
@@ -102,7 +106,7 @@ static enum status merge_file(const struct master *master, struct account_table 
 {
     struct buf why = BUF_INIT;
     enum status st =
-        account_table_merge(table, &master->accounts->file, master->config->credentials_role, &why);
+        account_merge(table, &master->accounts->file, master->config->credentials_role, &why);
     buf_free(&why);
     return st;
 }
@@ -189,7 +193,12 @@ static bool compute(struct master *master)
     struct stored_accounts stored = {0};
     struct buf lines = BUF_INIT;
     const char *why = accounts_read_stored(master, &stored);
+    stored.table.is_doubtful = why != NULL;
     lines.failed = merge_file(master, &stored.table) != ST_OK;
+    if (why || !stored.table.changed || master->config->credentials_role != SOURCE_MIRROR)
+        accounts->unstored_since_ms = 0;
+    else if (!accounts->unstored_since_ms)
+        accounts->unstored_since_ms = loop_now_ms();
     account_table_add_lines(&stored.table, why != NULL, &lines);
     if (why && why != accounts->logged && find_settings(master))
         log_event(LOG_ERROR, "master", "event=accounts-unavailable error=\"%s\"", why);
@@ -226,6 +235,24 @@ bool accounts_confirm(struct master *master, const struct account *account)
         return true;
     accounts_refresh(master);
     return credentials_still_have(master->credentials, account);
+}
+
+/* --- Edits that cannot be stored --- */
+
+bool accounts_have_unstored_edits(const struct master *master)
+{
+    uint64_t since_ms = master->accounts ? master->accounts->unstored_since_ms : 0;
+    return since_ms && loop_now_ms() > since_ms + UNSTORED_MS;
+}
+
+void accounts_note_oversized_file(const struct master *master, bool is_oversized)
+{
+    master->accounts->oversized_until_ms = is_oversized ? loop_now_ms() + OVERSIZED_MS : 0;
+}
+
+bool accounts_have_oversized_file(const struct master *master)
+{
+    return master->accounts && loop_now_ms() < master->accounts->oversized_until_ms;
 }
 
 /* --- Accounts that are newer than the index --- */

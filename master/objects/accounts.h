@@ -1,6 +1,6 @@
 /*
  * Decides which accounts are in force on this master. They come from two places: the accounts that
- * belong to the store (buckets/sealed_accounts.h), and the --credentials file. account_table.h has
+ * belong to the store (buckets/sealed_accounts.h), and the --credentials file. account_merge.h has
  * the rules that combine them.
  *
  * If the stored accounts cannot be read, or the index may be outdated, only those of the file work.
@@ -9,7 +9,7 @@
 #ifndef LARDER_MASTER_ACCOUNTS_H
 #define LARDER_MASTER_ACCOUNTS_H
 
-#include "common/access/account_table.h"
+#include "common/access/account_merge.h"
 
 struct account;
 struct master;
@@ -34,6 +34,14 @@ bool accounts_confirm(struct master *master, const struct account *account) MUST
 
 /* Returns whether some of the accounts in force come from the store, or mirror its accounts. */
 bool accounts_are_stored(const struct master *master) MUST_CHECK;
+
+/* Returns whether this master's mirror has had edits for a while that the store has not accepted.
+ */
+bool accounts_have_unstored_edits(const struct master *master) MUST_CHECK;
+/* The leader notes whether the last file that a machine sent was too large. That machine repeats
+ * its request, so the note expires. */
+void accounts_note_oversized_file(const struct master *master, bool is_oversized);
+bool accounts_have_oversized_file(const struct master *master) MUST_CHECK;
 
 /* Call this if signature_check() has returned `st`. If an account that this master's index lacks so
  * far may explain that, it returns true, and later calls `retry`, which must check the request once

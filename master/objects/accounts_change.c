@@ -17,6 +17,8 @@
 #include "master/objects/settings_change.h"
 
 enum { RETRY_MS = 20, GIVE_UP_MS = 20000, RESEAL_MS = 500, DOCUMENT_MAX = SETTINGS_BYTES_MAX - 64 };
+/* A table of this size fits into a document after sealing and base64. */
+enum { TABLE_MAX = DOCUMENT_MAX / 4 * 3 - 64 };
 
 static void finish(struct accounts_change *change, enum status st, const char *why)
 {
@@ -78,7 +80,7 @@ static enum status store(struct accounts_change *change, uint64_t base, struct b
     account_table_commit(&change->table, clock_latest_ms(change->worker->master), &text);
     enum status st = accounts_seal(&document, base, &text) ? ST_OK : ST_NO_MEMORY;
     if (!st && document.len > DOCUMENT_MAX) {
-        buf_adds(why, "the stored access keys would exceed 512 KiB; remove some first");
+        buf_adds(why, ACCOUNTS_TOO_LARGE);
         st = ST_TOO_LARGE;
     }
     const struct settings_change update = {.text[SETTING_ACCOUNTS] = document.data};
@@ -98,13 +100,20 @@ static void attempt(void *arg)
     enum status st = read_table(change, &stored, &why);
     account_table_free(&change->table);
     change->table = stored.table;
+    change->table.size_limit = change->is_full ? TABLE_MAX : 0;
     if (!st && change->edit)
         st = change->edit(change->arg, &change->table, &why);
     if (!st && change->table.failed)
         st = ST_NO_MEMORY;
     bool must_store = change->table.changed || stored.needs_reseal;
-    if (st || !must_store || (st = store(change, stored.number, &why)))
+    if (!st && must_store)
+        st = store(change, stored.number, &why);
+    if (st == ST_TOO_LARGE && !change->is_full) { /* A removal must succeed even so. */
+        change->is_full = true;
+        loop_timer_set(change->timer, 0);
+    } else if (st || !must_store) {
         finish(change, st, buf_text(&why));
+    }
     buf_free(&why);
 }
 
@@ -112,6 +121,7 @@ enum status accounts_change(struct accounts_change *change)
 {
     if (!(change->timer = loop_timer_new(change->worker->loop, attempt, change)))
         return ST_NO_MEMORY;
+    change->is_full = false;
     change->until_ms = loop_now_ms() + GIVE_UP_MS;
     loop_timer_set(change->timer, 0);
     return ST_OK;

@@ -3,15 +3,19 @@
 #define LARDER_MASTER_ACCOUNTS_CHANGE_H
 
 #include "common/access/account_table.h"
+#include "common/base/status.h"
 
 struct worker;
+
+#define ACCOUNTS_TOO_LARGE "the stored access keys would exceed 512 KiB; remove some first"
 
 /* The caller owns this struct, which must stay valid until `done` is called. */
 struct accounts_change {
     struct worker *worker; /* Its master must be the leader. */
     const char *request_id;
-    /* Edits the table. It is called again, with a new table, if another change came first. If it
-     * fails, it may append the reason to `why`. If it is NULL, the table is only sealed again. */
+    /* Edits the table. It is called again, with a new table, if another change came first, and
+     * with a `size_limit` if the result was too large. If it fails, it may append the reason to
+     * `why`. If it is NULL, the table is only sealed again. */
     enum status (*edit)(void *arg, struct account_table *table, struct buf *why);
     bool discards; /* The stored accounts must be unreadable, and are replaced by none. */
     /* Called once. After ST_OK, `table` is durable and in force. `why` may be NULL. */
@@ -20,6 +24,7 @@ struct accounts_change {
     /* The remaining members are private. */
     struct loop_timer *timer;
     uint64_t until_ms;
+    bool is_full;
     struct account_table table;
 };
 

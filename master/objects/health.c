@@ -27,6 +27,7 @@
 #include "master/index/clock.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
+#include "master/objects/accounts.h"
 #include "master/repair/census.h"
 #include "master/shards/view.h"
 #include "master/volumes/disks.h"
@@ -736,6 +737,15 @@ static void check_accounts(const struct master *master, struct health *health)
     if (why)
         health_add(health, credentials_are_empty(credentials) ? HEALTH_ALL : HEALTH_WARNING, NULL,
                    "%s", why);
+    if (accounts_have_oversized_file(master))
+        health_add(health, HEALTH_WARNING,
+                   "Shorten the file that the log of 'larder server' names on that machine",
+                   "a machine's credentials file has more access keys than the store can hold, so "
+                   "its additions apply only there");
+    else if (accounts_have_unstored_edits(master))
+        health_add(health, HEALTH_WARNING, "Find the cause in the log of 'larder server'",
+                   "the edits of this machine's credentials file have not been stored, so they "
+                   "apply only here");
 }
 
 static void check_reloads(const struct master *master, struct health *health)

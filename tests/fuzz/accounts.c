@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/access/account_merge.h"
 #include "common/access/account_request.h"
 #include "common/access/seal.h"
 #include "common/access/secret.h"
@@ -53,7 +54,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     finish(&table, account_table_parse(&table, buf_text(&input)) && table.revision < UINT32_MAX);
     for (enum account_source source = SOURCE_SEPARATE; source <= SOURCE_IMPORT; source++) {
         check(account_table_parse(&table, START), "the first table is valid");
-        finish(&table, !account_table_merge(&table, &input, source, &why));
+        finish(&table, !account_merge(&table, &input, source, &why));
+        check(account_table_parse(&table, START), "the first table is valid");
+        table.size_limit = strlen(START);
+        finish(&table, !account_merge(&table, &input, source, &why));
     }
     check(account_table_parse(&table, START), "the first table is valid");
     finish(&table, !account_request_parse(&request, &input) &&

@@ -2,7 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/access/account_table.h"
+#include "common/access/account_merge.h"
+#include "common/access/account_stamp.h"
 #include "common/base/buf.h"
 #include "tests/unit/suite.h"
 
@@ -26,7 +27,7 @@ static const char *merge(enum account_source source, const char *lines, uint64_t
     buf_adds(&file, lines);
     if (stamp)
         buf_addf(&file, ACCOUNTS_STAMP "%" PRIu64 "\n", stamp);
-    ck_assert_msg(!account_table_merge(&table, &file, source, &why), "%s", buf_text(&why));
+    ck_assert_msg(!account_merge(&table, &file, source, &why), "%s", buf_text(&why));
     buf_free(&file);
     commit();
     buf_clear(&text);
@@ -81,9 +82,10 @@ START_TEST(forgotten_removals_revive_nothing)
     (void)merge(SOURCE_MIRROR, "a 1 read\n", 0);
     uint64_t old = table.revision;
     for (int i = 0; i < 1500; i++) {
-        char name[16];
+        char name[16], line[32];
         (void)snprintf(name, sizeof name, "n%d", i);
-        account_table_set(&table, name, "temporary");
+        (void)snprintf(line, sizeof line, "%s 1 read", name);
+        account_table_set(&table, name, line);
         account_table_set(&table, name, NULL);
         if (i % 100 == 99)
             commit();

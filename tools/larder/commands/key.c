@@ -3,13 +3,16 @@
  * a master, which stores it, or it edits a credentials file.
  *
  * The local store of `larder server` gets both: the request while it can store the change, and
- * otherwise an edit of its file, which it stores later.
+ * otherwise an edit of its file, which it stores later. If the store has other machines, such an
+ * edit revokes nothing there, so the command then fails.
  */
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "common/access/account_request.h"
+#include "common/access/account_stamp.h"
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
 #include "common/access/secret.h"
@@ -21,6 +24,7 @@
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/files/edited_file.h"
+#include "tools/larder/server/inspection.h"
 #include "tools/larder/server/mirror.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/arguments.h"
@@ -48,6 +52,7 @@ struct key_command {
     const char *name;
     const char *path;           /* The credentials file, or NULL if there is none. */
     struct client *client;      /* NULL if the command works on the file. */
+    bool is_partial;            /* The file stands in for a store that has other machines. */
     struct account_text wanted; /* The parts that the options give. The others are empty. */
     struct edited_file edited;
     struct survey before, after;
@@ -168,6 +173,37 @@ static bool is_mirror(const char *path)
     return len >= suffix && strcmp(path + len - suffix, "/" MIRROR_NAME) == 0;
 }
 
+/* Returns true unless the local record of `larder server` shows that this is the only machine. */
+static bool has_other_machines(void)
+{
+    char self[IDENTITY_SIZE + 1];
+    const char *why;
+    struct buf path = BUF_INIT, text = BUF_INIT;
+    buf_addf(&path, "%s/" RECORD_FILE, local_config_disk());
+    struct membership *members = durable_read(AT_FDCWD, buf_text(&path), &text)
+                                     ? NULL
+                                     : membership_parse(buf_text(&text), text.len, self, &why);
+    bool has_others = !members || (members->roster ? members->roster->count > 1 : members->joined);
+    membership_free(members);
+    buf_free(&path);
+    buf_free(&text);
+    return has_others;
+}
+
+/* Returns false if the change has not reached the whole store. */
+static bool check_is_everywhere(struct key_command *key)
+{
+    if (key->client || !key->is_partial)
+        return true;
+    buf_addf(&key->why,
+             "the store cannot be changed from here at present, so other machines still accept "
+             "'%s' as it was. Only %s has the change, which the store receives once this machine "
+             "can write to it. Repeat the command on a machine that can, or confirm the change "
+             "later with 'larder key list'",
+             key->name, key->path);
+    return false;
+}
+
 static void turn_to_file(struct key_command *key)
 {
     client_free(key->client);
@@ -176,6 +212,9 @@ static void turn_to_file(struct key_command *key)
     if (key->name && is_mirror(key->path))
         output_note("The store cannot be changed at present, so this command edits the credentials "
                     "file. Other machines get the change once the store accepts writes.");
+    if (!key->name && key->is_partial)
+        output_note("The store's access keys cannot be read at present, so this list shows only "
+                    "this machine's credentials file.");
 }
 
 /* Returns the response, or NULL. If key->client is then NULL, the file is to be used instead. */
@@ -204,7 +243,7 @@ static void exchange_file(const struct key_command *key)
     struct mirror mirror = {.path = key->path, .post = post, .arg = key->client};
     if (key->path && secret_is_set() && mirror_read(&mirror)) {
         mirror.source = is_mirror(key->path) ? SOURCE_MIRROR : SOURCE_IMPORT;
-        if (mirror.source == SOURCE_IMPORT || account_table_stamp(buf_text(&mirror.content)))
+        if (mirror.source == SOURCE_IMPORT || account_stamp_revision(buf_text(&mirror.content)))
             (void)!mirror_exchange(&mirror);
     }
     mirror_free(&mirror);
@@ -216,7 +255,7 @@ static void warn_of_own_line(const struct key_command *key)
     struct mirror own = {.path = key->path};
     struct account_table table = {0};
     if (key->path && !is_mirror(key->path) && mirror_read(&own) &&
-        !account_table_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
+        !account_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
         account_table_line(&table, key->name))
         output_note("Your own credentials file still has the old line of this account. Delete or "
                     "change it too, because that file applies while the stored access keys cannot "
@@ -337,6 +376,7 @@ static bool remove_account(struct key_command *key)
     bool ok = key->client && change_store(key, ACCOUNT_REMOVE);
     if (!key->client)
         ok = load(key, true) && require_account(key) && save(key, NULL);
+    ok = ok && check_is_everywhere(key);
     if (ok)
         say("Removed '%s' from %s.\n", key->name, place(key));
     return ok;
@@ -472,7 +512,7 @@ static bool add_account(struct key_command *key)
         return false;
     if (print_account(key, generated) && output_flush()) {
         print_notes(key);
-        return true;
+        return !changes || check_is_everywhere(key);
     }
     buf_clear(&key->why);
     buf_addf(&key->why, "the account '%s' was saved, but could not be printed%s", key->name,
@@ -583,6 +623,7 @@ static int try_local_store(struct key_command *key)
 {
     if (!local_config_secret())
         return EXIT_OK;
+    key->is_partial = local_config_disk() && has_other_machines();
     if (!arguments_connect(local_config_master(), key->ca, key->secret))
         return EXIT_TROUBLE;
     if (secret_is_set() || access_key_is_set())

@@ -5,12 +5,14 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/access/account_stamp.h"
 #include "common/access/credentials.h"
 #include "common/access/seal.h"
 #include "common/base/file_writers.h"
 #include "common/base/text.h"
 #include "common/format/url.h"
 #include "tools/larder/files/edited_file.h"
+#include "tools/larder/terminal/output.h"
 
 enum { UNDONE_MAX = 200 }; /* The length after which no more names are listed. */
 
@@ -60,10 +62,9 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
 {
     struct rewrite rewrite = {.mirror = mirror};
     struct buf text = BUF_INIT;
-    bool ok =
-        text_decode(&text, buf_text(&mirror->content), mirror->content.len) &&
-        !account_table_merge(&rewrite.file, &mirror->content, SOURCE_SEPARATE, &mirror->why) &&
-        !account_table_merge(&rewrite.store, stored, SOURCE_SEPARATE, &mirror->why);
+    bool ok = text_decode(&text, buf_text(&mirror->content), mirror->content.len) &&
+              !account_merge(&rewrite.file, &mirror->content, SOURCE_SEPARATE, &mirror->why) &&
+              !account_merge(&rewrite.store, stored, SOURCE_SEPARATE, &mirror->why);
     rewrite.rest = text.data;
     rewrite.line_end = strchr(buf_text(&text), '\n') ? "\n" : "\r";
     ok = ok && !credentials_scan_eager(&mirror->content, mirror->path, rewrite_account, &rewrite,
@@ -76,7 +77,7 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
         if (rewrite.file.first)
             note_undone(mirror, entry->name);
     }
-    buf_addf(&rewrite.out, ACCOUNTS_STAMP "%" PRIu64 "\n", mirror->revision);
+    account_stamp_add(&rewrite.out, mirror->revision, &rewrite.store);
     buf_free(&mirror->content);
     mirror->content = rewrite.out;
     account_table_free(&rewrite.file);
@@ -128,13 +129,46 @@ bool mirror_read(struct mirror *mirror)
     return (!st || st == ST_NOT_FOUND) && is_finished;
 }
 
+/* The mirror may have the only copy of a secret key that the store has refused. */
+static bool keep_copy(struct mirror *mirror, struct buf *path)
+{
+    struct edited_file file = {.dir_fd = -1};
+    buf_addf(path, "%s.refused-%" PRIu64, mirror->path,
+             account_stamp_revision(buf_text(&mirror->content)));
+    bool ok = buf_ok(path) && edited_file_open(&file, path->data, true, &mirror->why) &&
+              (buf_equal(&file.content, &mirror->content) ||
+               edited_file_replace(&file, &mirror->content, &mirror->why));
+    mirror->is_local = !ok;
+    edited_file_close(&file);
+    return ok;
+}
+
+static void report_refusal(const struct mirror *mirror, const char *names, const struct buf *copy)
+{
+    int len = (int)strcspn(names, "\n");
+    if (copy->len)
+        output_error("%s differed from the store's access keys in %.*s. The store has kept its "
+                     "own, because the file stems from another state of the store, or conflicts "
+                     "with a change there. Compare the file with its former content in %s, repeat "
+                     "the changes that you need with 'larder key', and delete that copy",
+                     mirror->path, len, names, copy->data);
+    else
+        output_error("the store has refused %.*s in %s, because it has revoked those secret keys. "
+                     "Give those lines new ones, or delete them",
+                     len, names, mirror->path);
+}
+
 bool mirror_exchange(struct mirror *mirror)
 {
-    struct buf stored = BUF_INIT;
+    struct buf stored = BUF_INIT, copy = BUF_INIT;
     bool ok = mirror_merge(mirror, &stored);
-    mirror->revision = account_table_stamp(buf_text(&stored));
+    const char *refused = strstr(buf_text(&stored), "\n" ACCOUNTS_REFUSED);
+    mirror->revision = account_stamp_revision(buf_text(&stored));
     if (ok && mirror->source == SOURCE_MIRROR && mirror->revision)
-        ok = write_back(mirror, &stored);
+        ok = (!refused || keep_copy(mirror, &copy)) && write_back(mirror, &stored);
+    if (ok && refused)
+        report_refusal(mirror, refused + strlen("\n" ACCOUNTS_REFUSED), &copy);
+    buf_free(&copy);
     buf_free(&stored);
     return ok;
 }

@@ -1,11 +1,11 @@
 /*
- * Exchanges a credentials file with the store's accounts (common/access/account_table.h). The
+ * Exchanges a credentials file with the store's accounts (common/access/account_merge.h). The
  * master merges the file, and a mirror is then rewritten from the result.
  */
 #ifndef LARDER_TOOLS_MIRROR_H
 #define LARDER_TOOLS_MIRROR_H
 
-#include "common/access/account_table.h"
+#include "common/access/account_merge.h"
 #include "common/base/buf.h"
 
 #define MIRROR_NAME "security/credentials"
@@ -32,7 +32,8 @@ bool mirror_read(struct mirror *mirror) MUST_CHECK;
  * `stored`. It blocks, and does not touch the file. */
 bool mirror_merge(struct mirror *mirror, struct buf *stored) MUST_CHECK;
 /* Sends `content`, and blocks. Returns false unless the store has merged it, and a mirror has been
- * brought up to date. */
+ * brought up to date. If the store refuses a part, this prints the names, and keeps a copy of the
+ * mirror. */
 bool mirror_exchange(struct mirror *mirror) MUST_CHECK;
 void mirror_free(struct mirror *mirror);
 

@@ -84,7 +84,7 @@ static bool check_own_file(const struct machine *machine)
     struct mirror own = {.path = machine->members->settings[SETTING_CREDENTIALS]};
     struct account_table table = {0};
     bool has_name = *own.path && mirror_read(&own) &&
-                    !account_table_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
+                    !account_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
                     account_table_line(&table, key->name);
     bool cannot_store = *own.path && machine->options->setup_only;
     if (has_name)
@@ -128,14 +128,16 @@ bool root_key_choose(struct machine *machine)
 
 struct survey {
     const struct root_key *key;
-    unsigned own_line, former_line; /* The numbers of these lines, or 0. */
-    bool is_marked, is_current;     /* These describe the key's own line. */
+    unsigned own_line, former_line;         /* The numbers of these lines, or 0. */
+    bool is_marked, has_secret, is_current; /* These describe the key's own line. */
+    bool has_accounts;
 };
 
 static void survey_account(void *arg, const struct account_line *line)
 {
     struct survey *survey = arg;
     const struct account *account = line->account;
+    survey->has_accounts = true;
     bool is_marked = strcmp(line->comment, ROOT_MARK) == 0;
     if (strcmp(account_name(account), survey->key->name) != 0) {
         survey->former_line = is_marked ? line->number : survey->former_line;
@@ -143,9 +145,9 @@ static void survey_account(void *arg, const struct account_line *line)
     }
     survey->own_line = line->number;
     survey->is_marked = is_marked;
-    survey->is_current = is_marked && account_may(account, RIGHT_KEYS, "/", 1) &&
-                         !account_expires_ms(account) &&
-                         strcmp(account_secret(account), survey->key->secret.data) == 0;
+    survey->has_secret = strcmp(account_secret(account), survey->key->secret.data) == 0;
+    survey->is_current = is_marked && survey->has_secret &&
+                         account_may(account, RIGHT_KEYS, "/", 1) && !account_expires_ms(account);
 }
 
 static bool replace_line(struct buf *content, unsigned number, const char *line, struct buf *why)
@@ -159,13 +161,8 @@ static bool replace_line(struct buf *content, unsigned number, const char *line,
     return ok;
 }
 
-/* What an edit has done. */
-struct outcome {
-    bool has_changed, has_removed, has_taken_over;
-};
-
-static bool edit_accounts(const struct root_key *key, struct buf *content, struct outcome *outcome,
-                          struct buf *why)
+static bool edit_accounts(const struct root_key *key, struct buf *content,
+                          struct root_key_outcome *outcome, struct buf *why)
 {
     struct survey survey;
     do {
@@ -177,6 +174,8 @@ static bool edit_accounts(const struct root_key *key, struct buf *content, struc
     } while (survey.former_line);
     outcome->has_changed = outcome->has_removed || !survey.is_current;
     outcome->has_taken_over = survey.own_line && !survey.is_marked;
+    outcome->has_replaced_secret = survey.is_marked && !survey.has_secret;
+    outcome->has_added = !survey.own_line && survey.has_accounts && !outcome->has_removed;
     struct buf line = BUF_INIT;
     buf_addf(&line, "%s %s admin " CREDENTIALS_KEYS_MARK " " ROOT_MARK, key->name,
              key->secret.data);
@@ -187,17 +186,32 @@ static bool edit_accounts(const struct root_key *key, struct buf *content, struc
     return ok;
 }
 
-static void report(struct root_key *key, const struct outcome *outcome)
+/* The mirror and the store may give rise to the same message. */
+static bool is_news(bool has_happened, bool *was_reported)
 {
-    if (key->has_reported)
-        return;
-    if (outcome->has_removed)
+    bool is_first = has_happened && !*was_reported;
+    *was_reported |= has_happened;
+    return is_first;
+}
+
+static void report(struct root_key *key, const struct root_key_outcome *outcome)
+{
+    struct root_key_outcome *reported = &key->reported;
+    if (is_news(outcome->has_removed, &reported->has_removed))
         output_error("%s has changed, so the former root access key was removed", key->origin);
-    if (outcome->has_taken_over)
+    if (is_news(outcome->has_taken_over, &reported->has_taken_over))
         output_error("%s names an existing access key, which now has the given secret key and all "
                      "permissions",
                      key->origin);
-    key->has_reported = outcome->has_removed || outcome->has_taken_over;
+    if (is_news(outcome->has_replaced_secret, &reported->has_replaced_secret))
+        output_error("warning: the root access key had another secret key, which this start "
+                     "replaces for the whole store. If this machine was given an old password, "
+                     "that is valid again; restart it with the current one");
+    if (is_news(outcome->has_added, &reported->has_added))
+        output_error("warning: %s names an access key that this machine did not know, and this "
+                     "start gives it to the whole store. If it was removed on purpose, remove it "
+                     "again, and start this machine without it",
+                     key->origin);
 }
 
 bool root_key_write(struct machine *machine)
@@ -206,7 +220,7 @@ bool root_key_write(struct machine *machine)
     if (!key->name || machine->members->settings[SETTING_CREDENTIALS][0])
         return true;
     struct edited_file file;
-    struct outcome outcome = {0};
+    struct root_key_outcome outcome = {0};
     struct buf why = BUF_INIT;
     bool ok = edited_file_open(&file, machine->paths.credentials, true, &why) &&
               edit_accounts(key, &file.content, &outcome, &why) &&
@@ -226,7 +240,7 @@ bool root_key_store(struct machine *machine, struct buf *why)
 {
     struct root_key *key = &machine->root_key;
     struct buf accounts = BUF_INIT;
-    struct outcome first = {0}, second = {0};
+    struct root_key_outcome first = {0}, second = {0};
     bool ok = access_keys_merge(machine, &accounts, why) &&
               edit_accounts(key, &accounts, &first, why) &&
               (!first.has_changed || (access_keys_merge(machine, &accounts, why) &&

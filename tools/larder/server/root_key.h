@@ -16,11 +16,16 @@
 
 struct machine;
 
+/* What an edit of the accounts has done. */
+struct root_key_outcome {
+    bool has_changed, has_removed, has_taken_over, has_replaced_secret, has_added;
+};
+
 struct root_key {
     const char *name;   /* NULL if this start was given no root key. */
     const char *origin; /* The option or variable that gave the name. */
     struct buf secret;
-    bool has_reported; /* The user has been told of a key that was removed or taken over. */
+    struct root_key_outcome reported; /* What the user has been told of. */
 };
 
 /* Chooses and checks the key, and notes in the record that the store needs credentials. It writes

@@ -45,7 +45,7 @@ static const struct option_program program = {
     .name = "larder", .options = options, .count = sizeof options / sizeof *options};
 
 /* The results. An empty buffer means that there is none. */
-static struct buf master, ca, secret, accounts, s3, skipped;
+static struct buf master, ca, secret, accounts, s3, disk, skipped;
 static bool from_server; /* The results come from a client.conf. */
 
 static bool is_set(const char *text)
@@ -170,10 +170,11 @@ static int load_disk(const char *dir)
     int error = read_file(dir, "client.conf");
     if (error || !parsed.masters.count)
         return error ? error : EINVAL;
-    struct buf *results[] = {&master, &ca, &secret, &accounts, &s3};
+    struct buf *results[] = {&master, &ca, &secret, &accounts, &s3, &disk};
     for (size_t i = 0; i < sizeof results / sizeof results[0]; i++)
         buf_clear(results[i]);
     from_server = keep_masters();
+    buf_adds(&disk, dir);
     prefer_surviving_copy(&ca, dir, "ca.pem");
     prefer_surviving_copy(&secret, dir, "secret");
     return 0;
@@ -316,6 +317,11 @@ const char *local_config_secret(void)
 const char *local_config_accounts(void)
 {
     return text_or_null(&accounts);
+}
+
+const char *local_config_disk(void)
+{
+    return disk.len ? disk.data : NULL;
 }
 
 const char *local_config_s3(void)

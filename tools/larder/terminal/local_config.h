@@ -28,6 +28,8 @@ const char *local_config_master(void);
 const char *local_config_ca(void);
 const char *local_config_secret(void);
 const char *local_config_accounts(void);
+/* Returns the directory of `larder server` whose client.conf was loaded. */
+const char *local_config_disk(void);
 /* Returns the URL of the S3 endpoint, which only client.conf has. */
 const char *local_config_s3(void);
 

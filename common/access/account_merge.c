@@ -1,0 +1,304 @@
+/*
+ * Revisions order only the changes of one history. A mirror from the other side of a takeover may
+ * have any revision, so a revision can be a reason to refuse an edit, but never shows that there is
+ * one.
+ */
+#include "common/access/account_merge.h"
+
+#include <string.h>
+
+#include "common/access/account_stamp.h"
+#include "common/access/account_text.h"
+#include "common/access/credentials.h"
+#include "common/base/text.h"
+
+enum { REFUSED_MAX = 200 }; /* The length after which no more names are listed. */
+
+enum rules {
+    RULES_SEPARATE, /* Every line applies. */
+    RULES_IMPORT,   /* The file has no stamp, so the table remembers what it contained. */
+    RULES_EDITS,    /* The differences between the mirror and its base are requests. */
+    /* Every difference from the table applies, unless that name has changed since the stamp. The
+     * mirror either stands in for the table, or has no base but stems from the table's history. */
+    RULES_REVISIONS,
+    RULES_NONE /* The mirror has no base, and its origin is unknown. */
+};
+
+struct merge {
+    struct account_table *table;
+    enum account_source source;
+    enum rules rules;
+    struct account_stamp stamp;
+    bool is_known; /* The stamp has a revision that this table has had. */
+    /* The mirror was written from a table that has been lost, and knows names that this one never
+     * had. */
+    bool is_of_lost_table;
+    size_t accounts;
+};
+
+static void refuse(const struct merge *merge, const char *name)
+{
+    struct buf *names = &merge->table->refused;
+    if (names->len < REFUSED_MAX)
+        buf_addf(names, "%s'%s'", names->len ? ", " : "", name);
+}
+
+static bool has_changed_since_stamp(const struct merge *merge, const char *name)
+{
+    const struct account_entry *entry = account_table_find(merge->table, name);
+    return (entry ? entry->revision : merge->table->horizon) > merge->stamp.revision;
+}
+
+/* The store has not made this change, so only the file's side had it. */
+static void refuse_unless_outdated(const struct merge *merge, const char *name)
+{
+    if (!has_changed_since_stamp(merge, name))
+        refuse(merge, name);
+}
+
+/* --- A file without a stamp --- */
+
+static bool revives_secret(const struct merge *merge, const char *name, const char *line)
+{
+    const char *stored = account_table_line(merge->table, name);
+    return strcmp(name, ANONYMOUS) != 0 && account_table_revoked_at(merge->table, line) &&
+           !(stored && account_lines_match(stored, line, ACCOUNT_SECRET));
+}
+
+/* Notes a line, and returns whether it is to be applied. The names of a store's first mirror count
+ * as listed, so that an imported file can take that mirror's place. */
+static bool import_line(const struct merge *merge, const char *name, const char *line)
+{
+    struct account_table *table = merge->table;
+    struct account_entry *entry = account_table_find(table, name);
+    if (merge->source == SOURCE_MIRROR && entry && !entry->line)
+        return false;
+    if (!(entry = account_table_find_or_add(table, name)))
+        return false;
+    uint64_t digest = account_line_digest(line, ACCOUNT_LINE);
+    bool is_new = digest != entry->imported;
+    bool is_listed = entry->was_listed || merge->source == SOURCE_IMPORT || !table->revision;
+    table->failed |= !digest;
+    table->changed |= is_new || is_listed != entry->was_listed;
+    entry->imported = digest;
+    entry->was_listed = is_listed;
+    if (!is_new || !revives_secret(merge, name, line))
+        return is_new;
+    refuse(merge, name);
+    return false;
+}
+
+/* An imported file may add a line again that it has removed itself, but not one that was removed or
+ * replaced by other means. */
+static void import_absence(const struct merge *merge, struct account_entry *entry)
+{
+    if (merge->source != SOURCE_IMPORT || !entry->was_listed)
+        return;
+    if (entry->line && account_line_digest(entry->line, ACCOUNT_LINE) == entry->imported)
+        entry->imported = 0;
+    entry->was_listed = false;
+    merge->table->changed = true;
+    account_table_import(merge->table, entry->name, NULL);
+}
+
+/* Returns true for the account that `larder server` created before there was a keys permission. */
+static bool is_first_admin(const struct merge *merge, const struct account *account)
+{
+    return merge->source == SOURCE_MIRROR && !merge->table->revision &&
+           strcmp(account_name(account), "admin") == 0 && account_may(account, RIGHT_ADMIN, "/", 1);
+}
+
+/* --- A mirror with a stamp --- */
+
+/* Returns whether the editor saw this stored account's secret key, and it has been valid since. */
+static bool has_seen_secret(const struct merge *merge, const char *stored)
+{
+    return account_stamp_has(&merge->stamp, stored, ACCOUNT_SECRET) &&
+           account_table_revoked_at(merge->table, stored) <= merge->stamp.revision;
+}
+
+/* Returns whether the table still has what the edit to `line` started from. */
+static bool has_same_base(const struct merge *merge, const char *name, const char *line)
+{
+    const char *stored = account_table_line(merge->table, name);
+    if (has_changed_since_stamp(merge, name) ||
+        (!merge->is_known && revives_secret(merge, name, line)))
+        return false;
+    return stored ? account_stamp_has(&merge->stamp, stored, ACCOUNT_LINE)
+                  : !account_stamp_has(&merge->stamp, line, ACCOUNT_NAME);
+}
+
+/* Gives the stored account the secret key of `line`, and keeps the rest. */
+static void replace_secret(const struct merge *merge, const char *name, const char *line)
+{
+    const char *stored = account_table_line(merge->table, name);
+    struct buf rotated = BUF_INIT;
+    buf_add(&rotated, line, account_line_length(line, ACCOUNT_SECRET));
+    buf_adds(&rotated, stored + account_line_length(stored, ACCOUNT_SECRET));
+    merge->table->failed |= !buf_ok(&rotated);
+    if (buf_ok(&rotated))
+        account_table_set(merge->table, name, rotated.data);
+    buf_free(&rotated);
+}
+
+/* A new secret key revokes the old one, so it applies even if the account has changed otherwise. */
+static void request_edit(const struct merge *merge, const char *name, const char *line)
+{
+    const char *stored = account_table_line(merge->table, name);
+    if (has_same_base(merge, name, line)) {
+        account_table_set(merge->table, name, line);
+        return;
+    }
+    if (stored && has_seen_secret(merge, stored))
+        replace_secret(merge, name, line);
+    stored = account_table_line(merge->table, name);
+    if (!stored || strcmp(stored, line) != 0)
+        refuse(merge, name);
+}
+
+static void mirror_line(const struct merge *merge, const char *name, const char *line)
+{
+    const struct account_entry *entry = account_table_find(merge->table, name);
+    if (entry && entry->line && strcmp(entry->line, line) == 0)
+        return;
+    if (merge->rules == RULES_EDITS && !account_stamp_has(&merge->stamp, line, ACCOUNT_LINE))
+        request_edit(merge, name, line);
+    else if (merge->rules == RULES_REVISIONS ? !has_changed_since_stamp(merge, name)
+                                             : merge->is_of_lost_table && !entry)
+        account_table_set(merge->table, name, line);
+    else
+        refuse_unless_outdated(merge, name);
+}
+
+/* A removal applies to the secret key that the editor saw, whatever else has changed since. */
+static void mirror_absence(const struct merge *merge, const struct account_entry *entry)
+{
+    bool is_edit =
+        merge->rules == RULES_EDITS && account_stamp_has(&merge->stamp, entry->line, ACCOUNT_NAME);
+    if (is_edit ? has_seen_secret(merge, entry->line)
+                : merge->rules == RULES_REVISIONS && !has_changed_since_stamp(merge, entry->name))
+        account_table_set(merge->table, entry->name, NULL);
+    else if (is_edit)
+        refuse(merge, entry->name);
+    else
+        refuse_unless_outdated(merge, entry->name);
+}
+
+/* --- Any file --- */
+
+/* Returns whether the mirror has changes that the store has lost. */
+static bool replaces_table(const struct merge *merge)
+{
+    const struct account_table *table = merge->table;
+    return merge->stamp.revision > table->revision &&
+           (table->is_doubtful || account_table_is_provisional(table));
+}
+
+static void examine_history(struct merge *merge)
+{
+    const struct account_table *table = merge->table;
+    uint64_t revision = merge->stamp.revision;
+    merge->is_known = revision == table->revision;
+    merge->is_of_lost_table = !table->horizon;
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
+        merge->is_known |= entry->revision == revision;
+        merge->is_of_lost_table &= entry->revision > revision;
+    }
+}
+
+static enum rules choose_rules(const struct merge *merge)
+{
+    if (merge->source == SOURCE_SEPARATE)
+        return RULES_SEPARATE;
+    if (!merge->stamp.revision)
+        return RULES_IMPORT;
+    if (merge->table->is_doubtful || replaces_table(merge))
+        return RULES_REVISIONS;
+    if (merge->stamp.count)
+        return RULES_EDITS;
+    return merge->is_known ? RULES_REVISIONS : RULES_NONE;
+}
+
+static bool has_space_for(const struct account_table *table, const char *name, const char *line)
+{
+    const char *stored = account_table_line(table, name);
+    return !table->size_limit || (stored && strlen(line) <= strlen(stored));
+}
+
+static void merge_line(const struct merge *merge, const struct account *given,
+                       struct account_text *account, const char *line)
+{
+    const char *name = account_name(given);
+    if (merge->rules == RULES_SEPARATE) {
+        account_table_import(merge->table, name, line);
+    } else if (merge->rules != RULES_IMPORT) {
+        mirror_line(merge, name, line);
+    } else if (import_line(merge, name, line)) {
+        struct buf imported = BUF_INIT;
+        account->permissions |= is_first_admin(merge, given) ? RIGHT_KEYS : 0;
+        account_text_compose(&imported, name, account, account);
+        account_table_import(merge->table, name, buf_text(&imported));
+        merge->table->failed |= !buf_ok(&imported);
+        buf_free(&imported);
+    }
+}
+
+static void merge_account(void *arg, const struct account_line *given)
+{
+    struct merge *merge = arg;
+    struct account_table *table = merge->table;
+    const char *name = account_name(given->account);
+    struct account_text account = {0};
+    struct buf line = BUF_INIT;
+    merge->accounts++;
+    account_text_read(&account, given);
+    account_text_compose(&line, name, &account, &account);
+    if (buf_ok(&line) && has_space_for(table, name, line.data))
+        merge_line(merge, given->account, &account, line.data);
+    struct account_entry *entry = account_table_find(table, name);
+    if (entry) {
+        entry->in_file = true;
+        entry->has_file_secret =
+            entry->line && account_lines_match(entry->line, buf_text(&line), ACCOUNT_SECRET);
+    }
+    table->failed |= !buf_ok(&line);
+    buf_free(&line);
+    account_text_free(&account);
+}
+
+static enum status merge_accounts(struct merge *merge, const struct buf *content, struct buf *why)
+{
+    struct account_table *table = merge->table;
+    if (table->size_limit && replaces_table(merge))
+        return ST_OK; /* A part of the mirror cannot take the table's place. */
+    enum status st =
+        credentials_scan_eager(content, "the credentials file", merge_account, merge, why);
+    if (st || !merge->accounts)
+        return st;
+    for (struct account_entry *entry = table->first; entry; entry = entry->next) {
+        if (!entry->in_file && merge->rules == RULES_IMPORT)
+            import_absence(merge, entry);
+        else if (!entry->in_file && entry->line && merge->stamp.revision)
+            mirror_absence(merge, entry);
+    }
+    if (replaces_table(merge)) {
+        table->revision = table->horizon = merge->stamp.revision;
+        table->changed = table->follows_mirror = true;
+    }
+    return table->failed ? ST_NO_MEMORY : ST_OK;
+}
+
+enum status account_merge(struct account_table *table, const struct buf *content,
+                          enum account_source source, struct buf *why)
+{
+    struct merge merge = {.table = table, .source = source};
+    struct buf text = BUF_INIT;
+    bool ok = source != SOURCE_MIRROR || (text_decode(&text, buf_text(content), content->len) &&
+                                          account_stamp_parse(&merge.stamp, buf_text(&text)));
+    buf_free(&text);
+    examine_history(&merge);
+    merge.rules = choose_rules(&merge);
+    enum status st = ok ? merge_accounts(&merge, content, why) : ST_NO_MEMORY;
+    account_stamp_free(&merge.stamp);
+    return st;
+}

@@ -1,0 +1,191 @@
+"""The removal of an access key takes effect everywhere and stays in force, or the command fails."""
+import json
+from unittest.mock import patch
+
+from access import basic
+from failover import FailoverTest
+from harness import build_release, fetch
+from supervised import ServerTest
+from timing import real_timeouts
+
+MANY = "".join(f"user{number} {'s' * 40} read\n" for number in range(8000))
+
+
+def mirror(machine):
+    return machine.home / "security/credentials"
+
+
+def replace(path, text):
+    path.with_name("edited").write_text(text)
+    path.with_name("edited").rename(path)
+
+
+def without(text, name):
+    return "".join(line for line in text.splitlines(keepends=True) if not line.startswith(name + " "))
+
+
+def add(machine, name, *options):
+    """Returns the user and the password. Standard error may add a note to the JSON."""
+    output = machine.larder("key", "add", name, "--json", *options)
+    [line] = [line for line in output.splitlines() if line.startswith("{")]
+    return f"{name}:{json.loads(line)['secret_key']}"
+
+
+def answers(machine, *users):
+    return [fetch("GET", machine.url + "/admin/account", None, basic(user)).status for user in users]
+
+
+def await_answers(machine, expected):
+    machine.until(f"{machine.host} responds with {expected}",
+                  lambda: answers(machine, *expected) == list(expected.values()))
+
+
+def await_mirror(machine, *names):
+    def has_names():
+        lines = mirror(machine).read_text().splitlines()
+        return {line.split()[0].partition("=")[0] for line in lines} == {"#revision", *names}
+    machine.until(f"the mirror of {machine.host} has {names}", has_names)
+
+
+class OneOrTwoMachines(ServerTest):
+    def secured(self, store, *args, **how):
+        (store / "secret").write_text("a cluster secret that is long enough\n")
+        return store.start(*args, "--secret", "secret", **how)
+
+    def joined(self, first):
+        host = self.local_machine().host
+        second = self.machine(["--listen", host, "--port", first.port])
+        second.host, second.program = host, first.program
+        second.start("a", "--token", first / "a/security/token")
+        first.until("the master keeps two replicas", lambda: first.admin("status")["replicas"] == 2
+                    and first.admin("status")["ready"])
+        return second
+
+    def test_a_mirror_that_is_too_large(self):
+        store = self.local_machine()
+        self.secured(store, "a")
+        leaked, by_hand = add(store, "leaked"), add(store, "by-hand")
+        await_mirror(store, "admin", "leaked", "by-hand")
+        small = mirror(store).read_text()
+        replace(mirror(store), without(small, "by-hand") + MANY)
+        pending = f"user7:{'s' * 40}"
+        await_answers(store, {pending: 200})
+        for name in ("leaked", "user7"):
+            self.assertIn("from the store", store.larder("key", "remove", name))
+        self.assertEqual(answers(store, leaked, by_hand, pending), [403, 403, 403])
+        store.until("the status warns",
+                    lambda: "more access keys than the store can hold" in store.larder("status", status=None))
+
+        replace(mirror(store), small)
+        await_mirror(store, "admin")
+        self.assertEqual(answers(store, leaked, by_hand), [403, 403])
+        store.until("the warning is gone", lambda: "credentials file" not in store.larder("status", status=None))
+
+    def test_old_files_and_an_old_root_password(self):
+        def start(password):
+            store.stop()
+            return store.start("a", "b", env=["LARDER_ROOT_USER=root", f"LARDER_ROOT_PASSWORD={password}"])
+
+        store = self.local_machine()
+        self.assertNotIn("warning: the root", self.secured(
+            store, "a", "b", env=["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=first-password"]))
+        old, gone = add(store, "app"), add(store, "gone")
+        await_mirror(store, "root", "app", "gone")
+        snapshot = mirror(store).read_text()
+        new = add(store, "app", "--rotate")
+        store.larder("key", "remove", "gone")
+        replace(mirror(store), snapshot.partition("#revision=")[0])
+        await_mirror(store, "root", "app")
+        self.assertEqual(answers(store, old, gone, new), [403, 403, 200])
+        self.assertNotIn("warning: the root", start("first-password"))
+        start("second-password")
+        self.assertIn("warning: the root access key had another secret key", start("first-password"))
+        start("second-password")
+
+        # The mirror is lost, and its copy comes from a snapshot, in which the old password is current.
+        store.stop()
+        mirror(store).unlink()
+        (store / "b/security-copy/credentials").write_text(snapshot)
+        said = store.start("a", "b", env=["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=first-password"])
+        self.assertIn("warning: the root access key had another secret key", said)
+        self.assertEqual(answers(store, old, gone, new, "root:first-password"), [403, 403, 200, 200])
+        self.assertNotIn("-password", store.logs())
+
+    def test_an_upgrade_of_one_machine_at_a_time(self):
+        def exchange_edits(number):
+            """Each machine adds an access key by hand, and removes the other's."""
+            for editor, other in ((first, second), (second, first)):
+                name = f"hand{number}"
+                replace(mirror(editor), mirror(editor).read_text() + f"{name} by-hand read\n")
+                await_mirror(other, "admin", "kept", name)
+                await_answers(first, {f"{name}:by-hand": 200})
+                replace(mirror(other), without(mirror(other).read_text(), name))
+                await_mirror(editor, "admin", "kept")
+                await_answers(first, {f"{name}:by-hand": 403, kept: 200})
+                other.until("the mirrors agree", lambda: len({
+                    mirror(each).read_text().partition("#revision=")[2].split()[0]
+                    for each in (first, second)}) == 1)
+                number += 1
+
+        earlier = build_release("86706ca") + "/larder"
+        first = self.local_machine()
+        with patch.object(first, "program", earlier):
+            self.secured(first, "a")
+            second = self.joined(first)
+            kept = add(first, "kept")
+            for machine in (first, second):
+                await_mirror(machine, "admin", "kept")
+            exchange_edits(0)
+        first.restart("a")
+        exchange_edits(2)
+
+        # The earlier release reads the revoked secret keys that this one has stored.
+        first.program = earlier
+        first.restart("a")
+        await_answers(first, {kept: 200, "hand3:by-hand": 403})
+        self.assertIn("from the store", first.larder("key", "remove", "kept"))
+
+
+class ThreeMachines(FailoverTest):
+    @real_timeouts
+    def test_a_partition_and_a_takeover(self):
+        first, second, third = machines = self.start_cluster()
+        leaked, revoked = add(first, "leaked"), add(first, "revoked")
+        for machine in machines:
+            await_mirror(machine, "admin", "leaked", "revoked")
+
+        # Without a quorum, the command fails, but its request outlasts a change on the other side.
+        self.disconnect(third)
+        self.assert_serves(first)
+        first.larder("key", "add", "leaked", "--update", "--expires", "90d")
+        self.assertIn("other machines still accept 'leaked'", third.larder("key", "remove", "leaked", status=1))
+        self.reconnect(third)
+        for machine in machines:
+            await_answers(machine, {leaked: 403})
+            await_mirror(machine, "admin", "revoked")
+        self.await_cluster(*machines)
+
+        # The survivor of a takeover changes the access keys, and the far side does so later.
+        self.disconnect(third)
+        third.stop()
+        third.run("a", "--sole-master", "--replicas", "1", "--setup-only")
+        third.start("a")
+        lost = ("10.9.0.1:3001", "10.9.0.2:3001")
+        third.larder("verify", "--repair", "--without", ",".join(lost), status=None)
+        for volume in lost:
+            third.larder("remove-volume", "--lost", volume)
+        self.assertIn("from the store", third.larder("key", "remove", "revoked"))
+        new = add(third, "new")
+        self.assert_serves(first)
+        far = add(first, "far")
+        for machine in (first, second):
+            await_mirror(machine, "admin", "revoked", "far")
+        before = mirror(first).read_text()
+
+        self.reconnect(third)
+        for machine in machines:
+            await_mirror(machine, "admin", "new")
+        self.assertEqual(answers(third, revoked, new, far), [403, 200, 403])
+        first.await_output("'far'")
+        [copy] = mirror(first).parent.glob("credentials.refused-*")
+        self.assertEqual((copy.read_text(), copy.stat().st_mode & 0o77), (before, 0))
