@@ -19,10 +19,13 @@
 #include <sys/file.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
 #include "common/base/planted.h"
+#include "common/format/key.h"
+#include "common/format/ldb_gaps.h"
 
 /* The size of a table block. A point read that misses the cache has to read, verify, decompress and
  * search one block. With 2 KiB, such a read is 3 to 16% faster than with LevelDB's default of 4
@@ -34,6 +37,10 @@ enum { BLOCK_BYTES = 2048 };
  * highest limit that LevelDB accepts. */
 enum { TABLES_PART = 2, TABLES_MAX = 50000 };
 
+/* An iterator's step to the next entry is slow if it takes this long, which is the time for about a
+ * thousand deleted entries, or for ten seeks. */
+enum { SLOW_STEP_US = 250 };
+
 /* The members do not change between ldb_open() and ldb_close(), so any thread may read them. */
 struct ldb {
     leveldb_t *db; /* NULL until the database has been opened successfully. */
@@ -44,6 +51,7 @@ struct ldb {
     leveldb_writeoptions_t *write_sync;
     leveldb_cache_t *cache;
     leveldb_filterpolicy_t *filter;
+    struct ldb_gaps *gaps;
     int lock; /* The descriptor of the LOCK file, or -1. */
 };
 
@@ -52,16 +60,19 @@ struct ldb_snapshot {
     const leveldb_snapshot_t *snapshot;
 };
 
-/* `struct ldb_batch` and `struct ldb_iter` are never defined. Pointers to them are really pointers
- * to LevelDB's types. */
+struct ldb_iter {
+    leveldb_iterator_t *iter;
+    struct ldb_gaps *gaps; /* NULL for a snapshot, which may have entries in the gaps. */
+    uint64_t horizon;
+    struct buf from;     /* The smallest key that the current step can reach. */
+    struct buf next_gap; /* No gap was known between `from` and this key. Empty if there is none. */
+    uint64_t stepped_us; /* When the last step ended. */
+};
+
+/* `struct ldb_batch` is never defined. A pointer to it is really a pointer to LevelDB's type. */
 static leveldb_writebatch_t *unwrap_batch(struct ldb_batch *batch)
 {
     return (leveldb_writebatch_t *)(void *)batch;
-}
-
-static leveldb_iterator_t *unwrap_iter(const struct ldb_iter *iter)
-{
-    return (leveldb_iterator_t *)(uintptr_t)iter;
 }
 
 #ifdef __SANITIZE_THREAD__
@@ -224,7 +235,8 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
     db->lock = -1;
     (void)pthread_once(&limits_once, set_limits);
     set_options(db, options);
-    enum status st = lock(db, path, error);
+    db->gaps = ldb_gaps_new();
+    enum status st = db->gaps ? lock(db, path, error) : ST_NO_MEMORY;
     /* The logs must be checked first, because leveldb_open() replays them and then deletes them,
      * together with any records that it has dropped. */
     if (!st)
@@ -257,6 +269,7 @@ void ldb_close(struct ldb *db)
     leveldb_options_destroy(db->options);
     leveldb_filterpolicy_destroy(db->filter);
     leveldb_cache_destroy(db->cache);
+    ldb_gaps_free(db->gaps);
     if (db->lock >= 0)
         (void)close(db->lock);
     free(db);
@@ -325,26 +338,44 @@ void ldb_batch_delete(struct ldb_batch *batch, const void *key, size_t key_len)
     leveldb_writebatch_delete(unwrap_batch(batch), key, key_len);
 }
 
+static void note_put(void *gaps, const char *key, size_t key_len, const char *value UNUSED,
+                     size_t value_len UNUSED)
+{
+    ldb_gaps_put(gaps, key, key_len);
+}
+
+static void note_deleted(void *gaps, const char *key, size_t key_len)
+{
+    ldb_gaps_deleted(gaps, key, key_len);
+}
+
+static void ignore_delete(void *gaps UNUSED, const char *key UNUSED, size_t key_len UNUSED)
+{
+}
+
 enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char **error)
 {
     char *text = NULL;
     /* The fault tests can turn on a deliberate bug that omits the sync (planted.h). The bug is in
      * this function because every change of the index passes through it. */
     bool synced = sync && !planted("skip-index-sync");
+    bool has_gaps = ldb_gaps_begin_write(db->gaps);
+    if (has_gaps)
+        leveldb_writebatch_iterate(unwrap_batch(batch), db->gaps, note_put, ignore_delete);
     leveldb_write(db->db, synced ? db->write_sync : db->write, unwrap_batch(batch), &text);
+    /* The puts are repeated, because a batch may delete a key and then store it. */
+    if (has_gaps && !text)
+        leveldb_writebatch_iterate(unwrap_batch(batch), db->gaps, note_put, note_deleted);
+    ldb_gaps_end_write(db->gaps);
     return convert_error(text, error);
 }
 
 void ldb_flush(struct ldb *db)
 {
     /* Before LevelDB compacts a range, it writes the memtable to a table and waits for that to
-     * finish. The range itself contains no keys. */
+     * finish. The range must contain no keys: LevelDB 1.23 crashes if a write fails while it is
+     * compacting tables on request. */
     leveldb_compact_range(db->db, "", 0, "", 0);
-}
-
-void ldb_compact(struct ldb *db, const struct buf *from, const struct buf *to)
-{
-    leveldb_compact_range(db->db, buf_text(from), from->len, buf_text(to), to->len);
 }
 
 struct ldb_snapshot *ldb_snapshot_new(struct ldb *db)
@@ -368,15 +399,22 @@ void ldb_snapshot_free(struct ldb_snapshot *snapshot)
 /* Creates an iterator over `snapshot`, or over the current state if `snapshot` is NULL. */
 static struct ldb_iter *make_iter(struct ldb *db, const leveldb_snapshot_t *snapshot)
 {
+    struct ldb_iter *iter = calloc(1, sizeof *iter);
+    if (!iter)
+        return NULL;
+    if (!snapshot) {
+        iter->gaps = db->gaps;
+        iter->horizon = ldb_gaps_horizon(db->gaps);
+    }
     leveldb_readoptions_t *read = leveldb_readoptions_create();
     leveldb_readoptions_set_verify_checksums(read, 1);
     /* A long scan must not evict the blocks that point reads have cached. */
     leveldb_readoptions_set_fill_cache(read, 0);
     if (snapshot)
         leveldb_readoptions_set_snapshot(read, snapshot);
-    leveldb_iterator_t *iter = leveldb_create_iterator(db->db, read);
+    iter->iter = leveldb_create_iterator(db->db, read);
     leveldb_readoptions_destroy(read); /* The iterator has its own copy. */
-    return (struct ldb_iter *)(void *)iter;
+    return iter;
 }
 
 struct ldb_iter *ldb_iter_new(struct ldb *db)
@@ -391,39 +429,97 @@ struct ldb_iter *ldb_iter_new_at(struct ldb_snapshot *snapshot)
 
 void ldb_iter_free(struct ldb_iter *iter)
 {
-    if (iter)
-        leveldb_iter_destroy(unwrap_iter(iter));
+    if (!iter)
+        return;
+    leveldb_iter_destroy(iter->iter);
+    buf_free(&iter->from);
+    buf_free(&iter->next_gap);
+    free(iter);
+}
+
+static uint64_t now_us(void)
+{
+    struct timespec now = {0};
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+/* Seeks to the end of the gap that contains iter->from. Returns false if there is no such gap. */
+static bool skip_gap(struct ldb_iter *iter)
+{
+    if (!buf_ok(&iter->from) ||
+        !ldb_gaps_skip(iter->gaps, iter->horizon, &iter->from, &iter->next_gap))
+        return false;
+    leveldb_iter_seek(iter->iter, buf_text(&iter->from), iter->from.len);
+    return true;
+}
+
+/* Reports the range that a slow step has crossed. The caller's time between two steps is counted
+ * too, which saves reading the clock twice. After an error, the range may have unread entries. */
+static void end_step(struct ldb_iter *iter)
+{
+    uint64_t began_us = iter->stepped_us;
+    iter->stepped_us = now_us();
+    uint64_t weight = (iter->stepped_us - began_us) / SLOW_STEP_US;
+    if (!weight || !buf_ok(&iter->from) || ldb_iter_status(iter))
+        return;
+    size_t len = 1;
+    const char *to = ldb_iter_valid(iter) ? ldb_iter_key(iter, &len) : "\xff";
+    ldb_gaps_report(iter->gaps, iter->horizon, &iter->from, to, len, weight);
 }
 
 void ldb_iter_seek(struct ldb_iter *iter, const void *key, size_t key_len)
 {
-    leveldb_iter_seek(unwrap_iter(iter), key, key_len);
+    if (!iter->gaps) {
+        leveldb_iter_seek(iter->iter, key, key_len);
+        return;
+    }
+    iter->stepped_us = now_us();
+    buf_clear(&iter->from);
+    buf_add(&iter->from, key, key_len);
+    if (!skip_gap(iter))
+        leveldb_iter_seek(iter->iter, key, key_len);
+    end_step(iter);
 }
 
 bool ldb_iter_valid(const struct ldb_iter *iter)
 {
-    return leveldb_iter_valid(unwrap_iter(iter));
+    return leveldb_iter_valid(iter->iter);
 }
 
 void ldb_iter_next(struct ldb_iter *iter)
 {
-    leveldb_iter_next(unwrap_iter(iter));
+    if (!iter->gaps) {
+        leveldb_iter_next(iter->iter);
+        return;
+    }
+    struct buf *from = &iter->from;
+    const struct buf *gap = &iter->next_gap;
+    size_t len;
+    const char *key = ldb_iter_key(iter, &len);
+    buf_clear(from);
+    buf_add(from, key, len);
+    buf_addc(from, '\0');
+    bool near_gap = gap->len && key_order(buf_text(from), from->len, gap->data, gap->len) >= 0;
+    if (!near_gap || !skip_gap(iter))
+        leveldb_iter_next(iter->iter);
+    end_step(iter);
 }
 
 const char *ldb_iter_key(const struct ldb_iter *iter, size_t *len)
 {
-    return leveldb_iter_key(unwrap_iter(iter), len);
+    return leveldb_iter_key(iter->iter, len);
 }
 
 const char *ldb_iter_value(const struct ldb_iter *iter, size_t *len)
 {
-    return leveldb_iter_value(unwrap_iter(iter), len);
+    return leveldb_iter_value(iter->iter, len);
 }
 
 enum status ldb_iter_status(const struct ldb_iter *iter)
 {
     char *text = NULL;
-    leveldb_iter_get_error(unwrap_iter(iter), &text);
+    leveldb_iter_get_error(iter->iter, &text);
     return convert_error(text, NULL);
 }
 

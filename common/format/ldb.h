@@ -102,10 +102,6 @@ enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char *
  */
 void ldb_flush(struct ldb *db);
 
-/* Does what ldb_flush() does, and then merges the tables that have keys from `from` to `to`, which
- * drops the deleted entries that no snapshot needs. Writes continue in the meantime. */
-void ldb_compact(struct ldb *db, const struct buf *from, const struct buf *to);
-
 /* Creates a snapshot, through which several iterators can see the same state regardless of later
  * writes. Free it before closing the database. Returns NULL if there is not enough memory. */
 struct ldb_snapshot *ldb_snapshot_new(struct ldb *db) MUST_CHECK;
@@ -113,7 +109,8 @@ void ldb_snapshot_free(struct ldb_snapshot *snapshot);
 
 /* Creates an iterator over the current state, in bytewise order. It does not see later writes, and
  * does not fill the cache. Call ldb_iter_seek() first, which moves to the first key that is not
- * less than the given one. Returns NULL if there is not enough memory. */
+ * less than the given one. It skips runs of deleted entries that have slowed down two earlier
+ * iterators (ldb_gaps.h). Returns NULL if there is not enough memory. */
 struct ldb_iter *ldb_iter_new(struct ldb *db) MUST_CHECK;
 /* Creates an iterator over a snapshot, which must outlive the iterator. */
 struct ldb_iter *ldb_iter_new_at(struct ldb_snapshot *snapshot) MUST_CHECK;

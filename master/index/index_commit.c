@@ -318,9 +318,7 @@ static void notify_buckets(struct index *index, bool all)
 
 void index_lock_db(struct index *index)
 {
-    (void)pthread_mutex_lock(&index->compact_lock);
     (void)pthread_rwlock_wrlock(&index->db_lock);
-    (void)pthread_mutex_unlock(&index->compact_lock);
 }
 
 /* Reopens the database after a failed write. Readers wait for a few milliseconds. */
@@ -631,7 +629,6 @@ enum status index_open_db(struct index *index)
 static void free_index(struct index *index)
 {
     pool_free(index->prefetchers);
-    index_compactor_free(index->compactor);
     ldb_close(index->db);
     record_cache_free(index->record_cache);
     key_filter_free(index->key_filter);
@@ -642,7 +639,6 @@ static void free_index(struct index *index)
     (void)pthread_mutex_destroy(&index->write_lock);
     (void)pthread_rwlock_destroy(&index->db_lock);
     (void)pthread_mutex_destroy(&index->lock);
-    (void)pthread_mutex_destroy(&index->compact_lock);
     (void)pthread_mutex_destroy(&index->snapshots_lock);
     (void)pthread_mutex_destroy(&index->corrupt_lock);
     (void)pthread_cond_destroy(&index->queued);
@@ -660,7 +656,6 @@ static void init_locks(struct index *index)
     (void)pthread_rwlockattr_destroy(&kind);
     (void)pthread_mutex_init(&index->lock, NULL);
     (void)pthread_mutex_init(&index->write_lock, NULL);
-    (void)pthread_mutex_init(&index->compact_lock, NULL);
     (void)pthread_mutex_init(&index->snapshots_lock, NULL);
     (void)pthread_mutex_init(&index->corrupt_lock, NULL);
     (void)pthread_cond_init(&index->queued, NULL);
@@ -690,8 +685,7 @@ enum status index_open(struct index **to, const struct index_options *options)
         index_recheck_suspects(index);
         if (options->changes)
             changes_reset(options->changes, index->sequence); /* The ring starts empty. */
-        index->compactor = index_compactor_new(index);
-        if (!index->compactor || !thread_start(&index->committer, committer, index))
+        if (!thread_start(&index->committer, committer, index))
             st = ST_NO_MEMORY;
     }
     if (st) {
@@ -715,7 +709,6 @@ static void flush_tables(struct index *index)
 void index_stop(struct index *index)
 {
     index_warm_stop(index);
-    index_compactor_stop(index->compactor);
     (void)pthread_mutex_lock(&index->lock);
     index->ending = true;
     (void)pthread_cond_signal(&index->queued);

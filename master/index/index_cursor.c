@@ -45,13 +45,11 @@ void index_cursor_expect(struct index_cursor *cursor, uint64_t entries)
     cursor->expected = entries + 1;
 }
 
-/* Copies entries to the page, and returns the number of positions that the iterator has had. If
- * the page is full, the iterator is left at its last entry. */
-static unsigned copy_entries(struct index_cursor *cursor, struct ldb_iter *iter)
+/* Copies entries to the page. If the page is full, the iterator is left at its last entry. */
+static void copy_entries(struct index_cursor *cursor, struct ldb_iter *iter)
 {
     const struct buf *prefix = &cursor->prefix;
-    unsigned n = 1;
-    for (; ldb_iter_valid(iter); n++, ldb_iter_next(iter)) {
+    for (unsigned n = 1; ldb_iter_valid(iter); n++, ldb_iter_next(iter)) {
         struct lengths lengths;
         const char *key = ldb_iter_key(iter, &lengths.key);
         const char *value = ldb_iter_value(iter, &lengths.value);
@@ -69,16 +67,12 @@ static unsigned copy_entries(struct index_cursor *cursor, struct ldb_iter *iter)
             break;
         }
     }
-    return n;
 }
 
 static void fill_page(struct index_cursor *cursor, struct ldb_iter *iter)
 {
-    uint64_t began = loop_coarse_ms();
     ldb_iter_seek(iter, buf_text(&cursor->next), cursor->next.len);
-    unsigned reached = copy_entries(cursor, iter);
-    if (!cursor->snapshot && loop_coarse_ms() - began >= INDEX_SLOW_PAGE_MS)
-        index_note_slow_page(cursor->index, &cursor->next, reached);
+    copy_entries(cursor, iter);
     if (cursor->is_last_page)
         return;
     /* The next page starts at the smallest key that is greater than the last one. */

@@ -18,10 +18,6 @@ enum { INDEX_CORRUPT_MAX = 64 };
 
 enum { INDEX_SUSPECT_WORDS = 1024 };
 
-/* A cursor's page normally takes less than a millisecond. About 30,000 deleted entries make it take
- * this long. */
-enum { INDEX_SLOW_PAGE_MS = 8 };
-
 struct index {
     struct index_options options;
     char *path;
@@ -46,12 +42,6 @@ struct index {
     struct ldb *db;
     struct record_cache *record_cache; /* May be NULL. Has its own locks. */
     struct key_filter *key_filter;     /* May be NULL. Needs no lock. */
-
-    struct compactor *compactor; /* NULL while the index is being opened. Has its own lock. */
-    /* Held during a compaction, and taken before db_lock is locked for writing. A writer that
-     * waited for a compaction on db_lock itself would block all readers, including the event
-     * loops. */
-    pthread_mutex_t compact_lock;
 
     /* The state of index_prefetch.c. */
     struct pool *prefetchers;
@@ -150,17 +140,6 @@ enum status index_load(struct index *index) MUST_CHECK;
  * If this or the previous write fails, the next start skips ahead, which is harmless. */
 void index_note_shutdown(struct index *index);
 
-/* --- index_compact.c --- */
-
-/* Starts the thread that compacts slow ranges. Returns NULL if it cannot. */
-struct compactor *index_compactor_new(struct index *index) MUST_CHECK;
-/* Waits for the current compaction, and prevents further ones. */
-void index_compactor_stop(struct compactor *compactor);
-/* Stops the compactor, which may be NULL, and frees it. */
-void index_compactor_free(struct compactor *compactor);
-/* Reports that it took INDEX_SLOW_PAGE_MS to seek to `from` and reach `entries` entries. */
-void index_note_slow_page(struct index *index, const struct buf *from, unsigned entries);
-
 /* --- Other files --- */
 
 /* Reads the entry whose name is `prefix` and `key` into LevelDB's block cache. Returns true if it
@@ -179,7 +158,7 @@ void index_suspect_all(struct index *index);
 /* Commits a group of changes through the cluster's log. */
 enum status index_commit_to_log(struct index *index, const struct index_change *group,
                                 uint64_t term, uint32_t count) MUST_CHECK;
-/* Locks db_lock for writing, after any compaction has ended. */
+/* Locks db_lock for writing. */
 void index_lock_db(struct index *index);
 
 /* Invalidates all snapshots before the database is closed. The caller must hold db_lock for
