@@ -96,6 +96,10 @@ enum status index_get_view(struct index *index, const struct key *key, struct bu
  * ticket->stamp is cached with it; struct record_cache_ticket explains that value. */
 void index_cache_view(struct index *index, const struct key *key, const struct record_view *view,
                       const struct record_cache_ticket *ticket);
+/* The `term` of a record that may be outdated, and so must not be changed or used to delete files.
+ * It was read by a follower, or while a write whose sync had failed could still appear. A record
+ * that is read after the next successful commit is reliable again. */
+#define INDEX_NO_TERM UINT64_MAX
 /* Reads a key's version and its work. If neither exists, returns ST_OK and a KEY_ABSENT record. */
 enum status index_get_all(struct index *index, const struct key *key,
                           struct record *rec) MUST_CHECK;
@@ -201,7 +205,8 @@ void index_change_free(struct index_change *change);
 
 /* Queues the change for the committer. In a cluster, the change fails with ST_NOT_LEADER if this
  * master is not the leader or the change's term has ended. ST_OUTCOME_UNKNOWN means that the change
- * may or may not have been made. */
+ * may or may not have been made. A change with INDEX_NO_TERM also fails with ST_NOT_LEADER on a
+ * single master. */
 void index_commit(struct index *index, struct index_change *change);
 
 /* --- Terms and log entries in a master cluster (index_log.c). These are thread-safe. --- */

@@ -81,11 +81,18 @@ static void add_number(struct index_change *change, const char *prefix, const ch
     add_text(change, prefix, name, text);
 }
 
+/* One record that may be outdated is enough to refuse the change. */
+static void take_term(struct index_change *change, const struct record *rec)
+{
+    if (change->term != INDEX_NO_TERM)
+        change->term = rec->term;
+}
+
 void index_change_record(struct index_change *change, const struct key *key,
                          const struct record *rec)
 {
     struct buf value = BUF_INIT;
-    change->term = rec->term;
+    take_term(change, rec);
     change->refused |= !record_check(rec, key);
     bool present = record_encode(rec, key, &value);
     add_op(change, "", key, &value, present);
@@ -98,7 +105,7 @@ void index_change_meta(struct index_change *change, const struct key *key, const
                        const struct meta *meta)
 {
     struct buf value = BUF_INIT;
-    change->term = rec->term;
+    take_term(change, rec);
     if (meta)
         meta_encode(&value, meta, rec->generation, rec->md5);
     add_op(change, INDEX_META, key, &value, meta != NULL);
@@ -348,6 +355,8 @@ static enum status reopen(struct index *index)
     free(error);
     index->broken = st != ST_OK;
     index->reopened = true;
+    if (!st)
+        index->has_hidden_write = false;
     return st;
 }
 
@@ -376,9 +385,10 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
     enum status st = index_write(index, sync);
     /* If only the sync failed, the changes are in LevelDB's log, and appear when it is reopened.
      * That must happen while their keys are still locked. Otherwise the next edit of such a key
-     * would start from the old record, and undo a change that clients may have read by then. */
-    if (st && sync && index->db)
-        (void)reopen(index);
+     * would start from the old record, and undo a change that clients may have read by then. If
+     * there is too little space to reopen it, such edits are refused (INDEX_NO_TERM). */
+    if (st && sync && index->db && reopen(index))
+        index->has_hidden_write = true;
     if (st)
         ledger_forget(index->options.ledger);
     if (!st)
@@ -523,7 +533,9 @@ static void commit_group(struct index *index, struct index_change *group, uint64
     enum status space = check_reserve(index); /* A leader needs it too, to apply what it logs. */
     struct index_change *refused = space ? take_refused(index, &group, &count) : NULL;
     enum status st = ST_OK;
-    if (count)
+    if (count && term == INDEX_NO_TERM)
+        st = ST_NOT_LEADER;
+    else if (count)
         st = index->options.log ? index_commit_to_log(index, group, term, count)
                                 : commit_locally(index, group, count);
     if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) { /* These are not storage failures. */
@@ -565,7 +577,7 @@ void index_commit(struct index *index, struct index_change *change)
     }
     change->next = NULL;
     (void)pthread_mutex_lock(&index->lock);
-    if (!change->term || !index->options.log)
+    if (!change->term)
         change->term = index->term;
     *index->last = change;
     index->last = &change->next;

@@ -118,8 +118,9 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
     record_init(rec);
     /* Get the term before reading the record. Otherwise, another master could lead and change the
      * record after the read, and this master could then start a new term. The outdated record would
-     * carry that new term, and a change to it would be accepted. */
-    uint64_t term = index_reading_term(index);
+     * carry that new term, and a change to it would be accepted. The same goes for a hidden write,
+     * which could appear just after the read. */
+    uint64_t term = index->has_hidden_write ? INDEX_NO_TERM : index_reading_term(index);
     enum status value_st = get(index, "", key, false, &value);
     enum status work_st = get(index, INDEX_WORK, key, false, &work);
     enum status st = value_st && value_st != ST_NOT_FOUND ? value_st : work_st;

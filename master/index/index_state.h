@@ -77,6 +77,7 @@ struct index {
     _Atomic uint64_t changes, writes, reopenings;
     _Atomic enum status health;
     _Atomic bool write_failed;
+    _Atomic bool has_hidden_write; /* A failed write may appear when the database is reopened. */
     char id[IDENTITY_SIZE + 1];
     _Atomic uint64_t term;   /* The term in which this master is the leader, or 0. */
     _Atomic uint64_t logged; /* The last sequence number that this master appended to the log. */

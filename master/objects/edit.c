@@ -54,6 +54,7 @@ static void edit_lock(struct edit *edit);
 static void edit_check_conditions(struct edit *edit);
 static void edit_heads_done(void *arg, const struct fanout_response *responses, size_t count);
 static void edit_begin(struct edit *edit, enum status st);
+static void unlock(struct edit *edit);
 
 /* Returns true if edit_try() will be called once the key's entries are in the cache. */
 static bool prefetch(struct edit *edit)
@@ -221,6 +222,25 @@ static void edit_check(struct edit *edit, enum status st)
         edit_check_quota(edit);
 }
 
+static void index_probed(void *edit, enum status st)
+{
+    if (st)
+        edit_end(edit, st, NULL);
+    else
+        edit_restart(edit);
+}
+
+/* Handles a record that may be outdated. An empty commit either makes the index reliable again, or
+ * yields the reason why the edit is impossible. */
+static void probe_index(struct edit *edit)
+{
+    unlock(edit);
+    record_free(&edit->rec);
+    index_change_begin(&edit->change, edit->worker->loop, index_probed, edit);
+    edit->change.uses_reserve = true;
+    index_commit(edit->worker->master->index, &edit->change);
+}
+
 static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
@@ -242,6 +262,10 @@ static void edit_lock(struct edit *edit)
         st = waits && !edit->timer ? ST_NO_MEMORY : ST_CONFLICT;
     if (!st)
         st = index_get_all(master->index, &edit->key, &edit->rec);
+    if (!st && edit->rec.term == INDEX_NO_TERM) {
+        probe_index(edit);
+        return;
+    }
     if (!st && needs_md5(edit) && !edit->awaited_md5) {
         edit_yield(edit);
         late_md5_wait_eager(edit->worker, &edit->key, md5_awaited, edit);

@@ -108,10 +108,10 @@ static void try_lock(void *arg)
     }
     repair->bad_before = repair->entry.rec.bad;
     bool has_work = encode_record(repair, &repair->before);
-    /* If the index's last write failed, that write may still become visible when the database is
-     * reopened. The record that was just read may then be outdated, so it must not be used to
-     * delete anything. */
-    if (st || !buf_ok(&repair->before) || index_write_failed(entry->worker->master->index))
+    /* A record that may be outdated must not be used to delete anything. Work on an index that
+     * cannot be written would only have to be repeated. */
+    if (st || !buf_ok(&repair->before) || entry->rec.term == INDEX_NO_TERM ||
+        index_write_failed(entry->worker->master->index))
         finish(repair, REPAIR_KEY_LATER);
     else if (!has_work)
         finish(repair, REPAIR_KEY_DONE);

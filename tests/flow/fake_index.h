@@ -25,6 +25,7 @@ static struct {
     unsigned fail_at;             /* The commit that fails, counted from 1, or 0 for none. */
     enum status fail_with;
     enum status health;
+    bool has_hidden_write; /* It lasts until a commit succeeds. */
     bool restored;
     enum status read_fails;
     unsigned kept; /* The number of index_cache_view() calls. */
@@ -105,6 +106,7 @@ enum status index_get_all(struct index *index UNUSED, const struct key *key, str
 {
     enum status st = read_index(rec, true);
     rec->inherited = record_violations(rec, key);
+    rec->term = fake_index.has_hidden_write ? INDEX_NO_TERM : 0;
     return st;
 }
 
@@ -209,6 +211,7 @@ static inline void index_commits(void)
         (void)snprintf(fake_index.work, sizeof fake_index.work, "%s", work);
         swap_ends(fake_index.work, '\n', ';');
     }
+    fake_index.has_hidden_write = fake_index.has_hidden_write && st;
     fake_index.pending = NULL;
     change->committed(change->arg, st);
 }

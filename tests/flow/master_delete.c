@@ -275,6 +275,22 @@ START_TEST(memory_may_run_out_anywhere)
 }
 END_TEST
 
+/* An earlier DELETE failed, but takes effect if the empty commit can reopen the index. */
+START_TEST(a_record_that_may_be_outdated_is_read_again)
+{
+    fake_index.has_hidden_write = true;
+    fake_index.fail_at = (unsigned)_i;
+    fake_index.fail_with = ST_NO_SPACE;
+    start();
+    ck_trace("lock unlock commit ");
+    ck_assert_uint_eq(fake_index.pending->ops.len, 0);
+    fake_index.value[0] = '\0';
+    index_commits();
+    loop_turns();
+    ck_trace(_i ? "reply:507 " : "lock unlock reply:404 ");
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{deletes_a_key, 1},
@@ -290,6 +306,7 @@ int main(void)
                                    {a_failed_put_is_removed_or_gets_a_tombstone, 2},
                                    {plain_volumes_cannot_keep_tombstones, 1},
                                    {the_end_cannot_be_saved, 1},
+                                   {a_record_that_may_be_outdated_is_read_again, 2},
                                    {memory_may_run_out_anywhere, 1},
                                    {NULL, 0}};
     return play_all("master_delete", tests, setup, teardown);

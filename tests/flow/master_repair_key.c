@@ -144,6 +144,18 @@ START_TEST(nothing_is_erased_while_the_index_is_broken)
 }
 END_TEST
 
+/* Another commit has reopened the index just after the read, so it seems healthy. The hidden write
+ * may have been the PUT that turned this garbage into replicas. */
+START_TEST(nothing_is_erased_by_a_record_that_may_be_outdated)
+{
+    index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
+    fake_index.has_hidden_write = true;
+    tend();
+    ck_ended(REPAIR_KEY_LATER);
+    ck_trace("lock unlock ");
+}
+END_TEST
+
 START_TEST(a_volume_is_away)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
@@ -392,6 +404,7 @@ int main(void)
 {
     const struct played tests[] = {{a_put_that_failed_is_cleared_away, 1},
                                    {nothing_is_erased_while_the_index_is_broken, 1},
+                                   {nothing_is_erased_by_a_record_that_may_be_outdated, 1},
                                    {a_volume_is_away, 1},
                                    {a_tombstone_is_settled, 1},
                                    {what_is_not_due_is_left_alone, 1},
