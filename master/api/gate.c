@@ -242,13 +242,19 @@ static void pass_write(const struct gate *gate)
     }
 }
 
+/* A leader without an epoch has not confirmed that it still leads. A write that changes nothing,
+ * such as the DELETE of a missing key, could then get its result from an outdated index. */
 static void write_released(void *arg, enum status st)
 {
+    struct gate *gate = arg;
+    struct cluster *cluster = gate->worker->master->cluster;
     if (st)
-        refuse_lagging(arg, st, NULL);
+        refuse_lagging(gate, st, NULL);
+    else if (cluster_may_write(cluster) && !cluster_has_epoch(cluster))
+        pass_read(gate);
     else
-        pass_write(arg);
-    free(arg);
+        pass_write(gate);
+    free(gate);
 }
 
 static void hold_write(const struct gate *write)
