@@ -30,6 +30,11 @@ enum feature {
 /* The object's time in Unix milliseconds. It needs no feature, because older servers ignore it. */
 #define HEADER_TIME "Larder-Time"
 
+/* How many milliseconds a copy waits for a source that sends nothing. Older servers ignore the
+ * header, and always use the minimum. The maximum is that of --voltimeout. */
+#define HEADER_COPY_TIMEOUT "Larder-Copy-Timeout"
+enum { COPY_TIMEOUT_MIN_MS = 3000, COPY_TIMEOUT_MAX_MS = 600000 };
+
 /* In the response to /admin/replica-info, this header says that the key is unlinked. */
 #define HEADER_UNLINKED "Larder-Unlinked"
 

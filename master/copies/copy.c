@@ -31,8 +31,8 @@
 #include "common/http/http_batch_format.h"
 #include "common/http/http_client.h"
 #include "common/http/last_modified.h"
-#include "master/config.h"
 #include "master/context.h"
+#include "master/copies/copy_timeout.h"
 #include "master/copies/fanout.h"
 #include "master/copies/replicate.h"
 #include "master/volumes/reach.h"
@@ -43,13 +43,10 @@ enum {
      * the master's connections are already open, whereas each target would have to connect to the
      * source. */
     SMALL_OBJECT = 64 * 1024,
-    /* A source is abandoned if it sends nothing for this long, or for --voltimeout if that is
-     * longer. */
-    STALL_MS = 3000,
-    /* The master waits for a direct fetch for FETCH_MS plus one millisecond per KiB. That is 30
-     * seconds longer than the target allows for the transfer (volume/requests/pull.c), so the
-     * target has time to finish and respond. */
-    FETCH_MS = 60000,
+    /* The master waits for a direct fetch for FETCH_MS, plus copy_timeout_ms(), plus one
+     * millisecond per KiB. That is 30 seconds longer than the target allows for the transfer
+     * (volume/requests/pull.c), so the target has time to finish and respond. */
+    FETCH_MS = 57000,
     FETCH_MAX_MS = 1 << 30,
     BYTES_PER_MS = 1024,
     VERIFY_BYTES_PER_MS = 16 * 1024 /* the slowest rate at which a source is expected to read */
@@ -102,12 +99,6 @@ static const char *source(const struct copy_job *job)
     return job->spec.sources[job->next_source - 1];
 }
 
-static unsigned stall_ms(const struct copy_job *job)
-{
-    unsigned voltimeout_ms = job->spec.worker->master->config->voltimeout_ms;
-    return voltimeout_ms > STALL_MS ? voltimeout_ms : STALL_MS;
-}
-
 /* Starts a GET from the next source. If `spec.md5` is known, the master or the targets verify the
  * content, so the source is asked to skip its own check. Otherwise, the source may have to read the
  * entire object before it responds, and gets more time for that. */
@@ -115,15 +106,15 @@ static enum status call_source(struct copy_job *job)
 {
     static const char *const headers[] = {"Larder-Check: none", NULL};
     uint64_t verify_ms = job->spec.md5[0] ? 0 : job->spec.length / VERIFY_BYTES_PER_MS;
-    const struct http_call_spec spec = {.method = "GET",
-                                        .headers = job->spec.md5[0] ? headers : NULL,
-                                        .small = job->spec.md5[0] &&
-                                                 job->spec.length <= HTTP_BATCH_OBJECT_MAX,
-                                        .write = copy_arrived,
-                                        .pause_after_write = true,
-                                        .done = copy_source_ended,
-                                        .arg = job,
-                                        .stall_ms = stall_ms(job) + (unsigned)verify_ms};
+    const struct http_call_spec spec = {
+        .method = "GET",
+        .headers = job->spec.md5[0] ? headers : NULL,
+        .small = job->spec.md5[0] && job->spec.length <= HTTP_BATCH_OBJECT_MAX,
+        .write = copy_arrived,
+        .pause_after_write = true,
+        .done = copy_source_ended,
+        .arg = job,
+        .stall_ms = copy_timeout_ms(job->spec.worker) + (unsigned)verify_ms};
     job->next_source++;
     job->call = reach_call(job->spec.worker, source(job), buf_text(&job->path), &spec);
     return job->call ? ST_OK : ST_NO_MEMORY;
@@ -344,12 +335,13 @@ static void copy_fetched(void *arg, const struct fanout_response *responses, siz
 static enum status start_fetch(struct copy_job *job)
 {
     const struct copy_spec *spec = &job->spec;
-    uint64_t wait_ms = FETCH_MS + spec->length / BYTES_PER_MS;
+    uint64_t wait_ms = FETCH_MS + copy_timeout_ms(spec->worker) + spec->length / BYTES_PER_MS;
     struct fanout_item *items = calloc(spec->target_count + 1, sizeof *items);
     struct buf from = BUF_INIT;
     buf_addf(&from, "Larder-Copy-From: %s %s", spec->md5, url_scheme());
     volumes_add_address(spec->worker->master->volumes, spec->sources[0], &from);
     buf_adds(&from, buf_text(&job->path));
+    buf_addf(&from, "\n" HEADER_COPY_TIMEOUT ": %u", copy_timeout_ms(spec->worker));
     if (spec->meta)
         buf_addf(&from, "\n" HEADER_TIME ": %" PRIu64, spec->meta->time_ms);
     for (size_t i = 0; items && i < spec->target_count; i++)
@@ -378,8 +370,10 @@ static enum status check_source(struct copy_job *job)
 {
     if (!job->spec.meta || !lacks_index_header(job, NULL))
         return start_fetch(job);
-    const struct http_call_spec spec = {
-        .method = "HEAD", .done = source_checked, .arg = job, .timeout_ms = stall_ms(job)};
+    const struct http_call_spec spec = {.method = "HEAD",
+                                        .done = source_checked,
+                                        .arg = job,
+                                        .timeout_ms = copy_timeout_ms(job->spec.worker)};
     job->call = reach_call(job->spec.worker, job->spec.sources[0], buf_text(&job->path), &spec);
     return job->call ? ST_OK : ST_NO_MEMORY;
 }

@@ -134,11 +134,14 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
                           const struct fanout_item *item, unsigned timeout_ms)
 {
     struct worker *worker = slot->fanout->worker;
-    const char *newline = item->header ? strchr(item->header, '\n') : NULL;
-    char *first = newline ? strndup(item->header, (size_t)(newline - item->header)) : NULL;
-    if (newline && !first)
+    enum { HEADERS_MAX = 3 };
+    const char *headers[HEADERS_MAX + 1] = {item->header};
+    char *lines = NULL;
+    if (item->header && strchr(item->header, '\n') && !(lines = strdup(item->header)))
         return ST_NO_MEMORY;
-    const char *const headers[] = {first ? first : item->header, first ? newline + 1 : NULL, NULL};
+    char *rest = lines;
+    for (size_t i = 0; rest && i < HEADERS_MAX; i++)
+        headers[i] = strsep(&rest, "\n");
     const struct http_call_spec spec = {.method = method,
                                         .headers = headers,
                                         .small = may_be_batched(worker, method, item->place),
@@ -151,7 +154,7 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
         st = ST_NOT_LEADER;
     if (!st && !(slot->call = reach_call(worker, item->place, buf_text(&path), &spec)))
         st = ST_NO_MEMORY;
-    free(first);
+    free(lines);
     buf_free(&path);
     return st;
 }

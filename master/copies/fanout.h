@@ -22,7 +22,7 @@ struct fanout_item {
     const char *place;
     uint64_t generation;
     enum naming naming;
-    /* An extra "Name: value" header, or two with a newline between them, or NULL. */
+    /* Up to three extra "Name: value" headers with newlines between them, or NULL. */
     const char *header;
 };
 

@@ -19,6 +19,7 @@
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/copy_timeout.h"
 #include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
 #include "master/repair/flag.h"
@@ -137,12 +138,16 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
 {
     struct buf from = BUF_INIT;
     char range[sizeof HEADER_COPY_RANGE + 48];
+    char timeout[sizeof HEADER_COPY_TIMEOUT + 16];
     const char *headers[REACH_CALLER_HEADERS + 1] = {NULL};
     size_t count = 0;
     enum status st = add_source_header(spec, place, source, &from);
     (void)snprintf(range, sizeof range, HEADER_COPY_RANGE ": %" PRIu64 "-%" PRIu64, spec->offset,
                    spec->offset + spec->length - 1);
+    (void)snprintf(timeout, sizeof timeout, HEADER_COPY_TIMEOUT ": %u",
+                   copy_timeout_ms(spec->worker));
     headers[count++] = buf_text(&from);
+    headers[count++] = timeout;
     headers[count++] = HEADER_COPY_HEADERS ": request";
     if (spec->length != spec->original->meta.size)
         headers[count++] = range;

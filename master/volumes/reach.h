@@ -21,7 +21,7 @@ struct http_call_spec;
  * Returns NULL if memory runs out. For a write, it also returns NULL if this master is not the
  * leader, or if its shard has not joined the store or has left.
  */
-enum { REACH_CALLER_HEADERS = 5 + STORED_LINES_MAX };
+enum { REACH_CALLER_HEADERS = 6 + STORED_LINES_MAX };
 struct http_call *reach_call(struct worker *worker, const char *place, const char *path,
                              const struct http_call_spec *spec) MUST_CHECK;
 

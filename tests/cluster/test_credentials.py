@@ -17,7 +17,6 @@ from harness import (BIN, SLOW, ClusterTest, curl, fetch, file_path, free_port, 
                      start_together)
 from http11 import SIGNERS
 from masters import MastersTest
-from timing import no_stalls
 
 ACCOUNTS = """root pw admin
 app pw read,write /app/
@@ -167,11 +166,11 @@ class StoreTest(ClusterTest):
             skewed = SECRET.sign("GET", volume.address, path, {}, life)
             self.assertIn(b"clock", self.expect(fetch("GET", volume.url + path, None, skewed), 403).body)
 
-    @no_stalls  # A volume gives up on the source of a copy after three seconds.
     def test_the_signature_decides_who_asks_for_copies(self):
         (volume, other), path = self.cluster.volumes, file_path(self.stored())
         os.unlink(volume.dir + path)
-        fields = {"Larder-Copy-From": "%s %s" % (md5(b"value"), other.url + path)}
+        fields = {"Larder-Copy-From": "%s %s" % (md5(b"value"), other.url + path),
+                  "Larder-Copy-Timeout": "60000"}
         self.expect(fetch("PUT", volume.url + path, b"", fields), 403)
         fields.update(SECRET.sign("PUT", volume.address, path, fields))
         self.expect(curl("--interface", "127.0.0.2", "-X", "PUT", volume.url + path,

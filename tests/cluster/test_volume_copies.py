@@ -12,7 +12,6 @@ from harness import SLOW, Cluster, poll
 from replicas import metric
 from s3 import MIB, S3Test, etag, files_of, text, with_door
 from s3_stores import ShardedS3Test
-from timing import no_stalls
 
 DATA = random.Random(3).randbytes(3 * MIB + 77)
 FALLBACK = "event=copy-through-master"
@@ -119,7 +118,6 @@ class LocalTest(CopyTest):
             self.expect(self.s3.get(copy), 404)
         self.has(source, other)
 
-    @no_stalls  # A volume gives up on the source of a copy after three seconds.
     def test_a_corrupt_or_missing_replica_is_replaced_by_another(self):
         c, source, copy = self.cluster, self.source(), self.b + "/copy"
         corrupt, missing, _ = files_of(c, source)
@@ -140,7 +138,6 @@ class LocalTest(CopyTest):
         self.assertEqual(files_of(c, copy), [])
 
 
-@no_stalls  # A volume gives up on the source of a copy after three seconds.
 class RemoteTest(CopyTest):
     """Most candidates have no replica of the source."""
     SHARED = True
@@ -199,7 +196,6 @@ class FallbackTest(CopyTest):
 
 
 class ShardTest(ShardedS3Test, CopyTest):
-    @no_stalls  # A volume gives up on the source of a copy after three seconds.
     def test_a_source_on_another_shard(self):
         store = self.sharded(2)
         source, copy = next(self.keys_at(2, [1, 2])), next(self.keys_at(1, [1, 2]))

@@ -5,7 +5,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 from corruption import flip_in_file
 from harness import SLOW, md5, poll
-from timing import no_stalls
 from volume_requests import DATA, MIB, PARTS, VolumeTest
 
 BLOCK = 32 * 1024
@@ -52,7 +51,6 @@ class CopyTest(SharedVolumeTest):
                     self.expect(self.copy(source, md5(data), to, Range=text, Headers="request"), status)
                 self.expect(self.copy(source, md5(b"other"), to, Range="1-2", Headers="request"), 422)
 
-    @no_stalls  # A volume gives up on the source of a copy after three seconds.
     def test_another_key_on_another_server(self):
         url, to = self.volume.url + self.put("source", DATA), self.path("copy")
         self.expect(self.copy(url, md5(DATA), to), 400)

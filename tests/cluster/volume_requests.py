@@ -29,7 +29,7 @@ class VolumeTest(ClusterTest):
         return self.path(name)
 
     def copy(self, source, checksum, to, **headers):
-        headers = {"Larder-Copy-" + name: value for name, value in headers.items()}
+        headers = {"Larder-Copy-" + name: value for name, value in {"Timeout": "60000", **headers}.items()}
         return self.ask("PUT", to, {"Larder-Copy-From": "%s %s" % (checksum, source),
                                     "Content-Type": "text/plain", "x-amz-meta-to": "copy", **headers})
 

@@ -12,6 +12,7 @@ static void start_handover(void)
     ck_assert_str_eq(call_to("v5:1")->url, "http://v5:1/54/a9/L2s=");
     ck_assert_ptr_nonnull(
         strstr(call_to("v5:1")->fields, "Larder-Copy-From: " FAKE_MD5 " http://v1:1/54/a9/L2s=\n"));
+    ck_assert_ptr_nonnull(strstr(call_to("v5:1")->fields, "Larder-Copy-Timeout: 3000\n"));
 }
 
 static void answers(const char *target, enum status st, int status, const char *md5)

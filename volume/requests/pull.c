@@ -68,13 +68,11 @@ enum {
     CHUNK_BYTES = LOCAL_COPY_CHUNK,
     PARTS_BYTES = 16 * 1024 * 1024, /* Enough to list 10,000 parts with the longest names. */
     IDLE_CONNECTIONS = 4,           /* Idle connections that each fetcher keeps open. */
-    /* The timeout for connecting, and for a source that sends nothing. The master uses the same
-     * value when it copies an object itself. */
-    STALL_MS = 3000,
-    /* The whole transfer may take DEADLINE_MS plus one millisecond per BYTES_PER_MS bytes, so that
-     * a very slow source cannot occupy a thread for long. The master waits a little longer
-     * (larder-protocol(7), 'Copies'). */
-    DEADLINE_MS = 30000,
+    CHECK_MS = 1000, /* How often a fetch checks its deadline, and whether it was cancelled. */
+    /* The whole transfer may take DEADLINE_MS, plus the timeout for the source, plus one
+     * millisecond per BYTES_PER_MS bytes, so that a very slow source cannot occupy a thread for
+     * long. The master waits a little longer (master/copies/copy.c). */
+    DEADLINE_MS = 27000,
     BYTES_PER_MS = 1024
 };
 
@@ -92,7 +90,7 @@ struct fetcher {
     struct http_call *call;
     struct loop *loop;
     struct http_client *client;
-    struct loop_timer *deadline;
+    struct loop_timer *timer;
 };
 
 struct pulls {
@@ -111,11 +109,13 @@ struct pull {
     /* The source's URL or local path, which points into the request header. NULL for a join. */
     const char *url;
     bool own_headers; /* True if the stored headers come from the request, not from the source. */
+    unsigned timeout_ms; /* The timeout for connecting, and for a source that sends nothing. */
     bool has_range;
     uint64_t first, last; /* The first and last byte of the range. */
     bool authorized;      /* If false, pull_work() must still check that the sender is a master. */
     /* These members are used by the pull's thread. */
     struct fetcher *fetcher;
+    uint64_t deadline_ms; /* The loop_now_ms() by which the transfer must have ended. */
     struct writing *writing;
     char *chunk;
     size_t filled;
@@ -134,7 +134,7 @@ static void pull_finish(void *arg);
 static void fetcher_free(struct fetcher *fetcher)
 {
     http_client_free(fetcher->client);
-    loop_timer_free(fetcher->deadline);
+    loop_timer_free(fetcher->timer);
     loop_free(fetcher->loop);
     free(fetcher);
 }
@@ -329,6 +329,17 @@ static enum status parse_range(struct pull *pull)
     return pull->has_range && pull->own_headers ? ST_OK : ST_BAD_REQUEST;
 }
 
+static enum status parse_timeout(struct pull *pull)
+{
+    const char *header = http_request_header(pull->flow.req, HEADER_COPY_TIMEOUT);
+    uint64_t ms = 0;
+    if (header && !decimal_parse(header, &ms))
+        return ST_BAD_REQUEST;
+    ms = ms < COPY_TIMEOUT_MIN_MS ? COPY_TIMEOUT_MIN_MS : ms;
+    pull->timeout_ms = ms > COPY_TIMEOUT_MAX_MS ? COPY_TIMEOUT_MAX_MS : (unsigned)ms;
+    return ST_OK;
+}
+
 static enum status pull_check_headers(struct pull *pull)
 {
     struct http_request *req = pull->flow.req;
@@ -344,6 +355,8 @@ static enum status pull_check_headers(struct pull *pull)
     enum status st = parse_copy_from(pull);
     if (!st)
         st = parse_range(pull);
+    if (!st)
+        st = parse_timeout(pull);
     if (!st)
         st = take_time(pull);
     if (!st && pull->own_headers)
@@ -398,6 +411,12 @@ static enum status check_range_response(const struct pull *pull, const struct ht
     return etag && strstr(etag, pull->expected) ? ST_OK : ST_DIGEST;
 }
 
+static void set_deadline(struct pull *pull)
+{
+    pull->deadline_ms =
+        loop_now_ms() + DEADLINE_MS + pull->timeout_ms + pull->length / BYTES_PER_MS;
+}
+
 /* Checks the source's response headers and creates the temporary file. */
 static enum status begin_object(struct pull *pull, const struct http_call *source)
 {
@@ -414,7 +433,7 @@ static enum status begin_object(struct pull *pull, const struct http_call *sourc
             pull->end.time_ms = last_modified_ms(source);
     }
     pull->end.expected = pull->has_range ? NULL : pull->expected;
-    loop_timer_set(pull->fetcher->deadline, DEADLINE_MS + pull->length / BYTES_PER_MS);
+    set_deadline(pull);
     return buf_ok(&pull->headers) ? begin_writing(pull, pull->length) : ST_NO_MEMORY;
 }
 
@@ -457,10 +476,20 @@ static void source_ended(void *arg, struct http_call *source, enum status st)
     loop_quit(pull->fetcher->loop);
 }
 
-static void source_timed_out(void *arg)
+/* A source that sends nothing must not hold up a cancelled pull, or the server's shutdown. */
+static void check_fetch(void *arg)
 {
     struct fetcher *fetcher = arg;
-    fetcher->pull->flow.result = ST_PEER_TIMEOUT;
+    struct pull *pull = fetcher->pull;
+    if (!fetcher->call) /* The transfer has just ended. */
+        return;
+    enum status st =
+        loop_now_ms() >= pull->deadline_ms ? ST_PEER_TIMEOUT : advance(pull, PULL_RUNNING);
+    if (!st) {
+        loop_timer_set(fetcher->timer, CHECK_MS);
+        return;
+    }
+    pull->flow.result = st;
     loop_quit(fetcher->loop);
 }
 
@@ -477,9 +506,9 @@ static struct fetcher *take_fetcher(struct pulls *pulls)
     fetcher->loop = loop_new();
     if (fetcher->loop) {
         fetcher->client = http_client_new(fetcher->loop, IDLE_CONNECTIONS);
-        fetcher->deadline = loop_timer_new(fetcher->loop, source_timed_out, fetcher);
+        fetcher->timer = loop_timer_new(fetcher->loop, check_fetch, fetcher);
     }
-    if (fetcher->client && fetcher->deadline)
+    if (fetcher->client && fetcher->timer)
         return fetcher;
     fetcher_free(fetcher);
     return NULL;
@@ -501,8 +530,8 @@ static void fetch(struct pull *pull)
         .write = source_data,
         .done = source_ended,
         .arg = pull,
-        .connect_timeout_ms = STALL_MS,
-        .stall_ms = STALL_MS,
+        .connect_timeout_ms = pull->timeout_ms,
+        .stall_ms = pull->timeout_ms,
     };
     struct pulls *pulls = pull->flow.service->pulls;
     struct fetcher *fetcher = take_fetcher(pulls);
@@ -514,9 +543,10 @@ static void fetch(struct pull *pull)
     fetcher->pull = pull;
     fetcher->call = http_call_start(fetcher->client, &spec);
     if (fetcher->call) {
-        loop_timer_set(fetcher->deadline, DEADLINE_MS);
+        set_deadline(pull);
+        loop_timer_set(fetcher->timer, CHECK_MS);
         loop_run(fetcher->loop);
-        loop_timer_clear(fetcher->deadline);
+        loop_timer_clear(fetcher->timer);
     } else {
         pull->flow.result = ST_NO_MEMORY;
     }

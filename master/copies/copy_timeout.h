@@ -1,0 +1,16 @@
+/* The timeout for the source of a copy, whether the master reads it or a volume does. */
+#ifndef LARDER_MASTER_COPY_TIMEOUT_H
+#define LARDER_MASTER_COPY_TIMEOUT_H
+
+#include "common/format/features.h"
+#include "master/config.h"
+#include "master/context.h"
+
+/* Returns how long a source may send nothing before it is abandoned. */
+static inline unsigned copy_timeout_ms(const struct worker *worker)
+{
+    unsigned voltimeout_ms = worker->master->config->voltimeout_ms;
+    return voltimeout_ms > COPY_TIMEOUT_MIN_MS ? voltimeout_ms : COPY_TIMEOUT_MIN_MS;
+}
+
+#endif
