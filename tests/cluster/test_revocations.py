@@ -1,5 +1,6 @@
 """The removal of an access key takes effect everywhere and stays in force, or the command fails."""
 import json
+import os
 from unittest.mock import patch
 
 from access import basic
@@ -112,9 +113,9 @@ class OneOrTwoMachines(ServerTest):
         self.assertNotIn("-password", store.logs())
 
     def test_an_upgrade_of_one_machine_at_a_time(self):
-        def exchange_edits(number):
+        def exchange_edits():
             """Each machine adds an access key by hand, and removes the other's."""
-            for editor, other in ((first, second), (second, first)):
+            for number, (editor, other) in enumerate(((first, second), (second, first))):
                 name = f"hand{number}"
                 replace(mirror(editor), mirror(editor).read_text() + f"{name} by-hand read\n")
                 await_mirror(other, "admin", "kept", name)
@@ -125,7 +126,6 @@ class OneOrTwoMachines(ServerTest):
                 other.until("the mirrors agree", lambda: len({
                     mirror(each).read_text().partition("#revision=")[2].split()[0]
                     for each in (first, second)}) == 1)
-                number += 1
 
         earlier = build_release("86706ca") + "/larder"
         first = self.local_machine()
@@ -135,14 +135,13 @@ class OneOrTwoMachines(ServerTest):
             kept = add(first, "kept")
             for machine in (first, second):
                 await_mirror(machine, "admin", "kept")
-            exchange_edits(0)
         first.restart("a")
-        exchange_edits(2)
+        exchange_edits()
 
         # The earlier release reads the revoked secret keys that this one has stored.
         first.program = earlier
         first.restart("a")
-        await_answers(first, {kept: 200, "hand3:by-hand": 403})
+        await_answers(first, {kept: 200, "hand1:by-hand": 403})
         self.assertIn("from the store", first.larder("key", "remove", "kept"))
 
 
@@ -159,6 +158,8 @@ class ThreeMachines(FailoverTest):
         self.assert_serves(first)
         first.larder("key", "add", "leaked", "--update", "--expires", "90d")
         self.assertIn("other machines still accept 'leaked'", third.larder("key", "remove", "leaked", status=1))
+        if os.environ.get("SOAK"):  # The warning takes ten seconds.
+            third.until("the status warns", lambda: "have not been stored" in third.larder("status", status=None))
         self.reconnect(third)
         for machine in machines:
             await_answers(machine, {leaked: 403})

@@ -8,6 +8,7 @@
 
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
+#include "master/objects/accounts.h"
 #include "master/repair/census.h"
 #include "master/shards/view.h"
 #include "tests/flow/fake_master.h"
@@ -46,6 +47,14 @@ uint64_t index_corrupt_count(struct index *index UNUSED)
 
 static bool is_starting;
 
+bool accounts_have_oversized_file(const struct master *master UNUSED)
+{
+    return false;
+}
+bool accounts_have_unstored_edits(const struct master *master UNUSED)
+{
+    return false;
+}
 bool cluster_is_starting(struct cluster *cluster UNUSED)
 {
     return is_starting;
