@@ -177,19 +177,26 @@ bool child_poll(struct child *child)
     return true;
 }
 
-const char *child_read_first_line(struct child *child, unsigned ms)
+const char *child_read_output(struct child *child, unsigned ms)
 {
-    ssize_t len = 0;
+    size_t len = 0;
     if (child_start(child)) {
-        if (poll(&(struct pollfd){.fd = child->output, .events = POLLIN}, 1, (int)ms) > 0)
-            len = read(child->output, child->line, sizeof child->line - 1);
+        uint64_t until_ms = loop_now_ms() + ms;
+        struct pollfd source = {.fd = child->output, .events = POLLIN};
+        for (uint64_t now_ms; (now_ms = loop_now_ms()) < until_ms;) {
+            ssize_t n = poll(&source, 1, (int)(until_ms - now_ms)) > 0
+                            ? read(child->output, child->line + len, sizeof child->line - 1 - len)
+                            : 0;
+            if (n <= 0)
+                break;
+            len += (size_t)n;
+        }
         child_signal(child, SIGKILL);
         (void)waitpid(child->pid, &child->status, 0);
         (void)close(child->output);
         child->pid = 0;
     }
-    child->line[len > 0 ? len : 0] = 0;
-    child->line[strcspn(child->line, "\n")] = 0;
+    child->line[len] = 0;
     return child->line;
 }
 

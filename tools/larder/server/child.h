@@ -40,9 +40,9 @@ void child_add(struct child *child, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Starts the child. On failure, it prints an error and returns false. The kernel kills the child if
  * this process dies. */
 bool child_start(struct child *child) MUST_CHECK;
-/* Runs the child, and returns the first line of its output, which stays valid until the child is
- * freed. The result is "" if there is none within `ms` milliseconds. The child is then killed. */
-const char *child_read_first_line(struct child *child, unsigned ms);
+/* Runs the child for up to `ms` milliseconds, and returns the beginning of its output, which stays
+ * valid until the child is freed. */
+const char *child_read_output(struct child *child, unsigned ms);
 /* Sends a signal if the child is running. */
 void child_signal(const struct child *child, int number);
 /* Copies the output that is waiting, without blocking. Returns true if the child has just

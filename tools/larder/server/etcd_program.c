@@ -24,9 +24,13 @@
 enum { VERSION_TIMEOUT_MS = 10000, OLDEST_MINOR = 4 };
 
 /* etcd exits if a variable repeats an option, and would reach its peers through a web proxy.
- * ETCD_UNSUPPORTED_ARCH is not an option. */
+ * ETCD_UNSUPPORTED_ARCH is not an option. Without it, etcd 3.4 exits on arm64, which later releases
+ * support. On other architectures, that risk is the operator's to take. */
 void etcd_program_clear_environment(void)
 {
+#ifdef __aarch64__
+    (void)setenv("ETCD_UNSUPPORTED_ARCH", "arm64", 0);
+#endif
     (void)unsetenv("https_proxy");
     (void)unsetenv("HTTPS_PROXY");
     for (size_t i = 0; environ[i];) {
@@ -60,8 +64,9 @@ static void read_version(struct etcd_program *etcd)
     struct child child = {0};
     child_set_path(&child, "etcd", etcd->path);
     child_add(&child, "--version");
-    const char *line = child_read_first_line(&child, VERSION_TIMEOUT_MS);
-    const char *version = strncmp(line, prefix, strlen(prefix)) == 0 ? line + strlen(prefix) : "";
+    /* On some architectures, a warning comes first. */
+    const char *line = strstr(child_read_output(&child, VERSION_TIMEOUT_MS), prefix);
+    const char *version = line ? line + strlen(prefix) : "";
     (void)snprintf(etcd->version, sizeof etcd->version, "%.*s", (int)strspn(version, "0123456789."),
                    version);
     child_free(&child);
