@@ -18,7 +18,8 @@ DOCUMENTS = {
     ("/photos", "quota"): b"<BucketQuota><Bytes>1000000000</Bytes></BucketQuota>",
     ("/photos", "object-lock"): b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
                                 b"</ObjectLockConfiguration>",
-    ("/photos/held", "tagging"): b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>",
+    ("/photos/held", "tagging"): b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet>"
+                                 b"</Tagging>",
     ("/photos/held", "legal-hold"): b"<LegalHold><Status>ON</Status></LegalHold>"}
 
 

@@ -126,20 +126,46 @@ static int run_machine(struct machine *machine)
     return exits[supervisor_run(machine)];
 }
 
-static int run(const struct server_options *options)
+static bool add_directories(struct option_list *dirs, char *const *args, size_t count)
 {
-    int result = EXIT_AGAIN;
-    while (result == EXIT_AGAIN) {
-        struct machine machine = {.options = options, .port = options->port};
-        result = run_machine(&machine);
-        master_client_close(&machine);
-        security_free(&machine);
-        provisions_free(&machine);
-        shared_options_free(&machine);
-        directories_close(&machine);
-        if (result == EXIT_AGAIN)
-            say("\nThe store now has a credentials file, so it restarts to require access keys.\n");
-    }
+    char **items = (char **)realloc((void *)dirs->items, (dirs->count + count + 1) * sizeof *items);
+    bool ok = items != NULL;
+    if (ok)
+        dirs->items = items;
+    for (size_t i = 0; i < count && ok; i++)
+        ok = (items[dirs->count++] = strdup(args[i])) != NULL;
+    if (!ok)
+        output_error("out of memory");
+    return ok;
+}
+
+static int run_once(const struct server_options *options)
+{
+    struct machine machine = {.options = options, .port = options->port};
+    int result = run_machine(&machine);
+    if (result == EXIT_AGAIN && security_is_requested(&machine))
+        say("\nThe store now has a credentials file, so it restarts to require access keys.\n");
+    master_client_close(&machine);
+    security_free(&machine);
+    provisions_free(&machine);
+    shared_options_free(&machine);
+    directories_close(&machine);
+    return result;
+}
+
+/* A restart may come months later, so it leaves out the options that were meant for one start. */
+static int run(struct server_options *options)
+{
+    int result = run_once(options);
+    if (result == EXIT_AGAIN &&
+        !add_directories(&options->dirs, options->replace.items, options->replace.count))
+        return EXIT_FAILED;
+    struct server_options again = *options;
+    again.replace = again.forget = (struct option_list){0};
+    again.sole_master = false;
+    again.token = NULL;
+    while (result == EXIT_AGAIN)
+        result = run_once(&again);
     return result;
 }
 
@@ -161,19 +187,6 @@ static bool parse_number(const char *option, const char *text, const char *word,
     }
     *number = (unsigned)parsed;
     return true;
-}
-
-static bool add_directories(struct option_list *dirs, char *const *args, size_t count)
-{
-    char **items = (char **)realloc((void *)dirs->items, (dirs->count + count + 1) * sizeof *items);
-    bool ok = items != NULL;
-    if (ok)
-        dirs->items = items;
-    for (size_t i = 0; i < count && ok; i++)
-        ok = (items[dirs->count++] = strdup(args[i])) != NULL;
-    if (!ok)
-        output_error("out of memory");
-    return ok;
 }
 
 /* Sets `*text` to the items, separated by commas, if the option was given. */

@@ -17,6 +17,7 @@
 #include "common/http/http_listen.h"
 #include "tools/larder/server/certificates.h"
 #include "tools/larder/server/inspection.h"
+#include "tools/larder/server/own_address.h"
 #include "tools/larder/server/role.h"
 #include "tools/larder/terminal/output.h"
 
@@ -53,26 +54,20 @@ bool addresses_is_local(const struct membership *members, const struct member_vo
     return false;
 }
 
-/* --- Choosing the addresses --- */
-
-static bool has_other_machines(const struct membership *members)
+bool addresses_has_other_volumes(const struct membership *members)
 {
     for (size_t i = 0; i < members->volumes.count; i++)
         if (!members->volumes.items[i].lost &&
             !addresses_is_local(members, &members->volumes.items[i]))
             return true;
-    return members->joined;
+    return false;
 }
+
+/* --- Choosing the addresses --- */
 
 static void set_host(char to[NETWORK_HOST_SIZE], const char *host)
 {
     (void)snprintf(to, NETWORK_HOST_SIZE, "%.*s", NETWORK_HOST_SIZE - 1, host);
-}
-
-/* A name does not count, because a machine often resolves its own name to a loopback address. */
-static bool was_on_loopback(const struct membership *members)
-{
-    return network_is_numeric(members->host) && network_is_loopback(members->host);
 }
 
 /* A store on one machine is exposed only while --listen says so. A store on several machines cannot
@@ -81,9 +76,10 @@ static void choose_listen(struct machine *machine, const char *master_host)
 {
     struct membership *members = machine->members;
     char *stored = members->settings[SETTING_LISTEN];
-    bool master_is_local =
-        members->joined ? network_is_loopback(master_host) : was_on_loopback(members);
-    if (*stored && (machine->options->settings[SETTING_LISTEN] || has_other_machines(members)))
+    bool master_is_local = members->joined ? network_is_loopback(master_host)
+                                           : network_is_numeric_loopback(members->host);
+    bool has_other_machines = members->joined || addresses_has_other_volumes(members);
+    if (*stored && (machine->options->settings[SETTING_LISTEN] || has_other_machines))
         set_host(machine->listen, stored);
     else if (!*master_host || master_is_local)
         set_host(machine->listen, "127.0.0.1");
@@ -92,47 +88,6 @@ static void choose_listen(struct machine *machine, const char *master_host)
     machine->is_exposed = !network_is_loopback(machine->listen);
     if (machine->is_exposed)
         memcpy(stored, machine->listen, sizeof machine->listen);
-}
-
-static bool is_advertise_in_force(const struct machine *machine)
-{
-    return machine->members->settings[SETTING_ADVERTISE][0] &&
-           (machine->is_exposed || machine->options->settings[SETTING_ADVERTISE]);
-}
-
-/* Returns the address of a master on another machine, if there is one. */
-static const char *find_peer(const struct machine *machine)
-{
-    const struct membership *members = machine->members;
-    for (size_t i = 0; members->roster && i < members->roster->count; i++)
-        if (role_other_master(members, i))
-            return role_other_master(members, i);
-    return machine->token.master;
-}
-
-/* The previous address is kept while the machine has it, because tokens contain it. If the network
- * is not up yet, there is no route to the other masters, and the start fails. */
-static bool choose_host(const struct machine *machine, char host[NETWORK_HOST_SIZE])
-{
-    const struct membership *members = machine->members;
-    const char *peer = find_peer(machine);
-    char peer_host[NETWORK_HOST_SIZE];
-    (void)addresses_split(peer, peer_host);
-    if (is_advertise_in_force(machine))
-        set_host(host, members->settings[SETTING_ADVERTISE]);
-    else if (!address_is_wildcard(machine->listen))
-        set_host(host, machine->listen);
-    else if (members->host[0] && !network_check_port(members->host, 0) && !was_on_loopback(members))
-        set_host(host, members->host);
-    else if (role_of(members) == ROLE_SOLE || machine->options->sole_master)
-        network_own_address(strchr(machine->listen, ':') != NULL, host);
-    else if (!network_address_towards(peer_host, host)) {
-        output_error("cannot reach the master at %s: its name does not resolve, or there is no "
-                     "route to it. Check the network",
-                     peer);
-        return false;
-    }
-    return true;
 }
 
 /* With the operator's own certificate, the host must be a name for which it is valid. */
@@ -148,7 +103,7 @@ static bool fit_certificate(const struct machine *machine, char host[NETWORK_HOS
     if (durable_read(AT_FDCWD, path, &pem))
         why = file_advice_unreadable(path, errno);
     bool fits = !why && certificates_cover(&pem, host);
-    if (!why && !fits && !is_advertise_in_force(machine) &&
+    if (!why && !fits && !own_address_is_given(machine) &&
         (certificates_cover(&pem, name) || certificates_first_name(&pem, name, sizeof name))) {
         set_host(host, name);
         fits = true;
@@ -169,7 +124,7 @@ bool addresses_choose(struct machine *machine)
     char master_host[NETWORK_HOST_SIZE], host[NETWORK_HOST_SIZE];
     (void)addresses_split(machine->token.master, master_host);
     choose_listen(machine, master_host);
-    if (!choose_host(machine, host) ||
+    if (!own_address_choose(machine, host) ||
         (members->settings[SETTING_TLS_CERT][0] && !fit_certificate(machine, host)))
         return false;
     memcpy(members->host, host, strlen(host) + 1);

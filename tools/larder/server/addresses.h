@@ -21,5 +21,7 @@ void addresses_of_disk(const struct machine *machine, const struct disk *disk,
 unsigned addresses_split(const char *address, char host[NETWORK_HOST_SIZE]);
 /* Returns whether the volume is one of this machine's disks, judging by its name. */
 bool addresses_is_local(const struct membership *members, const struct member_volume *volume);
+/* Returns whether the store has a volume that is neither on this machine nor lost. */
+bool addresses_has_other_volumes(const struct membership *members);
 
 #endif

@@ -10,6 +10,7 @@
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/master_client.h"
+#include "tools/larder/server/own_address.h"
 #include "tools/larder/server/programs.h"
 #include "tools/larder/server/role.h"
 #include "tools/larder/terminal/output.h"
@@ -49,7 +50,7 @@ static void say_state(const struct machine *machine, const struct json *status, 
     if (!disks_up) {
         say("larder is running, but the master does not use all disks of this machine. 'larder "
             "status' says why. If they are down, check that the master can reach their ports at "
-            "%s.\n",
+            "%s, or choose another address with --advertise.\n",
             members->host);
         return;
     }
@@ -141,6 +142,7 @@ static void say_examples(const struct machine *machine)
 void banner_print(const struct machine *machine, const struct json *status, bool disks_up)
 {
     say_state(machine, status, disks_up);
+    own_address_advise(machine);
     say("\n  Native API  %s%s\n", url_scheme(), machine->master);
     if (role_of(machine->members) != ROLE_VOLUMES) {
         say_service(machine, "S3", machine->options->s3_port);

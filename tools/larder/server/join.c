@@ -204,6 +204,17 @@ static bool has_zones(const struct json *response)
     return false;
 }
 
+/* Some virtual machines all have the same address behind NAT, and that is the default route's. */
+static const char *advise_on_address(const char *master_host)
+{
+    if (network_is_numeric(master_host) && network_has_address(master_host))
+        return "This machine has that address too. If the master is on another one, restart it "
+               "with '--advertise ADDRESS', giving an address that only it has, and copy its token "
+               "again";
+    return "If this machine cannot reach that address, restart the first machine with '--advertise "
+           "ADDRESS', and copy its token again";
+}
+
 /* Returns the master's list of volumes, or NULL. People start their machines at about the same
  * time, and the master restarts when one of them joins, so this waits for it. If requests keep
  * failing although the port is open, the token is wrong, and waiting would not help. A
@@ -225,8 +236,8 @@ static struct json *await_master(struct machine *machine)
             return response;
         json_free(response);
         if (is_down && !has_said && !is_loopback)
-            output_error("the master at %s does not respond yet; trying for %d seconds",
-                         machine->master, WAIT_S);
+            output_error("the master at %s does not respond yet; trying for %d seconds. %s",
+                         machine->master, WAIT_S, advise_on_address(host));
         has_said = has_said || is_down;
         role_choose_master(machine, true);
         (void)nanosleep(&(struct timespec){.tv_nsec = RETRY_NS}, NULL);
@@ -243,7 +254,8 @@ bool join_contact_master(struct machine *machine)
     unsigned port = addresses_split(machine->master, host);
     const struct json *volumes = json_member(response, "volumes");
     bool ok = volumes != NULL;
-    if (!ok && network_is_loopback(host) && !network_accepts(host, port))
+    bool is_down = !ok && !network_accepts(host, port);
+    if (is_down && network_is_loopback(host))
         output_error("cannot join the store at %s: the token names a loopback address, and no "
                      "master runs there on this machine. Restart the first machine with '--listen "
                      "0.0.0.0', and copy its token again",
@@ -251,8 +263,9 @@ bool join_contact_master(struct machine *machine)
     else if (!ok)
         output_error("cannot join the store at %s: %s. Check that 'larder server --listen 0.0.0.0' "
                      "is running there, that no firewall blocks its ports, and that the token is "
-                     "current",
-                     machine->master, master_client_why(machine));
+                     "current%s%s",
+                     machine->master, master_client_why(machine), is_down ? ". " : "",
+                     is_down ? advise_on_address(host) : "");
     for (size_t i = 0; i < members->disk_count && ok; i++)
         ok = check_address(machine, &members->disks[i], volumes);
     choose_zone(members, volumes);

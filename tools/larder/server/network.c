@@ -79,6 +79,11 @@ bool network_is_loopback(const char *host)
     return loopback;
 }
 
+bool network_is_numeric_loopback(const char *host)
+{
+    return network_is_numeric(host) && network_is_loopback(host);
+}
+
 /* --- Ports --- */
 
 /* Like the servers, this tries each address of the host until one works. */
@@ -129,6 +134,62 @@ static bool is_external(const struct ifaddrs *entry)
         return false;
     return address->sa_family == AF_INET ||
            !IN6_IS_ADDR_LINKLOCAL(&((const struct sockaddr_in6 *)address)->sin6_addr);
+}
+
+static const unsigned char *bytes_of(const struct sockaddr *address)
+{
+    if (address->sa_family == AF_INET)
+        return (const unsigned char *)&((const struct sockaddr_in *)address)->sin_addr;
+    return ((const struct sockaddr_in6 *)address)->sin6_addr.s6_addr;
+}
+
+/* Compares the bits in `mask`, or all bits if it is NULL. */
+static bool matches(const struct sockaddr *a, const struct sockaddr *b, const struct sockaddr *mask)
+{
+    if (!a || a->sa_family != b->sa_family)
+        return false;
+    size_t size = a->sa_family == AF_INET ? sizeof(struct in_addr) : sizeof(struct in6_addr);
+    for (size_t i = 0; i < size; i++)
+        if ((bytes_of(a)[i] ^ bytes_of(b)[i]) & (mask ? bytes_of(mask)[i] : 0xFF))
+            return false;
+    return true;
+}
+
+/* Neither check is enough alone. With ip_nonlocal_bind, which load balancers often need, any
+ * address can be bound. An IPv6 address is listed while it is still being checked for duplicates.
+ */
+bool network_has_address(const char *host)
+{
+    struct ifaddrs *list = NULL;
+    if (network_check_port(host, 0) == EADDRNOTAVAIL)
+        return false;
+    struct addrinfo *wanted = resolve(host, 0);
+    bool found = wanted && getifaddrs(&list) != 0;
+    for (const struct addrinfo *info = wanted; info && !found; info = info->ai_next) {
+        found = is_loopback(info->ai_addr);
+        for (const struct ifaddrs *entry = list; entry && !found; entry = entry->ifa_next)
+            found = matches(entry->ifa_addr, info->ai_addr, NULL);
+    }
+    if (list)
+        freeifaddrs(list);
+    release(wanted);
+    return found;
+}
+
+bool network_address_near(const char *other, char host[NETWORK_HOST_SIZE])
+{
+    struct addrinfo *wanted = resolve(other, 0);
+    struct ifaddrs *list = NULL;
+    bool found = false;
+    if (wanted && !getifaddrs(&list)) {
+        for (const struct ifaddrs *entry = list; entry && !found; entry = entry->ifa_next)
+            found = is_external(entry) &&
+                    matches(entry->ifa_addr, wanted->ai_addr, entry->ifa_netmask) &&
+                    format(entry->ifa_addr, host) && !network_check_port(host, 0);
+        freeifaddrs(list);
+    }
+    release(wanted);
+    return found;
 }
 
 /* Copies the name of the interface with the IPv4 default route, or "" if there is none. */

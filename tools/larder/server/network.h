@@ -18,6 +18,9 @@ bool network_is_numeric(const char *host) MUST_CHECK;
 bool network_is_valid_host(const char *host) MUST_CHECK;
 /* Returns whether all addresses of `host` are loopback addresses. */
 bool network_is_loopback(const char *host) MUST_CHECK;
+/* Works like that, but a name does not count, because a machine often resolves its own name to a
+ * loopback address. */
+bool network_is_numeric_loopback(const char *host) MUST_CHECK;
 
 /* Copies the first IP address of `host`, or `host` itself if it does not resolve. */
 void network_numeric(const char *host, char address[NETWORK_HOST_SIZE]);
@@ -28,6 +31,11 @@ int network_check_port(const char *host, unsigned port) MUST_CHECK;
 /* Returns whether a server accepts connections there, within a second. */
 bool network_accepts(const char *host, unsigned port) MUST_CHECK;
 
+/* Returns whether `host` is an address of this machine, or resolves to one. */
+bool network_has_address(const char *host) MUST_CHECK;
+/* Copies an address of this machine whose network contains the IP address `other`. Returns false if
+ * there is none. */
+bool network_address_near(const char *other, char host[NETWORK_HOST_SIZE]) MUST_CHECK;
 /* Copies the address at which other machines most probably reach this one. That is the address of
  * the interface with the default route, or of any other interface, or else 127.0.0.1. If `ipv6` is
  * set and there is no IPv4 address, an IPv6 address is chosen. */
