@@ -9,6 +9,7 @@
  */
 #include "common/format/ldb.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <leveldb/c.h>
@@ -52,6 +53,7 @@ struct ldb {
     leveldb_cache_t *cache;
     leveldb_filterpolicy_t *filter;
     struct ldb_gaps *gaps;
+    char *path;
     int lock; /* The descriptor of the LOCK file, or -1. */
 };
 
@@ -236,7 +238,8 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
     (void)pthread_once(&limits_once, set_limits);
     set_options(db, options);
     db->gaps = ldb_gaps_new();
-    enum status st = db->gaps ? lock(db, path, error) : ST_NO_MEMORY;
+    db->path = strdup(path);
+    enum status st = db->gaps && db->path ? lock(db, path, error) : ST_NO_MEMORY;
     /* The logs must be checked first, because leveldb_open() replays them and then deletes them,
      * together with any records that it has dropped. */
     if (!st)
@@ -270,6 +273,7 @@ void ldb_close(struct ldb *db)
     leveldb_filterpolicy_destroy(db->filter);
     leveldb_cache_destroy(db->cache);
     ldb_gaps_free(db->gaps);
+    free(db->path);
     if (db->lock >= 0)
         (void)close(db->lock);
     free(db);
@@ -370,12 +374,43 @@ enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char *
     return convert_error(text, error);
 }
 
-void ldb_flush(struct ldb *db)
+/* A log that has disappeared is in a table by now. */
+static enum status sync_log(int dir_fd, const char *name)
+{
+    struct stat info;
+    int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOENT ? ST_OK : status_of_errno(errno);
+    bool failed = fstat(fd, &info) || (info.st_size && fdatasync(fd));
+    enum status st = failed ? status_of_errno(errno) : ST_OK;
+    (void)close(fd);
+    return st;
+}
+
+static enum status sync_logs(const char *path)
+{
+    enum status st = ST_OK;
+    DIR *dir = opendir(path);
+    if (!dir)
+        return status_of_errno(errno);
+    for (const struct dirent *entry; !st && (entry = readdir(dir));) {
+        const char *suffix = strrchr(entry->d_name, '.');
+        if (suffix && strcmp(suffix, ".log") == 0)
+            st = sync_log(dirfd(dir), entry->d_name);
+    }
+    (void)closedir(dir);
+    return st;
+}
+
+enum status ldb_flush(struct ldb *db)
 {
     /* Before LevelDB compacts a range, it writes the memtable to a table and waits for that to
      * finish. The range must contain no keys: LevelDB 1.23 crashes if a write fails while it is
      * compacting tables on request. */
     leveldb_compact_range(db->db, "", 0, "", 0);
+    /* LevelDB silently keeps the memtable if it cannot create the next log, or if it groups the
+     * request with another thread's write. Otherwise, the only log is new and costs little. */
+    return sync_logs(db->path);
 }
 
 struct ldb_snapshot *ldb_snapshot_new(struct ldb *db)

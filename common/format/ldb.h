@@ -91,8 +91,7 @@ void ldb_batch_delete(struct ldb_batch *batch, const void *key, size_t key_len);
 enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char **error) MUST_CHECK;
 
 /*
- * Moves everything that has been written so far into tables on the disk. A failure is reported by
- * the next write.
+ * Makes everything that has been written so far durable, normally by moving it into tables.
  *
  * A synced write is no substitute. It syncs only the current log file, so a power loss could still
  * lose unsynced writes in the previous one.
@@ -100,7 +99,7 @@ enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char *
  * Also call this just before closing a database that minikeyvalue may open. Its goleveldb ignores
  * log records that are older than the newest table, so it may miss data that is only in the log.
  */
-void ldb_flush(struct ldb *db);
+enum status ldb_flush(struct ldb *db);
 
 /* Creates a snapshot, through which several iterators can see the same state regardless of later
  * writes. Free it before closing the database. Returns NULL if there is not enough memory. */

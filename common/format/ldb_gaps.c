@@ -99,7 +99,8 @@ static struct gap *take(struct gap_set *set, size_t i)
 {
     struct gap *gap = set->list[i];
     set->count--;
-    memmove((void *)&set->list[i], (void *)&set->list[i + 1], (set->count - i) * sizeof *set->list);
+    memmove((void *)&set->list[i], (void *)&set->list[i + 1],
+            (set->count - i) * sizeof(struct gap *));
     return gap;
 }
 
@@ -136,7 +137,7 @@ static void add(struct gap_set *set, struct bound from, struct bound to, uint64_
     for (size_t i = first; i < end; i++)
         free(set->list[i]);
     memmove((void *)&set->list[first + 1], (void *)&set->list[end],
-            (set->count - end) * sizeof *set->list);
+            (set->count - end) * sizeof(struct gap *));
     set->list[first] = gap;
     set->count = set->count + 1 - (end - first);
 }

@@ -714,7 +714,7 @@ static void flush_tables(struct index *index)
 {
     (void)pthread_rwlock_rdlock(&index->db_lock);
     if (index->db && !index->broken)
-        ldb_flush(index->db);
+        (void)ldb_flush(index->db);
     (void)pthread_rwlock_unlock(&index->db_lock);
 }
 
