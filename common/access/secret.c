@@ -226,8 +226,9 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
     }
     s.until = strtoull(given, NULL, 10);
     if (!prove(&s, expected) || !crypto_equal(given, expected, PROOF_SIZE))
-        return signature ? "this server has a different cluster secret, or a proxy modified the "
-                           "request; give all programs the same --secret FILE"
+        return signature ? "this server has a different cluster secret, so it may belong to "
+                           "another store, or a proxy modified the "
+                           "request; give all programs of one store the same --secret FILE"
                          : "the ticket in the URL is not for this request; ask the master again";
     if (s.until < now || s.until > latest)
         return signature ? "the clocks of this server and the sender differ by more than 15 "

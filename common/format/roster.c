@@ -89,6 +89,18 @@ bool roster_has_volume(const struct roster_machine *machine, const char *name)
     return false;
 }
 
+bool roster_guess_volume(const struct roster_machine *machine, char address[VOLUME_NAME_MAX + 1])
+{
+    const char *port = memrchr(machine->volumes, ':', strcspn(machine->volumes, ","));
+    int host_len = (int)(strrchr(machine->address, ':') - machine->address);
+    char text[2 * VOLUME_NAME_MAX];
+    if (!port)
+        return false;
+    (void)snprintf(text, sizeof text, "%.*s:%ld", host_len, machine->address,
+                   strtol(port + 1, NULL, 10));
+    return !address_volume_name(text, strlen(text), address);
+}
+
 void roster_add_etcd_url(const struct roster_machine *machine, enum etcd_port port, struct buf *out)
 {
     const char *colon = strrchr(machine->address, ':');
@@ -98,11 +110,35 @@ void roster_add_etcd_url(const struct roster_machine *machine, enum etcd_port po
 
 /* --- Changes --- */
 
+static void drop_former(struct roster *roster, size_t i)
+{
+    size_t after = --roster->former_count - i;
+    memmove(roster->former + i, roster->former + i + 1, after * sizeof *roster->former);
+}
+
+static void forget_former(struct roster *roster, const char *address)
+{
+    for (size_t i = roster->former_count; i--;)
+        if (strcmp(roster->former[i], address) == 0)
+            drop_former(roster, i);
+}
+
+static void add_former(struct roster *roster, const char *address)
+{
+    forget_former(roster, address);
+    if (roster->former_count == ROSTER_FORMER_MAX)
+        drop_former(roster, 0);
+    memcpy(roster->former[roster->former_count++], address, strlen(address) + 1);
+}
+
 bool roster_put(struct roster *roster, const struct roster_machine *machine)
 {
     struct roster_machine copy = *machine, *entry = roster_find(roster, machine->id);
+    char address[VOLUME_NAME_MAX + 1];
     if (!(copy.volumes = strdup(machine->volumes)))
         return false;
+    if (roster_guess_volume(machine, address))
+        forget_former(roster, address);
     if (entry) {
         free(entry->volumes);
         *entry = copy;
@@ -120,6 +156,9 @@ bool roster_put(struct roster *roster, const struct roster_machine *machine)
 
 void roster_remove(struct roster *roster, struct roster_machine *machine)
 {
+    char address[VOLUME_NAME_MAX + 1];
+    if (roster_guess_volume(machine, address))
+        add_former(roster, address);
     free(machine->volumes);
     size_t after = --roster->count - (size_t)(machine - roster->machines);
     memmove(machine, machine + 1, after * sizeof *machine);
@@ -186,6 +225,18 @@ static bool read_machine(struct roster *roster, const struct json *json)
            read_text(json, "no_etcd", m.no_etcd, sizeof m.no_etcd) && roster_put(roster, &m);
 }
 
+static bool read_former(struct roster *roster, const struct json *list)
+{
+    for (size_t i = 0; i < json_count(list); i++) {
+        const char *text = json_text(json_item(list, i));
+        char address[VOLUME_NAME_MAX + 1];
+        if (!text || address_volume_name(text, strlen(text), address))
+            return false;
+        add_former(roster, address);
+    }
+    return true;
+}
+
 static bool read_mode(struct roster *roster, const struct json *json)
 {
     const struct json *seats = json_member(json, "seats");
@@ -216,7 +267,8 @@ struct roster *roster_read(const struct json *json)
     bool ok = read_id(json_member(json, "store"), roster->store) &&
               read_id(json_member(json, "founder"), roster->founder) && read_mode(roster, json) &&
               read_text(json, "failure", roster->failure, sizeof roster->failure) &&
-              read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &roster->replicas);
+              read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &roster->replicas) &&
+              read_former(roster, json_member(json, "former"));
     for (enum roster_option i = 0; i < ROSTER_OPTIONS && ok; i++)
         ok = roster_set_option(
             roster, i,
@@ -301,6 +353,12 @@ void roster_format(const struct roster *roster, const char *name, struct buf *ou
         if (roster->options[i])
             json_put_text(out, roster_option_names[i], roster->options[i]);
     json_close_object(out);
+    if (roster->former_count) {
+        json_open_array(out, "former");
+        for (size_t i = 0; i < roster->former_count; i++)
+            json_put_text(out, NULL, roster->former[i]);
+        json_close_array(out);
+    }
     json_open_array(out, "machines");
     for (size_t i = 0; i < roster->count; i++)
         add_machine(out, &roster->machines[i]);

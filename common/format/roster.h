@@ -18,9 +18,14 @@ struct buf;
 struct json;
 
 #define ROSTER_PATH "/admin/machines"
+/* A volume server stores the roster that is sent to this path as the file ROSTER_FILE in .larder.
+ */
+#define ROSTER_VOLUME_PATH "/admin/roster"
+#define ROSTER_FILE        "roster"
 
 enum {
     ROSTER_SEATS = 3,
+    ROSTER_FORMER_MAX = 8,
     ROSTER_TEXT_MAX = 512 * 1024, /* The JSON must fit into one entry of a cluster's log. */
     ROSTER_VERSION_SIZE = 32,
     ROSTER_REASON_SIZE = 400
@@ -89,6 +94,9 @@ struct roster {
     char *options[ROSTER_OPTIONS]; /* NULL for an option that was not given. */
     struct roster_machine *machines;
     size_t count;
+    /* The address of a volume of each machine that has left, oldest first. */
+    char former[ROSTER_FORMER_MAX][VOLUME_NAME_MAX + 1];
+    size_t former_count;
 };
 
 /* These three return NULL if the roster is invalid or memory runs out. They accept NULL. */
@@ -110,7 +118,7 @@ bool roster_is_clustered(const struct roster *roster) MUST_CHECK;
 struct roster_machine *roster_find(const struct roster *roster, const char *id);
 /* Adds a machine, or replaces the one with its ID. `volumes` is copied. */
 bool roster_put(struct roster *roster, const struct roster_machine *machine) MUST_CHECK;
-/* Removes a machine, but not its seat. */
+/* Removes a machine, but not its seat, and adds it to `former`. */
 void roster_remove(struct roster *roster, struct roster_machine *machine);
 bool roster_set_option(struct roster *roster, enum roster_option option,
                        const char *value) MUST_CHECK;
@@ -122,6 +130,10 @@ bool roster_can_seat(const struct roster_machine *machine) MUST_CHECK;
 bool roster_runs_master(const struct roster *roster,
                         const struct roster_machine *machine) MUST_CHECK;
 bool roster_has_volume(const struct roster_machine *machine, const char *name) MUST_CHECK;
+/* Writes the address that the machine's first volume has, unless its port has changed since it was
+ * named. Returns false if the machine has none. */
+bool roster_guess_volume(const struct roster_machine *machine,
+                         char address[VOLUME_NAME_MAX + 1]) MUST_CHECK;
 
 /* etcd uses the two ports below that of the master. */
 enum etcd_port { ETCD_PEER_PORT = 1, ETCD_CLIENT_PORT = 2 };

@@ -15,6 +15,7 @@
 #include <time.h>
 
 #include "common/base/buf.h"
+#include "common/http/http_tls.h"
 #include "tools/larder/server/network.h"
 
 enum {
@@ -23,8 +24,6 @@ enum {
     RENEW_DAYS = 90, /* A certificate is renewed this long before it expires. */
     EARLY_DAYS = 1   /* A certificate is valid this long before it is made, for slow clocks. */
 };
-
-#define CA_NAME "larder CA "
 
 /* --- PEM text --- */
 
@@ -142,7 +141,7 @@ static bool create_ca(const char *name, EVP_PKEY *key, struct buf *ca, struct bu
 bool certificates_create_ca(const char *store, struct buf *ca, struct buf *ca_key)
 {
     char name[32];
-    (void)snprintf(name, sizeof name, CA_NAME "%.8s", store);
+    (void)snprintf(name, sizeof name, HTTP_TLS_STORE_CA "%.8s", store);
     return create_ca(name, EVP_EC_gen("P-256"), ca, ca_key);
 }
 
@@ -151,7 +150,7 @@ static bool has_own_name(const X509 *certificate)
     char name[32];
     return X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name,
                                      sizeof name) > 0 &&
-           strncmp(name, CA_NAME, strlen(CA_NAME)) == 0;
+           strncmp(name, HTTP_TLS_STORE_CA, strlen(HTTP_TLS_STORE_CA)) == 0;
 }
 
 /* Any further certificates in the text are kept. */

@@ -24,6 +24,7 @@ static bool change_roster(struct failover *failover, bool is_accepted)
     struct json *status =
         is_accepted && roster->count > 1 ? master_client_get(machine, "/admin/status") : NULL;
     failover->is_leader = planner_is_leader(machine, status);
+    failover->is_follower = !failover->is_leader && json_bool(json_member(status, "ready"), false);
     struct roster *next = roster_copy(roster);
     bool ok = next && registration_propose(machine, master->wanted || master->child.pid, next) &&
               shared_options_propose(machine, is_accepted, next);
@@ -77,16 +78,22 @@ bool failover_check(struct failover *failover, const struct observation *seen)
     struct machine *machine = failover->services->machine;
     const struct membership *members = machine->members;
     const struct part *master = &failover->services->parts->list[PART_MASTER];
-    bool asks_own_master = master->wanted && !master->restarting;
     bool is_current = roster_client_refresh(machine);
+    rejoin_give_way(&failover->rejoin);
+    bool asks_own_master = master->wanted && !master->restarting;
     /* A store of one machine does not even ask etcd for its version. */
     if (members->roster && (members->joined || members->roster->count > 1))
         etcd_program_examine(machine);
     failover->is_leader = role_of(members) == ROLE_SOLE;
+    failover->is_follower = false;
     bool is_published =
         is_current && seen->has_volumes &&
         change_roster(failover, asks_own_master && role_of(members) != ROLE_VOLUMES);
     failover->is_settled = !members->roster || (is_published && !planner_expects_cluster(members));
     follow_roster(failover);
+    /* One announcer is enough, so a machine is quiet while it can rely on another one's master. */
+    announcer_update(&failover->announcer, members,
+                     failover->is_follower || (is_current && role_of(members) == ROLE_VOLUMES));
+    rejoin_check_volumes(&failover->rejoin);
     return services_apply(failover->services);
 }

@@ -6,16 +6,21 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "tools/larder/server/announcer.h"
 #include "tools/larder/server/monitor.h"
 #include "tools/larder/server/planner.h"
+#include "tools/larder/server/rejoin.h"
 #include "tools/larder/server/services.h"
 
-/* Set `services`, and zero the rest. */
+/* Set `services`, also in `rejoin`, and zero the rest. */
 struct failover {
     struct services *services;
     struct planner planner;
-    bool is_leader;  /* This machine had the sole master or the leader in the last round. */
-    bool is_settled; /* The roster has this machine, and no change of mode is due. */
+    struct rejoin rejoin;
+    struct announcer *announcer;
+    bool is_follower; /* This machine's master was ready in the last round, but did not lead. */
+    bool is_leader;   /* This machine had the sole master or the leader in the last round. */
+    bool is_settled;  /* The roster has this machine, and no change of mode is due. */
     /* The roster whose consequences the operator has been told, and the files reflect. */
     uint64_t log, revision;
     enum roster_mode mode;

@@ -4,8 +4,8 @@
  * run a master.
  *
  * The command is a supervisor: the master, the volume servers and the console do all the work. It
- * has one thread and makes blocking calls. A start takes these steps, and nothing is written before
- * step 4:
+ * makes blocking calls, and has one thread apart from that of announcer.c. A start takes these
+ * steps, and nothing is written before step 4:
  *
  * 1. directories.c compares the directories with their membership records.
  * 2. addresses.c chooses the addresses, and checks the ports.
@@ -14,6 +14,7 @@
  * 5. supervisor.c runs the programs, with the command lines from programs.c. Meanwhile, monitor.c
  *    keeps the record and the master's list of volumes in agreement, and roster_client.c follows
  *    the roster. planner.c decides on failover, and services.c carries that out.
+ *    rejoin.c brings the machine back if the store has continued without it.
  *    provisions.c creates the root access key and the buckets that the start was given.
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
@@ -96,8 +97,13 @@ struct machine {
     /* The shared options that this start was given, or NULL (shared_options.h). */
     char *given[ROSTER_OPTIONS];
     bool has_new_options; /* The roster has yet to receive them. */
-    size_t asked;         /* How often another machine was asked for its roster. */
-    uint64_t asked_ms;    /* When that last happened, from loop_now_ms(). */
+    /* What a new roster has shown, until rejoin.c has acted on it. */
+    bool is_outranked; /* The store has continued without this machine's index. */
+    bool was_left_out; /* The store has changed without this machine, so another master may have
+                          used its disks. */
+
+    size_t asked;      /* How often another machine was asked for its roster. */
+    uint64_t asked_ms; /* When that last happened, from loop_now_ms(). */
 
     struct security_paths paths;
     struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */

@@ -46,7 +46,8 @@ static bool load_from_memory(const struct buf *content, bool (*load)(const char 
 bool master_client_open(struct machine *machine)
 {
     const struct token *token = &machine->token;
-    url_scheme_set(machine->members->tls);
+    if (url_scheme_is_tls() != machine->members->tls) /* The announcer may be reading it. */
+        url_scheme_set(machine->members->tls);
     if ((token->secret.len && !secret_is_set() &&
          !load_from_memory(&token->secret, secret_setup)) ||
         (token->ca.len && !load_from_memory(&token->ca, load_ca)))
@@ -96,13 +97,18 @@ const char *master_client_body(const struct machine *machine, size_t *len)
     return http_fetch_body(machine->fetcher, len);
 }
 
-struct json *master_client_get(struct machine *machine, const char *path)
+struct json *master_client_get_from(struct machine *machine, const char *address, const char *path)
 {
     size_t len;
-    if (master_client_send(machine, machine->master, "GET", path, NULL, GET_TIMEOUT_MS) != 200)
+    if (master_client_send(machine, address, "GET", path, NULL, GET_TIMEOUT_MS) != 200)
         return NULL;
     const char *body = master_client_body(machine, &len);
     return json_parse(body, len, NULL);
+}
+
+struct json *master_client_get(struct machine *machine, const char *path)
+{
+    return master_client_get_from(machine, machine->master, path);
 }
 
 bool master_client_post(struct machine *machine, const char *path, const char *text)

@@ -25,9 +25,13 @@ int master_client_send(struct machine *machine, const char *address, const char 
 /* Returns the body of the last response. It is valid until the next request. */
 const char *master_client_body(const struct machine *machine, size_t *len);
 
+/* Returns the JSON response to a GET, or NULL. The caller calls json_free(). */
+struct json *master_client_get_from(struct machine *machine, const char *address,
+                                    const char *path) MUST_CHECK;
+
 /* The next two functions send their request to `machine->master`. */
 
-/* Returns the JSON response to a GET, or NULL. The caller calls json_free(). */
+/* Works like master_client_get_from(). */
 struct json *master_client_get(struct machine *machine, const char *path) MUST_CHECK;
 /* Sends a POST with `text` as its body, or with none if that is NULL. Returns whether the status
  * was 2xx. */

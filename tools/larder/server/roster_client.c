@@ -35,8 +35,24 @@ static void reconsider_takeover(struct membership *members)
     memcpy(roster->founder, members->machine, sizeof roster->founder);
 }
 
-/* The index of a sole master stays valid when that machine forms a cluster. In every other case, a
- * new log means that the index must be fetched again (services.c). */
+/* A machine that keeps up sees a new log begin with forming, or after a dissolution. */
+static void note_absence(struct machine *machine, const struct roster *next)
+{
+    const struct membership *members = machine->members;
+    const struct roster *old = members->roster;
+    bool is_new_log = (!old || old->log != next->log) && members->index_log != next->log;
+    bool has_kept_up =
+        !old || machine->is_new || old->mode == ROSTER_DISSOLVING || next->mode == ROSTER_FORMING;
+    bool has_lost_seat = next->mode == ROSTER_CLUSTER && roster_has_seat(old, members->machine) &&
+                         !roster_has_seat(next, members->machine);
+    machine->is_outranked |= is_new_log && role_of(members) != ROLE_VOLUMES;
+    machine->was_left_out |= machine->is_outranked || (is_new_log && !has_kept_up) || has_lost_seat;
+}
+
+/* The index of a sole master stays valid when that machine begins to form a cluster. In every other
+ * case, a new log means that the index must be fetched again (services.c). That includes a founder
+ * that first hears of its cluster when it is complete, because its index is then from a snapshot.
+ */
 void roster_client_adopt(struct machine *machine, struct roster *roster)
 {
     struct membership *members = machine->members;
@@ -45,11 +61,13 @@ void roster_client_adopt(struct machine *machine, struct roster *roster)
         roster_free(roster);
         return;
     }
-    if (role_of(members) == ROLE_SOLE && !members->needs_rebuild &&
+    if (role_of(members) == ROLE_SOLE && !members->needs_rebuild && !roster_is_clustered(roster) &&
         strcmp(roster->founder, members->machine) == 0) {
         members->index_log = roster->log;
         members->index_is_copy = false;
     }
+    if (!members->needs_rebuild)
+        note_absence(machine, roster);
     roster_free(members->roster);
     members->roster = roster;
     if (members->takes_over)
@@ -59,20 +77,20 @@ void roster_client_adopt(struct machine *machine, struct roster *roster)
     shared_options_follow(machine);
 }
 
-/* Returns the roster of the master at `address`, or NULL. Sets *status to the HTTP status. */
-static struct roster *fetch(struct machine *machine, const char *address, int *status)
+struct roster *roster_client_fetch(struct machine *machine, const char *address, bool *responded)
 {
     size_t len;
-    *status = master_client_send(machine, address, "GET", ROSTER_PATH, NULL, ASK_TIMEOUT_MS);
+    int status = master_client_send(machine, address, "GET", ROSTER_PATH, NULL, ASK_TIMEOUT_MS);
     const char *body = master_client_body(machine, &len);
-    return *status == 200 ? roster_parse(body, len) : NULL;
+    *responded = status == 200 || status == NOT_FOUND;
+    return status == 200 ? roster_parse(body, len) : NULL;
 }
 
 /* Returns whether the machine has a roster of this store. */
 static bool ask(struct machine *machine, const char *address)
 {
-    int status;
-    struct roster *roster = fetch(machine, address, &status);
+    bool responded;
+    struct roster *roster = roster_client_fetch(machine, address, &responded);
     bool found = roster && strcmp(roster->store, machine->members->store) == 0;
     roster_client_adopt(machine, roster);
     return found;
@@ -147,15 +165,15 @@ static bool store(struct machine *machine, const struct roster *old, const struc
 bool roster_client_refresh(struct machine *machine)
 {
     struct membership *members = machine->members;
-    int status;
+    bool responded;
     if (!members->secured)
         return false;
-    struct roster *stored = fetch(machine, machine->master, &status);
+    struct roster *stored = roster_client_fetch(machine, machine->master, &responded);
     roster_client_adopt(machine, roster_copy(stored));
     bool is_ours = stored && strcmp(stored->store, members->store) == 0;
     bool is_current = is_ours && !roster_is_newer(members->roster, stored);
-    if (!is_current && role_of(members) == ROLE_SOLE && (status == 200 || status == NOT_FOUND) &&
-        (members->roster || roster_client_make_sole(machine, true)))
+    if (!is_current && role_of(members) == ROLE_SOLE && responded &&
+        (members->roster || roster_client_make_sole(machine, false)))
         is_current = store(machine, stored, members->roster);
     roster_free(stored);
     ask_next(machine, !is_current);
@@ -199,7 +217,8 @@ static struct roster *create(const struct membership *members)
 }
 
 /* The operator's `log` is the time in seconds. The machines raise `log` by one at a time, so they
- * never catch up with it. */
+ * never catch up with it. A store's first roster has the lowest `log`, because a snapshot from
+ * before it would otherwise outrank the store. */
 bool roster_client_make_sole(struct machine *machine, bool by_operator)
 {
     struct membership *members = machine->members;

@@ -13,6 +13,10 @@
 /* Puts `roster` into the record if it is newer and belongs to this store, and frees it otherwise.
  * It writes nothing. Accepts NULL. */
 void roster_client_adopt(struct machine *machine, struct roster *roster);
+/* Returns the roster in the index of the master at `address`, or NULL. Sets `*responded` if that
+ * master has said whether it has one. */
+struct roster *roster_client_fetch(struct machine *machine, const char *address,
+                                   bool *responded) MUST_CHECK;
 /* Asks every known machine for its roster, which takes up to a second for each that is offline.
  * Returns whether any had one, and then leaves its address in `machine->master`. */
 bool roster_client_ask_all(struct machine *machine);

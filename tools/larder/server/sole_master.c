@@ -1,4 +1,4 @@
-/* Prepares the index and the roster for --sole-master. */
+/* Prepares the index and the roster for a sole master. */
 #include "tools/larder/server/sole_master.h"
 
 #include <stdio.h>
@@ -37,13 +37,12 @@ static bool has_entry(struct ldb *db, const char *prefix)
 }
 
 /* Without INDEX_CLOSED, the master skips the sequence numbers that the others may have used. */
-static enum status mark_restored(struct ldb *db, char **error)
+static enum status mark_restored(struct ldb *db, const char *mark, char **error)
 {
     struct ldb_batch *batch = ldb_batch_new();
     if (!batch)
         return ST_NO_MEMORY;
-    ldb_batch_put(batch, INDEX_RESTORED, strlen(INDEX_RESTORED), INDEX_REQUESTED,
-                  strlen(INDEX_REQUESTED));
+    ldb_batch_put(batch, INDEX_RESTORED, strlen(INDEX_RESTORED), mark, strlen(mark));
     ldb_batch_delete(batch, INDEX_CLOSED, strlen(INDEX_CLOSED));
     enum status st = ldb_write(db, batch, true, error);
     ldb_batch_free(batch);
@@ -72,13 +71,44 @@ static enum index_kind prepare_index(const struct machine *machine)
     enum status st = ldb_open(&db, path, &(struct ldb_options){0}, &error);
     enum index_kind kind = st ? INDEX_FAILED : classify(machine->members, db);
     if (kind == INDEX_MARKED)
-        st = mark_restored(db, &error);
+        st = mark_restored(db, INDEX_REQUESTED, &error);
     ldb_close(db);
     if (st)
         output_error("cannot use the index in %s: %s. Move that directory away to have it rebuilt",
                      path, error ? error : status_text(st));
     free(error);
     return st ? INDEX_FAILED : kind;
+}
+
+bool sole_master_check_index(const struct machine *machine, const struct roster *announced)
+{
+    const struct disk *home = directories_home(machine);
+    char path[FILE_PATH_SIZE], *error = NULL;
+    struct buf text = BUF_INIT;
+    struct ldb *db;
+    if (!files_exist(home, INDEX_EVIDENCE))
+        return true;
+    (void)snprintf(path, sizeof path, "%s/index", home->path);
+    enum status st = ldb_open(&db, path, &(struct ldb_options){0}, &error);
+    if (!st)
+        st = ldb_get(db, INDEX_ROSTER, strlen(INDEX_ROSTER), &text);
+    struct roster *stored = st ? NULL : roster_parse(text.data, text.len);
+    bool is_outdated = (!st || st == ST_NOT_FOUND) && roster_is_newer(announced, stored);
+    if (is_outdated)
+        st = has_entry(db, INDEX_RESTORED) ? ST_OK : mark_restored(db, INDEX_OUTDATED, &error);
+    ldb_close(db);
+    if (st)
+        output_error("cannot check the index in %s: %s", path, error ? error : status_text(st));
+    else if (is_outdated)
+        output_error(
+            "the index in %s is older than the store, as after a snapshot was restored, so "
+            "the store is read-only. Start all its machines, and run 'larder verify "
+            "--repair'. Then repeat any changes to access keys and any deletes since the snapshot",
+            path);
+    roster_free(stored);
+    buf_free(&text);
+    free(error);
+    return !st;
 }
 
 static void warn(enum index_kind kind)
@@ -89,6 +119,7 @@ static void warn(enum index_kind kind)
             "runs:\n"
             "  1. Reconcile the index: larder verify --repair --without LOST-VOLUME,...\n"
             "  2. Give up each lost disk: larder remove-volume --lost VOLUME\n"
+            "  3. Repeat recent revocations of access keys, and recent deletions.\n"
             "Writes that reached only the lost disks are gone.\n");
     say("Never start the other machines where they cannot reach this one. Two of them would\n"
         "serve their old state as a separate store.\n\n");

@@ -35,6 +35,7 @@ enum {
     START_POLL_MS = 50,
     POLL_MS = 100,
     CHECK_MS = 1000,
+    ANNOUNCEMENT_MS = 2 * ANNOUNCE_EVERY_MS,
     /* While the mode changes, checks are more frequent, so that all masters restart together. */
     CHANGING_CHECK_MS = 200,
     /* The banner is printed after this time even if the store is not usable yet. */
@@ -121,7 +122,7 @@ static bool rebuild_index(struct supervisor *supervisor)
     /* A master that was restarting when it was first asked may have a cluster by now. */
     if (members->takes_over)
         (void)roster_client_ask_all(machine);
-    if (members->takes_over && members->roster && !roster_client_make_sole(machine, true))
+    if (members->takes_over && !roster_client_make_sole(machine, true))
         return false;
     members->needs_rebuild = members->takes_over = false;
     /* The new index has all volumes of the record, so the lost ones must be removed again. */
@@ -138,6 +139,23 @@ static bool start_service(struct supervisor *supervisor, size_t position, unsign
     return part_at(supervisor, position)->child.pid && await_port(supervisor, port);
 }
 
+/* A sole master from a snapshot may know none of the store's present machines. They get time to
+ * announce their roster before that master can claim a disk or serve a client. */
+static bool await_announcement(struct supervisor *supervisor)
+{
+    const struct machine *machine = supervisor->machine;
+    bool may_be_snapshot = !machine->is_new && machine->is_exposed && machine->members->secured &&
+                           !machine->options->sole_master;
+    uint64_t until_ms = loop_now_ms() + ANNOUNCEMENT_MS;
+    for (;;) {
+        rejoin_listen(&supervisor->failover.rejoin);
+        if (!may_be_snapshot || role_of(machine->members) != ROLE_SOLE || loop_now_ms() >= until_ms)
+            return true;
+        if (!parts_wait(supervisor->parts, START_POLL_MS))
+            return false;
+    }
+}
+
 /* Another machine may have become the sole master meanwhile, so all are asked first. */
 static bool start_servers(struct supervisor *supervisor)
 {
@@ -146,11 +164,14 @@ static bool start_servers(struct supervisor *supervisor)
     unsigned console_port = machine->options->console_port;
     if (!machine->is_new || members->takes_over)
         (void)roster_client_ask_all(machine);
+    rejoin_give_way(&supervisor->failover.rejoin);
     role_choose_master(machine, false);
+    if (!start_volumes(supervisor) || !await_announcement(supervisor))
+        return false;
     if (roster_has_seat(members->roster, members->machine))
         etcd_program_examine(machine);
     supervisor->master_replicas = members->replicas;
-    if (!start_volumes(supervisor) || (members->needs_rebuild && !rebuild_index(supervisor)))
+    if (members->needs_rebuild && !rebuild_index(supervisor))
         return false;
     return role_of(members) == ROLE_VOLUMES ||
            (start_service(supervisor, PART_MASTER, machine->port) &&
@@ -163,6 +184,7 @@ static struct observation check_store(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
+    rejoin_listen(&supervisor->failover.rejoin);
     struct observation seen = monitor_check(machine);
     if (seen.responded) {
         access_keys_sync(machine);
@@ -296,7 +318,7 @@ static bool keep_running(struct supervisor *supervisor)
         if (hour != renewed_hour && security_renew(supervisor->machine))
             parts_restart(part_at(supervisor, PART_CONSOLE)); /* It does not reload the CA. */
         renewed_hour = hour;
-        if (loop_now_ms() >= check_ms) {
+        if (loop_now_ms() >= check_ms || rejoin_has_news(&supervisor->failover.rejoin)) {
             struct observation seen = check_store(supervisor);
             spread_objects(supervisor, &seen);
             check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)
@@ -328,9 +350,10 @@ enum supervisor_end supervisor_run(struct machine *machine)
     if (!supervisor.parts)
         return SUPERVISOR_FAILED;
     supervisor.services = (struct services){.machine = machine, .parts = supervisor.parts};
-    supervisor.failover.services = &supervisor.services;
+    supervisor.failover.services = supervisor.failover.rejoin.services = &supervisor.services;
     bool started = start_servers(&supervisor) && await_store(&supervisor);
     bool again = started && keep_running(&supervisor);
+    announcer_free(supervisor.failover.announcer);
     parts_stop(supervisor.parts);
     security_refresh(machine); /* An access key may have changed since the last check. */
     enum supervisor_end end = supervisor.parts->stops ? SUPERVISOR_STOPPED

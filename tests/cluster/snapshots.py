@@ -1,0 +1,65 @@
+"""Snapshots of the machines of `larder server`, and what a store must still have after one returns."""
+import shutil
+import subprocess
+
+from access import basic
+from failover import FailoverTest
+from harness import fetch, file_path
+from supervised import objects
+
+GAVE_WAY = "the store has continued without this machine"
+
+
+class SnapshotTest(FailoverTest):
+    def snapshot(self, machine, name):
+        """Copies the directory of a machine, and leaves the machine stopped."""
+        if machine.running():
+            machine.stop()
+        subprocess.run(["cp", "-a", machine / "a", machine.root / name], check=True)
+
+    def restore(self, machine, name):
+        if machine.running():
+            machine.stop()
+        shutil.rmtree(machine / "a")
+        subprocess.run(["cp", "-a", machine.root / name, machine / "a"], check=True)
+
+    def add_key(self, machine):
+        machine.larder("key", "add", "leaked")
+        lines = machine.seen(machine.settings["accounts"]).read_text().splitlines()
+        self.leaked = next(":".join(line.split()[:2]) for line in lines if line.startswith("leaked "))
+
+    def change_store(self, machine):
+        """Adds, replaces and deletes objects that `stored` has from the start."""
+        self.stored |= self.fill(machine, objects(3, "/later/"))
+        self.soon(lambda: machine.request("PUT", "/photos/1", b"replaced"), 201)
+        self.stored["/photos/1"] = b"replaced"
+        self.soon(lambda: machine.request("DELETE", "/photos/0"), 204)
+        del self.stored["/photos/0"]
+
+    def assert_unchanged(self, machine):
+        """Checks that the machine has the effects of change_store(), and no write of another side."""
+        self.assert_serves(machine)
+        for key in ("/photos/0", "/apart"):
+            self.soon(lambda key=key: machine.request("GET", key), 404)
+
+    def assert_revoked(self, machine):
+        machine.until("the removed access key is refused", lambda: fetch(
+            "GET", machine.url + "/photos/2", None, basic(self.leaked)).status in (401, 403))
+
+    def write_apart(self, machine):
+        """Contradicts change_store() on a machine that is cut off."""
+        machine.until("the other side accepts a write",
+                      lambda: machine.request("PUT", "/apart", b"apart").status in (201, 204))
+        self.soon(lambda: machine.request("PUT", "/photos/1", b"apart"), 201)
+        self.soon(lambda: machine.request("DELETE", "/photos/2"), 204)
+
+    def await_rejoined(self, *machines):
+        for machine in machines:
+            machine.until(f"the store has judged the volume of {machine.host}",
+                          lambda machine=machine: GAVE_WAY in machine.output()
+                          and not (machine / "a/rejoining").exists())
+
+    def assert_set_aside(self, machine):
+        [kept] = (machine / "a").glob("volume.old-*")
+        self.assertIn(f"was renamed to {kept.name}", machine.output())
+        self.assertEqual((kept / file_path("/apart")[1:]).read_bytes(), b"apart")

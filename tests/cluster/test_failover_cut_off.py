@@ -1,0 +1,69 @@
+"""Machines that were only cut off during a takeover give way as soon as the survivor reaches them."""
+import time
+
+from failover import roster, status
+from namespaces import ip
+from snapshots import GAVE_WAY, SnapshotTest
+from supervised import objects
+from timing import has_speed_limit, real_timeouts, speed_limit
+
+LOST = ("10.9.0.1:3001", "10.9.0.2:3001")
+
+
+@real_timeouts
+class CutOff(SnapshotTest):
+    def take_over(self, survivor):
+        """Leaves the survivor able to reach only the test."""
+        ip([f"route add blackhole {volume.partition(':')[0]}" for volume in LOST], survivor.prefix)
+        survivor.stop()
+        survivor.launch("a", "--sole-master", "--replicas", "1")
+        survivor.until("the survivor's master runs", lambda: status(survivor).get("restored"))
+        verify = ("verify", "--repair", "--without", ",".join(LOST))
+        survivor.until("the index is reconciled",
+                       lambda: survivor.larder(*verify, status=None) and not status(survivor)["restored"])
+
+    def heal(self, survivor):
+        ip([f"route del blackhole {volume.partition(':')[0]}" for volume in LOST], survivor.prefix)
+
+    @has_speed_limit
+    def test_the_volumes_are_still_part_of_the_store(self):
+        first, second, third = machines = self.start_cluster()
+        self.take_over(third)
+        self.write_apart(first)
+        self.assert_serves(third)
+        self.change_store(third)
+        self.heal(third)
+        began = time.monotonic()
+        for machine in (first, second):
+            machine.await_output(GAVE_WAY)
+        speed_limit("seconds until both machines give way", time.monotonic() - began, 4)
+        self.await_rejoined(first, second)
+        self.await_cluster(*machines)
+        for machine in (first, second):
+            self.assert_set_aside(machine)
+            self.assert_unchanged(machine)
+
+    def test_a_machine_that_was_given_up_knows_nobody(self):
+        first, second, third = machines = self.new_hosts(3)
+        self.found(first)
+        self.stored = self.fill(first, objects(5))
+        self.snapshot(first, "alone")
+        self.found(first)
+        for machine in (second, third):
+            self.join(machine, first)
+        self.await_cluster(*machines)
+        self.await_replicas(third, "a", self.stored)
+        first.stop()
+        second.stop()
+        self.take_over(third)
+        for volume in LOST:
+            third.larder("remove-volume", "--lost", volume)
+        third.until("the machines have left the roster", lambda: len(roster(third)["machines"]) == 1)
+        self.change_store(third)
+        self.heal(third)
+        self.restore(first, "alone")
+        first.launch("a", "--listen", "0.0.0.0")
+        first.await_output(GAVE_WAY)
+        self.assertNotIn("master", first.parts())
+        self.assert_unchanged(third)
+        self.assertEqual(first.holds("a", objects(5)), set(objects(5)))

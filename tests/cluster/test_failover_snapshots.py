@@ -1,0 +1,153 @@
+"""A machine that is restored from a snapshot, or wiped, never becomes a second store unnoticed."""
+import os
+import time
+import unittest
+
+from failover import roster, seats, status
+from snapshots import GAVE_WAY, SnapshotTest
+from supervised import objects, wipe
+from timing import has_speed_limit, real_timeouts, speed_limit
+
+
+class Snapshots(SnapshotTest):
+    def start_alone(self, first):
+        """Creates a store, and takes the snapshots "new", from before its first start, and "alone"."""
+        first.run("a", "--listen", "0.0.0.0", "--setup-only")
+        self.snapshot(first, "new")
+        self.found(first)
+        self.stored = self.fill(first, objects(5))
+        self.add_key(first)
+        self.snapshot(first, "alone")
+        self.found(first)
+
+    @real_timeouts
+    @has_speed_limit
+    def test_the_first_machine_returns_from_before_the_cluster(self):
+        first, second, third = machines = self.new_hosts(3)
+        self.start_alone(first)
+        for machine in (second, third):
+            self.join(machine, first)
+        self.await_cluster(*machines)
+        for machine in machines:
+            self.await_replicas(machine, "a", self.stored)
+        self.change_store(second)
+        second.larder("key", "remove", "leaked")
+
+        # The others tell it before its master starts.
+        first.stop()
+        self.assert_serves(second)
+        self.restore(first, "alone")
+        self.found(first)
+        self.await_cluster(*machines)
+        self.await_rejoined(first)
+        speed_limit("volumes that the snapshot claimed", len(list((first / "a").glob("volume.old-*"))), 1)
+        self.assert_unchanged(first)
+        self.assert_revoked(first)
+
+        # Its network is late, so it serves as a store of its own until then.
+        self.restore(first, "alone")
+        self.disconnect(first)
+        self.assert_serves(second)
+        self.found(first)
+        first.larder("put", "apart", data=b"apart")
+        first.larder("rm", "photos/2")
+        self.reconnect(first)
+        began = time.monotonic()
+        first.await_output(GAVE_WAY)
+        speed_limit("seconds until the snapshot gives way", time.monotonic() - began, 4)
+        self.await_cluster(*machines)
+        self.await_rejoined(first)
+        self.assert_set_aside(first)
+        self.await_replicas(first, "a", set(self.stored) - {"/photos/1"})
+
+        # Nothing of that is left to mislead a master that starts.
+        for machine in machines:
+            machine.stop()
+        for machine in machines:
+            machine.launch("a")
+        for machine in machines:
+            machine.await_banner()
+        self.await_cluster(*machines)
+        for machine in machines:
+            self.assert_unchanged(machine)
+            self.assert_revoked(machine)
+
+        # A snapshot without a roster creates one, which must not outrank that of the store.
+        log = roster(second)["log"]
+        self.restore(first, "new")
+        self.disconnect(first)
+        self.found(first)
+        self.assertLess(roster(first)["log"], log)
+        self.reconnect(first)
+        first.await_output(GAVE_WAY)
+        self.assert_unchanged(second)
+        self.assertEqual(roster(second)["log"], log)
+
+    def test_a_sole_master_returns_from_before_the_second_machine(self):
+        first, second = self.new_hosts(2)
+        self.start_alone(first)
+        self.join(second, first)
+        self.await_replicas(second, "a", self.stored)
+        self.stored |= self.fill(first, objects(3, "/later/"))
+        self.await_replicas(second, "a", self.stored)
+        self.restore(first, "alone")
+        first.launch("a", "--listen", "0.0.0.0")
+        first.await_output("is older than the store")
+        first.await_banner()
+        first.until("the index counts as restored", lambda: status(first).get("restored"))
+        self.expect(first.request("GET", "/later/0"), 503)
+        self.expect(first.request("PUT", "/apart", b"apart"), 503)
+        first.until("the second volume is known", lambda: len(first.volumes()) == 2)
+        first.until("the index is reconciled",
+                    lambda: first.larder("verify", "--repair", status=None) and not status(first)["restored"])
+        self.assert_serves(first)
+
+    @real_timeouts
+    def test_a_wiped_machine_is_named_as_another_store(self):
+        first, second, third = machines = self.start_cluster()
+        first.stop()
+        wipe(first / "a")
+        self.found(first)
+        second.until("the status names the other store",
+                     lambda: "another store responds" in second.larder("status", status=None))
+        self.assertNotIn("--tls-ca", second.larder("status", status=None) + second.output() + third.output())
+        first.stop()
+        wipe(first / "a")
+        self.join(first, second, "--replace", "a")
+        self.await_cluster(*machines)
+        self.assert_serves(first)
+
+    @unittest.skipUnless(os.environ.get("SOAK"), "this runs in make soak")
+    @real_timeouts
+    def test_machines_return_from_before_a_seat_moved_and_the_cluster_dissolved(self):
+        machines = self.new_hosts(4)
+        for machine in machines:
+            machine.more["master"].append("--down-after=15s")
+        first, second, third, fourth = self.start_cluster(*machines)
+        for machine in (first, second):
+            self.snapshot(machine, "seated")
+            machine.start("a")
+            self.await_cluster(*machines)
+        self.change_store(third)
+        second.stop()
+        third.until("the seat has moved", lambda: fourth.host in seats(third))
+        self.await_cluster(first, third, fourth)
+        self.restore(second, "seated")
+        second.start("a")
+        self.await_cluster(*machines)
+        self.assert_unchanged(second)
+
+        first.restart("a", "--no-failover")
+        self.await_sole(*machines)
+        self.restore(second, "seated")
+        second.start("a")
+        self.await_sole(*machines)
+        self.await_rejoined(second)
+        self.assert_unchanged(first)
+
+        self.restore(first, "seated")
+        first.launch("a", "--listen", "0.0.0.0")
+        first.await_output("is older than the store")
+        first.await_banner()
+        self.expect(first.request("GET", "/later/0"), 503)
+        self.expect(first.request("PUT", "/apart", b"apart"), 503)

@@ -1,0 +1,227 @@
+/* Gives way to a newer roster, and sets aside what an outranked master has written. */
+#include "tools/larder/server/rejoin.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/format/address.h"
+#include "tools/larder/server/addresses.h"
+#include "tools/larder/server/directories.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/master_client.h"
+#include "tools/larder/server/role.h"
+#include "tools/larder/server/roster_client.h"
+#include "tools/larder/server/sole_master.h"
+#include "tools/larder/terminal/output.h"
+
+#define ANNOUNCED_FILE "volume/.larder/" ROSTER_FILE
+#define REJOINING_FILE "rejoining"
+
+/* A new leader reports the states that it saw as a follower until it has checked the volumes, so a
+ * judgment counts only after this time. */
+enum { JUDGMENT_MS = 3000 };
+
+/* --- Giving way --- */
+
+/* SIGTERM would let the master acknowledge the writes that are in progress. */
+static bool kill_master(struct services *services)
+{
+    child_signal(&services->parts->list[PART_MASTER].child, SIGKILL);
+    return parts_stop_one(services->parts, PART_MASTER);
+}
+
+void rejoin_give_way(struct rejoin *rejoin)
+{
+    struct machine *machine = rejoin->services->machine;
+    if (!machine->was_left_out)
+        return;
+    if (machine->is_outranked) {
+        (void)kill_master(rejoin->services);
+        output_error(
+            "the store has continued without this machine, which was cut off or restored from "
+            "a snapshot. The machine stops serving its old state, and follows the store");
+    }
+    machine->is_outranked = machine->was_left_out = false;
+    rejoin->awaits_judgment = true;
+    (void)!files_write(directories_home(machine), REJOINING_FILE, &(struct buf)BUF_INIT,
+                       FILE_PUBLIC);
+    role_choose_master(machine, false);
+    directories_save(machine);
+}
+
+/* --- Announced rosters --- */
+
+static uint64_t stamp_files(const struct membership *members)
+{
+    uint64_t stamp = 0;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        struct stat info;
+        if (directories_uses(&members->disks[i]) &&
+            !fstatat(members->disks[i].fd, ANNOUNCED_FILE, &info, 0))
+            stamp += info.st_ino + (uint64_t)info.st_mtim.tv_sec + (uint64_t)info.st_mtim.tv_nsec;
+    }
+    return stamp;
+}
+
+bool rejoin_has_news(const struct rejoin *rejoin)
+{
+    return stamp_files(rejoin->services->machine->members) != rejoin->files_stamp;
+}
+
+/* Returns the newest announced roster, or NULL unless it supersedes the record's. */
+static struct roster *read_announced(const struct membership *members)
+{
+    struct roster *newest = NULL;
+    struct buf text = BUF_INIT;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (!directories_uses(disk) || !files_read(disk, ANNOUNCED_FILE, &text))
+            continue;
+        struct roster *roster = roster_parse(text.data, text.len);
+        bool counts = roster_is_newer(roster, newest ? newest : members->roster) &&
+                      strcmp(roster->store, members->store) == 0;
+        roster_free(counts ? newest : roster);
+        if (counts)
+            newest = roster;
+    }
+    buf_free(&text);
+    return newest;
+}
+
+/* Every roster of a sole master has passed through its index, so an index that lacks the announced
+ * one is an older copy. Returns false if the index cannot be checked yet. */
+static bool check_sole_index(struct services *services, const struct roster *announced)
+{
+    struct machine *machine = services->machine;
+    if (services->parts->list[PART_MASTER].wanted) {
+        bool responded;
+        struct roster *stored = roster_client_fetch(machine, machine->own, &responded);
+        bool is_current = !roster_is_newer(announced, stored);
+        roster_free(stored);
+        if (is_current)
+            return true;
+        if (!responded || !kill_master(services))
+            return false;
+    }
+    return sole_master_check_index(machine, announced);
+}
+
+void rejoin_listen(struct rejoin *rejoin)
+{
+    struct machine *machine = rejoin->services->machine;
+    const struct membership *members = machine->members;
+    uint64_t stamp = stamp_files(members);
+    struct roster *roster =
+        stamp != rejoin->files_stamp || rejoin->is_deferred ? read_announced(members) : NULL;
+    rejoin->files_stamp = stamp;
+    bool makes_sole = roster && !roster_is_clustered(roster) && !members->needs_rebuild &&
+                      strcmp(roster->founder, members->machine) == 0;
+    rejoin->is_deferred = makes_sole && !check_sole_index(rejoin->services, roster);
+    if (rejoin->is_deferred)
+        roster_free(roster);
+    else
+        roster_client_adopt(machine, roster);
+    rejoin_give_way(rejoin);
+}
+
+/* --- The volumes --- */
+
+/* Returns the /admin/volumes of the leader or sole master, because a follower does not judge
+ * owners. Returns NULL for a restored index, which has yet to be reconciled with the volumes. */
+static struct json *fetch_volumes(struct machine *machine)
+{
+    struct json *status = master_client_get(machine, "/admin/status"), *volumes = NULL;
+    const struct json *cluster = json_member(status, "cluster");
+    const char *leader = cluster ? string_member(cluster, "writer") : machine->master;
+    if (*leader && !json_bool(json_member(status, "restored"), true))
+        volumes = master_client_get_from(machine, leader, "/admin/volumes");
+    json_free(status);
+    return volumes;
+}
+
+/* A volume that the store has given up, or expects at another address, is left as it is. */
+static enum judgment judge(const struct machine *machine, const struct disk *disk,
+                           const struct json *entries)
+{
+    char address[VOLUME_NAME_MAX + 1];
+    addresses_of_disk(machine, disk, address);
+    for (size_t i = 0; i < json_count(entries) && directories_uses(disk); i++) {
+        const struct json *entry = json_item(entries, i);
+        const char *state = string_member(entry, "state");
+        if (strcmp(string_member(entry, "name"), disk->name) != 0)
+            continue;
+        if (disk->replaces || !address_same(string_member(entry, "address"), address))
+            return VOLUME_UNJUDGED;
+        if (!strcmp(state, "up") || !strcmp(state, "full") || !strcmp(state, "draining"))
+            return VOLUME_ACCEPTED;
+        return strcmp(state, "foreign") == 0 ? VOLUME_REFUSED : VOLUME_UNJUDGED;
+    }
+    return VOLUME_ACCEPTED;
+}
+
+/* The volume cannot stay. The next master to start would take its owner for a newer index, and a
+ * repair would then bring back what the store has deleted or replaced. */
+static void replace_volume(struct services *services, struct disk *disk)
+{
+    struct machine *machine = services->machine;
+    size_t position = PART_VOLUMES + (size_t)(disk - machine->members->disks);
+    char name[64];
+    (void)snprintf(name, sizeof name, "volume.old-%" PRIu64, loop_wall_ms() / 1000);
+    if (parts_stop_one(services->parts, position) &&
+        !renameat(disk->fd, "volume", disk->fd, name)) {
+        disk->replaces = true;
+        (void)mkdirat(disk->fd, "volume", 0750);
+        (void)fsync(disk->fd);
+        directories_save(machine);
+        output_error("%s/volume was used apart from the store, so it was renamed to %s, and an "
+                     "empty volume is being filled from the others. Writes that were acknowledged "
+                     "apart from the store are not part of it, but their files are still in %s. To "
+                     "copy them off, see larder-recovery(7); then delete that directory",
+                     disk->path, name, name);
+    } else {
+        output_error("%s/volume was used apart from the store, but cannot be renamed: %s. Stop "
+                     "'larder server', move its contents elsewhere, and start with '--replace %s'",
+                     disk->path, strerror(errno), disk->path);
+    }
+    (void)!services_start_volume(services, disk);
+}
+
+void rejoin_check_volumes(struct rejoin *rejoin)
+{
+    struct machine *machine = rejoin->services->machine;
+    struct membership *members = machine->members;
+    if (!rejoin->has_started)
+        rejoin->awaits_judgment |= files_exist(directories_home(machine), REJOINING_FILE);
+    rejoin->has_started = true;
+    if (!rejoin->awaits_judgment)
+        return;
+    struct json *response = fetch_volumes(machine);
+    const struct json *entries = json_member(response, "volumes");
+    enum judgment worst = json_count(entries) ? VOLUME_ACCEPTED : VOLUME_UNJUDGED;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        enum judgment judgment = judge(machine, &members->disks[i], entries);
+        worst = judgment > worst ? judgment : worst;
+    }
+    if (worst != rejoin->judgment || !rejoin->judged_ms)
+        rejoin->judged_ms = loop_now_ms();
+    rejoin->judgment = worst;
+    bool is_final = loop_now_ms() - rejoin->judged_ms >= JUDGMENT_MS;
+    for (size_t i = 0; i < members->disk_count && is_final; i++)
+        if (!rejoin->is_replaced[i] &&
+            judge(machine, &members->disks[i], entries) == VOLUME_REFUSED) {
+            rejoin->is_replaced[i] = true;
+            replace_volume(rejoin->services, &members->disks[i]);
+        }
+    json_free(response);
+    if (is_final && worst == VOLUME_ACCEPTED) {
+        (void)unlinkat(directories_home(machine)->fd, REJOINING_FILE, 0);
+        *rejoin = (struct rejoin){.services = rejoin->services, .has_started = true};
+    }
+}
