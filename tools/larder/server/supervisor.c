@@ -23,6 +23,7 @@
 #include "tools/larder/server/failover.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/monitor.h"
+#include "tools/larder/server/own_address.h"
 #include "tools/larder/server/parts.h"
 #include "tools/larder/server/programs.h"
 #include "tools/larder/server/role.h"
@@ -304,14 +305,15 @@ static unsigned pause_ms(const struct machine *machine, uint64_t check_ms)
     return machine->members->secured && check_ms > now ? (unsigned)(check_ms - now) : POLL_MS;
 }
 
-/* Returns true if the store has been given credentials. */
+/* Returns true if the machine must start again, with credentials or with another address. */
 static bool keep_running(struct supervisor *supervisor)
 {
     uint64_t check_ms = 0, renewed_hour = UINT64_MAX;
     supervisor->parts->have_started = true;
     notify_manager("READY=1");
     while (parts_wait(supervisor->parts, pause_ms(supervisor->machine, check_ms))) {
-        if (security_is_requested(supervisor->machine))
+        if (security_is_requested(supervisor->machine) ||
+            own_address_has_changed(supervisor->machine))
             return true;
         /* This follows the wall clock, so that a corrected clock takes effect at once. */
         uint64_t hour = loop_wall_ms() / HOUR_MS;
