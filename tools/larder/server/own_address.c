@@ -64,6 +64,12 @@ static bool is_automatic(const struct machine *machine)
     return !own_address_is_given(machine) && address_is_wildcard(machine->listen);
 }
 
+/* The operator's own certificate limits the choice further (addresses.c). */
+static bool has_own_certificate(const struct membership *members)
+{
+    return members->settings[SETTING_TLS_CERT][0];
+}
+
 static bool leads_alone(const struct machine *machine)
 {
     return role_of(machine->members) == ROLE_SOLE || machine->options->sole_master;
@@ -85,8 +91,8 @@ static void find_known(const struct membership *members, char host[NETWORK_HOST_
 static bool find_preferred(const struct membership *members, char host[NETWORK_HOST_SIZE])
 {
     if (!members->joined && !addresses_has_other_volumes(members) &&
-        addresses_split(members->disks[0].name, host) && network_is_numeric(host) &&
-        is_usable(host))
+        !has_own_certificate(members) && addresses_split(members->disks[0].name, host) &&
+        network_is_numeric(host) && is_usable(host))
         return true;
     find_known(members, host);
     return is_usable(host);
@@ -162,7 +168,7 @@ static void explain_change(const struct machine *machine, const char *host)
         (void)copy_host(known, members->host);
     else
         find_known(members, known);
-    if (!is_external(known) || strcmp(known, host) == 0 || network_has_address(known))
+    if (!network_is_numeric(known) || network_has_address(known))
         return;
     const char *advice = "It returns to the old one if that comes back before the store has "
                          "accepted the new one";
@@ -210,8 +216,7 @@ static void report_presence(const char *host)
         watch.address = is_present ? PRESENT : LOST;
 }
 
-/* A name is not watched, because it follows the machine, and resolving it may block. The operator's
- * own certificate would not be valid for a new address. */
+/* A name is not watched, because it follows the machine, and resolving it may block. */
 bool own_address_has_changed(const struct machine *machine)
 {
     const struct membership *members = machine->members;
@@ -221,12 +226,10 @@ bool own_address_has_changed(const struct machine *machine)
         return false;
     watch.due_ms = now_ms + CHECK_MS;
     report_presence(members->host);
-    if (!is_automatic(machine))
+    if (!is_automatic(machine) || has_own_certificate(members))
         return false;
     bool is_preferred = find_preferred(members, host);
-    bool may_choose =
-        is_preferred || (!members->settings[SETTING_TLS_CERT][0] && pick(machine, host));
-    if (!may_choose || strcmp(host, members->host) == 0) {
+    if (!(is_preferred || pick(machine, host)) || strcmp(host, members->host) == 0) {
         watch.outdated_ms = 0;
         return false;
     }
