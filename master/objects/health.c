@@ -208,7 +208,8 @@ void health_note_roster(void)
 
 /* The advice also reaches clients during a short outage, so it must not invite --sole-master. */
 #define NO_QUORUM_ADVICE                                                                           \
-    "Bring a second machine with etcd back, or check the network. Only if two of the three are "   \
+    "Bring a second machine with etcd back, or check the network. If machines have new "           \
+    "addresses, give them the old ones back. Only if two of the three are "                        \
     "lost for good, continue with 'larder server --sole-master'; see larder-failover(7)"
 
 static void report_lost_etcd(enum health_effect effect, struct health *health)
@@ -375,7 +376,8 @@ static const struct {
     const char *disk_advice; /* If not NULL, replaces `advice` when only disks are affected. */
 } reasons[] = {
     {VOLUME_DOWN, "down",
-     "Start the volume server on each machine that is down. If one is permanently lost, run "
+     "Start the volume server on each machine that is down. If its address has changed, see "
+     "larder-server(8). If one is permanently lost, run "
      "'larder remove-volume --lost "
      "HOST:PORT' to re-replicate its objects. With 'larder server', use its --replace or --forget "
      "for a lost disk",

@@ -80,7 +80,8 @@ class OneOrTwoMachines(ServerTest):
         replace(mirror(store), small)
         await_mirror(store, "admin")
         self.assertEqual(answers(store, leaked, by_hand), [403, 403])
-        store.until("the warning is gone", lambda: "credentials file" not in store.larder("status", status=None))
+        store.until("the warning is gone",
+                    lambda: "credentials file" not in store.larder("status", status=None))
 
     def test_old_files_and_an_old_root_password(self):
         def start(password):
@@ -157,9 +158,11 @@ class ThreeMachines(FailoverTest):
         self.disconnect(third)
         self.assert_serves(first)
         first.larder("key", "add", "leaked", "--update", "--expires", "90d")
-        self.assertIn("other machines still accept 'leaked'", third.larder("key", "remove", "leaked", status=1))
+        self.assertIn("other machines still accept 'leaked'",
+                      third.larder("key", "remove", "leaked", status=1))
         if os.environ.get("SOAK"):  # The warning takes ten seconds.
-            third.until("the status warns", lambda: "have not been stored" in third.larder("status", status=None))
+            third.until("the status warns",
+                        lambda: "have not been stored" in third.larder("status", status=None))
         self.reconnect(third)
         for machine in machines:
             await_answers(machine, {leaked: 403})
