@@ -55,8 +55,9 @@ struct volume {
     uint64_t claims_since_ms; /* When `claims` last changed (loop_now_ms()). */
     bool lost;                /* The volume has been down for longer than --down-after. */
     bool waits;               /* The volume must not be written to yet. */
-    bool recent;  /* This WebDAV volume was just claimed, so garbage must not be removed yet. */
-    bool refused; /* This store must not use the server, regardless of its identity. */
+    bool recent;    /* This WebDAV volume was just claimed, so garbage must not be removed yet. */
+    bool refused;   /* This store must not use the server, regardless of its identity. */
+    bool displaced; /* Another volume of the store responds at this one's address. */
     char why[VOLUMES_WHY]; /* The problem with the volume, for operators, or "". */
     struct subvolume_report *subvolumes;
     size_t subvolume_count;

@@ -602,12 +602,16 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     layout_check(volume, volumes->subvolumes);
     const struct volume *other =
         report->id[0] ? volumes_by_id(volumes, report->id, false, volume) : NULL;
+    volume->displaced = other && facts->id[0];
     if (other) {
-        (void)snprintf(
-            volume->why, sizeof volume->why,
-            "it is the volume %s under a second name; if that volume has moved here, run "
-            "'larder add-volume %s'",
-            other->name, facts->address);
+        (void)snprintf(volume->why, sizeof volume->why,
+                       volume->displaced
+                           ? "the volume %s now responds at this address; if machines have swapped "
+                             "addresses, give them the old ones back, or else run 'larder "
+                             "add-volume %s'"
+                           : "it is the volume %s under a second name; if that volume has moved "
+                             "here, run 'larder add-volume %s'",
+                       other->name, facts->address);
         volumes_set_state(volume, VOLUME_FOREIGN,
                           "it is another volume of this store under a second name");
     } else if (facts->id[0] && strcmp(facts->id, report->id) != 0) {

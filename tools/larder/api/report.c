@@ -255,7 +255,7 @@ void report_describe_encryption(struct buf *out, const struct json *volumes)
 
 void report_describe_removal(struct buf *out, const struct json *volume)
 {
-    if (report_is(volume, "foreign"))
+    if (report_is(volume, "foreign") && !report_flag(volume, "displaced"))
         buf_addf(out, "If this volume was added by mistake, run 'larder remove-volume --lost %s'",
                  string_member(volume, "name"));
 }
