@@ -29,6 +29,7 @@
 #include "common/http/http_server.h"
 #include "master/admin/accounts_route.h"
 #include "master/admin/admin.h"
+#include "master/admin/epoch_route.h"
 #include "master/admin/replica_info.h"
 #include "master/admin/totals_page.h"
 #include "master/api/account.h"
@@ -137,6 +138,7 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, "/admin/keys", keys_start, .reads_index = true},
     {GET, PERMIT_ADMIN, "/admin/totals", totals_page_admin, .reads_index = true},
     {GET, PERMIT_ADMIN, "/admin/digest", .start = admin_digest},
+    {GET, PERMIT_ADMIN, "/admin/epoch", .start = epoch_route_start},
     {GET, PERMIT_ADMIN, "/admin/checkpoint", .start = checkpoint_start},
     {GET, PERMIT_ADMIN, "/admin/catalog", .start = list_sizes_part},
     {GET, PERMIT_ADMIN, "/admin/versions", .start = list_versions_part},
@@ -151,7 +153,7 @@ static const struct route routes[] = {
     {POST, PERMIT_ADMIN, "/admin/shards", admin_shards, ON_ADMIN("join? remove? ")},
     {POST, PERMIT_ADMIN, "/admin/add-volume", membership_add, ON_ADMIN("replace? zone weight ")},
     {POST, PERMIT_ADMIN, "/admin/drain", membership_drain, ON_ADMIN("stop? ")},
-    {POST, PERMIT_ADMIN, "/admin/remove-volume", membership_remove, ON_ADMIN("lost? ")},
+    {POST, PERMIT_ADMIN, "/admin/remove-volume", membership_remove, ON_ADMIN("lost? remember? ")},
     {POST, PERMIT_ADMIN, "/admin/repair", admin_repair, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, "/admin/scrub", admin_scrub, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, "/admin/confirm-clock", admin_confirm_clock, ON_ADMIN("")},

@@ -26,6 +26,7 @@
  *   added              When the volume was added.
  *   address            Its address, if that differs from its name.
  *   draining, removed  true if the volume is in that state.
+ *   drained            true if the volume was empty when it was removed.
  *   fresh              true until the store first takes ownership of the volume. It stays true for
  *                      an nginx volume, which has no ID.
  *   zone               The volume's zone, in lower case.
@@ -33,12 +34,14 @@
  *   replaced           The time of the last `larder add-volume --replace`.
  *   given_up           The names of the disks that `larder remove-volume --lost` declared lost.
  *   replaced_seen      The last value of `replaced` that this index acted on.
+ *   left_behind        true from when this index goes on without the volume, until it claims the
+ *                      volume again (master/volumes/stale.h).
  *   disks              An object with a field for each disk that was ever replaced.
  *
- * Each shard has its own `replaced_seen` and `disks`, and the other fields are the same in all
- * shards. The volume server's own directory, DIR, counts as a disk whose name is the empty string.
- * If DIR is replaced, all the volume's disks count as replaced. A disk in `disks` has these fields,
- * which master/volumes/disks.h explains further:
+ * Each shard has its own `drained`, `replaced_seen`, `left_behind` and `disks`, and the other
+ * fields are the same in all shards. The volume server's own directory, DIR, counts as a disk whose
+ * name is the empty string. If DIR is replaced, all the volume's disks count as replaced. A disk in
+ * `disks` has these fields, which master/volumes/disks.h explains further:
  *
  *   replacements  How often the disk has been replaced.
  *   mark          A hexadecimal string derived from the new disk's ID.
@@ -98,6 +101,9 @@
 #define INDEX_LISTED  "!mlisted"
 #define INDEX_CLUSTER "!mcluster" /* Present if the index has followed a cluster's log. */
 #define INDEX_SYNCED  "!msynced"  /* In a cluster, the last sequence number that is on disk. */
+/* The log entry that was applied last: its first sequence number, a space, and the XXH3-64 hash of
+ * its operations, with its term as the seed. */
+#define INDEX_ENTRY "!mentry"
 /* Present if the index may not match the volumes, for example after a restore. It is removed once
  * they are reconciled. */
 #define INDEX_RESTORED "!mrestored"
@@ -109,17 +115,19 @@
 #define INDEX_ID_VERSIONS " versions"
 
 /*
- * INDEX_RESTORED has one of three values:
+ * INDEX_RESTORED has one of four values:
  *
  * - {"made":MS,"sequence":N} if the index was restored from a backup with that time and sequence
  *   number.
  * - INDEX_REQUESTED during `larder verify --repair --adopt`, or after `larder server
  * --sole-master`.
+ * - INDEX_TAKEOVER once a single master has opened a cluster's index that has INDEX_REQUESTED.
  * - INDEX_OUTDATED if a master found the index to be an outdated copy. `larder rebuild` also writes
  *   this value if it rebuilds a shard while another shard is down or outdated.
  */
 #define INDEX_OUTDATED  "{}"
 #define INDEX_REQUESTED "{\"requested\":true}"
+#define INDEX_TAKEOVER  "{\"takeover\":true}"
 
 #define INDEX_ROSTER "!roster" /* The machines of `larder server` (roster.h). */
 

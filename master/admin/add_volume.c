@@ -13,6 +13,8 @@
  * - If no server responds, or the identity is new or absent, the address becomes the name of a new
  *   volume, unless a volume already has that name or address.
  *
+ * A server with the old files of a volume that was given up or replaced is refused (stale.h).
+ *
  * A volume that registers itself sends its identity in the Larder-Identity header. The request
  * fails with 503 or 409 unless the probe finds that identity.
  *
@@ -56,6 +58,7 @@
 #include "master/shards/broadcast.h"
 #include "master/volumes/probe.h"
 #include "master/volumes/registry.h"
+#include "master/volumes/stale.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -221,6 +224,7 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
         return ST_CONFLICT;
     facts->removed = facts->draining = false;
     facts->fresh = true;
+    facts->local.left_behind = false;
     facts->added_ms = loop_wall_ms();
     memcpy(facts->address, join->address, sizeof facts->address);
     memcpy(facts->id, join->id, sizeof facts->id);
@@ -347,11 +351,28 @@ static void add(struct join *join)
     }
 }
 
+/* Checks a server whose identity no member has. A restored index may be wrong about which volumes
+ * have left, so it lets `larder verify --repair` and the operator decide. */
+static bool is_stale(const struct join *join, const struct volume_report *report,
+                     char why[VOLUMES_WHY])
+{
+    struct master *master = join->worker->master;
+    if (index_restored(master->index) && !join->registers)
+        return false;
+    char name[VOLUME_NAME_MAX + 1];
+    bool replaces = http_request_has(join->req, "replace");
+    if (!replaces && volumes_at(master->volumes, join->address, name))
+        return false; /* Nothing is added, and the health checks keep the server out. */
+    return stale_was_given_up(master, report, why) ||
+           stale_was_replaced(master, report, replaces, why);
+}
+
 static void join_probed(struct join *join, const struct volume_report *report,
                         enum status st UNUSED)
 {
     struct volumes *volumes = join->worker->master->volumes;
     struct volume_facts facts;
+    char why[VOLUMES_WHY];
     join->responds = report->responded;
     join->unowned = report->owners && !report->owners->owner.store[0];
     memcpy(join->id, report->id, sizeof join->id);
@@ -376,9 +397,10 @@ static void join_probed(struct join *join, const struct volume_report *report,
                     join->address);
     } else if (!known && join->responds && !(report->features & FEATURE_VERSIONS) &&
                any_bucket_is_versioned(join->worker->master)) {
-        char why[VOLUMES_WHY];
         volume_explain_no_versions(join->address, report->kind, why, sizeof why);
         join_finish(join, ST_CONFLICT, "this store uses versioning, but %s", why);
+    } else if (!known && is_stale(join, report, why)) {
+        join_finish(join, ST_CONFLICT, "%s", why);
     } else if (known && strcmp(facts.address, join->address) != 0) {
         memcpy(join->old_address, facts.address, sizeof join->old_address);
         probe(join, join->old_address, join_probed_old);

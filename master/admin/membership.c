@@ -70,6 +70,7 @@ enum action {
     ACTION_STOP_DRAIN,
     ACTION_REMOVE,
     ACTION_REMOVE_LOST,
+    ACTION_REMEMBER_LOST, /* Tells a restored index of a volume that it has never had. */
     ACTION_GIVE_UP_DISK,
     ACTION_COUNT
 };
@@ -107,6 +108,10 @@ static void member_finish(struct member *member, enum status st, const char *for
 static enum status decide(void *arg, bool known, struct volume_facts *facts)
 {
     struct member *member = arg;
+    if (member->action == ACTION_REMEMBER_LOST) {
+        facts->removed |= !known;
+        return ST_OK;
+    }
     if (!known || facts->removed)
         return ST_NOT_FOUND;
     if (member->action == ACTION_GIVE_UP_DISK) {
@@ -118,6 +123,7 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
         return ST_CONFLICT;
     facts->draining = member->action == ACTION_DRAIN;
     facts->removed = member->action == ACTION_REMOVE || member->action == ACTION_REMOVE_LOST;
+    facts->local.drained = member->action == ACTION_REMOVE;
     if (facts->removed) /* If the volume has moved, forget its new address. */
         memcpy(facts->address, member->name, sizeof facts->address);
     return ST_OK;
@@ -368,7 +374,7 @@ static void give_up_disk(struct member *member)
     }
 }
 
-/* Starts an action on the volume or disk `name`. Only a count accepts a volume that is not in the
+/* Starts an action on the volume or disk `name`. A count also accepts a volume that is not in the
  * store, since records may still refer to a removed volume. */
 static void member_start(struct worker *worker, struct http_request *req, enum action action,
                          const char *name)
@@ -382,7 +388,7 @@ static void member_start(struct worker *worker, struct http_request *req, enum a
     }
     *member = (struct member){.worker = worker, .req = req, .action = action};
     bool known = volumes_find(volumes, name, member->name);
-    if (!known && action != ACTION_COUNT) {
+    if (!known && action != ACTION_COUNT && action != ACTION_REMEMBER_LOST) {
         if ((member->disk = disks_find(volumes, name, member->name)))
             give_up_disk(member);
         else
@@ -444,7 +450,10 @@ void membership_drain(struct worker *worker, struct http_request *req)
 
 void membership_remove(struct worker *worker, struct http_request *req)
 {
-    read_name(worker, req, http_request_has(req, "lost") ? ACTION_REMOVE_LOST : ACTION_REMOVE);
+    if (http_request_has(req, "remember"))
+        read_name(worker, req, ACTION_REMEMBER_LOST);
+    else
+        read_name(worker, req, http_request_has(req, "lost") ? ACTION_REMOVE_LOST : ACTION_REMOVE);
 }
 
 void membership_count(struct worker *worker, struct http_request *req)
@@ -472,6 +481,7 @@ static void member_recorded(void *arg, enum status st)
         [ACTION_REMOVE] = {"removed", "the volume is removed"},
         [ACTION_REMOVE_LOST] = {"removed-as-lost",
                                 "the volume is removed; its objects will be re-replicated"},
+        [ACTION_REMEMBER_LOST] = {"remembered", "the index knows of the volume"},
         [ACTION_GIVE_UP_DISK] = {"disk-given-up",
                                  "the disk is given up; its objects will be re-replicated"}};
     struct member *member = arg;

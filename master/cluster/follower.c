@@ -19,6 +19,7 @@
 #include "common/format/scheme.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
+#include "master/index/lineage.h"
 
 enum {
     IDLE_MS = 50,      /* the pause once the index has caught up, with --stale-reads */
@@ -110,11 +111,14 @@ static void log_rollback(const struct cluster *cluster, uint64_t head)
             : "Stop all masters. Start the one with the highest index= value with a new "
               "--cluster-prefix, which starts a new log. Then start the others with empty "
               "directories";
-    log_event(LOG_ERROR, "cluster",
-              "event=index-refused error=\"the index is ahead of the log in etcd\" index=%" PRIu64
-              " log=%" PRIu64 " advice=\"was etcd restored from an old backup? Keep this "
-              "directory: it has changes that etcd lacks. %s\"",
-              ours, head, remedy);
+    log_event(
+        LOG_ERROR, "cluster",
+        "event=index-refused error=\"the index is ahead of the log in etcd\" index=%" PRIu64
+        " log=%" PRIu64 " advice=\"was etcd restored from an old backup? Keep this "
+        "directory: it has changes that etcd lacks. If other masters accept writes, the store has "
+        "gone on without those changes, so move the directory away and restart this master. "
+        "If none does: %s\"",
+        ours, head, remedy);
 }
 
 /* Every poll detects the rollback again, but it is logged only once. */
@@ -211,6 +215,28 @@ static enum follower_state check_index(const struct cluster *cluster, const stru
     return FOLLOWER_REFUSED;
 }
 
+/* Refuses an index whose last entry is not the one in the log. Sequence numbers do not show that:
+ * after etcd was rolled back, the other masters use the same numbers for other changes. The log
+ * keeps its entries from this master's last published position, which the rollback took back too.
+ */
+static enum status check_history(struct cluster *cluster, struct etcd *etcd,
+                                 enum follower_state *state)
+{
+    struct entry_mark ours;
+    struct entry logged;
+    if (!lineage_last_entry(cluster->master->index, &ours))
+        return ST_OK;
+    enum status st = oplog_find(&cluster->keys, etcd, ours.first, &logged);
+    if (st == ST_CONFLICT || (!st && lineage_mark(&logged).hash != ours.hash))
+        *state =
+            refuse("the index has changes that the log in etcd lacks, and the store has gone "
+                   "on without them",
+                   "was etcd restored from an old backup? Move the directory away and keep it; "
+                   "an empty one will be filled from another master. Repeat any revocations "
+                   "of access keys and any deletions that were lost");
+    return st == ST_CONFLICT || st == ST_NOT_FOUND || st == ST_CORRUPT ? ST_OK : st;
+}
+
 /* ST_CONFLICT means that another master may have created the log first. The next attempt then finds
  * PREFIX/store, and compares the index with it. */
 enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum follower_state *state)
@@ -237,6 +263,8 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
             st = oplog_head(keys, etcd, 0, REQUEST_MS, &head);
             if (!st)
                 *state = check_index(cluster, store, head);
+            if (!st && *state == FOLLOWER_ACTIVE)
+                st = check_history(cluster, etcd, state);
             json_free(store);
         }
         cluster->head = head;

@@ -229,3 +229,25 @@ enum status oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64
     }
     return st;
 }
+
+/* Entries are deleted from the start of the log. If an earlier one is left, the log therefore still
+ * has the entry that contains `first`. */
+enum status oplog_find(const struct oplog_keys *keys, struct etcd *etcd, uint64_t first,
+                       struct entry *entry)
+{
+    char key[OPLOG_KEY_MAX];
+    oplog_entry_key(keys, first, key);
+    const struct etcd_range earlier = {.key = keys->log, .end = key, .limit = 1};
+    enum status st = etcd_range(etcd, &earlier, FETCH_MS);
+    if (st)
+        return st;
+    bool has_earlier = etcd_last(etcd)->count > 0;
+    /* The same revision keeps a deletion between the two reads from misleading. */
+    const struct etcd_range wanted = {.key = key, .revision = etcd_last(etcd)->revision};
+    if (etcd_range(etcd, &wanted, FETCH_MS))
+        return ST_UNAVAILABLE;
+    const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), key);
+    if (!kv)
+        return has_earlier ? ST_CONFLICT : ST_NOT_FOUND;
+    return entry_decode(entry, kv->value, kv->value_len);
+}

@@ -90,4 +90,10 @@ enum status oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64
                         enum status (*fn)(void *arg, const struct entry *entry, size_t size),
                         void *arg, size_t *count, int64_t *revision) MUST_CHECK;
 
+/* Reads the entry that starts at sequence number `first`, which must not be beyond the head.
+ * `entry` is valid until the client's next request. Returns ST_NOT_FOUND if that part of the log
+ * has been deleted, ST_CONFLICT if no entry starts there, or the errors of oplog_fetch(). */
+enum status oplog_find(const struct oplog_keys *keys, struct etcd *etcd, uint64_t first,
+                       struct entry *entry) MUST_CHECK;
+
 #endif

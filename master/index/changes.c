@@ -39,6 +39,7 @@ struct changes {
     size_t capacity, first, count; /* The ring's dimensions, counted in events. */
     size_t used_bytes, limit;      /* The current and maximum total size of the events. */
     uint64_t oldest, newest;
+    uint64_t last_removal;   /* See changes_last_removal(). */
     uint64_t objects, bytes; /* The counters for changes_sizes(). */
     struct changes_watcher *waiting;
     unsigned watchers;
@@ -93,7 +94,7 @@ static void drop_all(struct changes *changes, uint64_t sequence)
 {
     while (changes->count)
         drop_first(changes);
-    changes->oldest = changes->newest = sequence;
+    changes->oldest = changes->newest = changes->last_removal = sequence;
 }
 
 static void drop_staged(struct changes *changes)
@@ -235,6 +236,8 @@ void changes_publish(struct changes *changes, uint64_t sequence)
     uint64_t number = sequence - changes->staged_count;
     for (struct event *event = changes->staged; event; event = event->next) {
         event->item.sequence = ++number;
+        if (event->item.event != CHANGES_PUT)
+            changes->last_removal = number;
         while (changes->count && changes->used_bytes + size_of(event) > changes->limit)
             drop_first(changes);
         changes->ring[(changes->first + changes->count++) % changes->capacity] = event;
@@ -268,6 +271,14 @@ void changes_range(struct changes *changes, uint64_t *oldest, uint64_t *newest)
     *oldest = changes->oldest;
     *newest = changes->newest;
     (void)pthread_mutex_unlock(&changes->lock);
+}
+
+uint64_t changes_last_removal(struct changes *changes)
+{
+    (void)pthread_mutex_lock(&changes->lock);
+    uint64_t sequence = changes->last_removal;
+    (void)pthread_mutex_unlock(&changes->lock);
+    return sequence;
 }
 
 /* Returns the position of the first event whose number is greater than `sequence`. */

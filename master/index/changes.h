@@ -98,6 +98,9 @@ struct changes_item {
  * `seen` is below *oldest has missed events. */
 void changes_range(struct changes *changes, uint64_t *oldest, uint64_t *newest);
 
+/* Returns a sequence number after which no object was deleted, unlinked or replaced. */
+uint64_t changes_last_removal(struct changes *changes);
+
 /* Calls fn for each matching event after watcher->seen, until fn returns false, and advances
  * `seen`. One call examines a limited number of events, and sets *more if any remain. Returns
  * ST_GONE if the watcher has missed events. fn must not call into this module. */

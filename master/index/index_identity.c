@@ -109,7 +109,8 @@ static enum status begin_epoch(struct index *index, bool closed)
  * - If this master is in a cluster, sets the sequence number back to the last synced one. The log
  *   is then applied again from there, even if the database has later changes.
  * - If this is a single master, removes the INDEX_CLUSTER entry. The index will diverge from the
- *   log, so it must not rejoin the cluster.
+ *   log, so it must not rejoin the cluster. If it is also waiting to be reconciled, this is a
+ *   takeover.
  */
 static void load_log(struct index *index, struct buf *text, enum status *st)
 {
@@ -129,6 +130,8 @@ static void load_log(struct index *index, struct buf *text, enum status *st)
               index->path);
     remove_value(index, INDEX_CLUSTER);
     remove_value(index, INDEX_SYNCED);
+    if (load_text(index, INDEX_RESTORED, text, st) && strcmp(buf_text(text), INDEX_REQUESTED) == 0)
+        index_put_text(index, INDEX_RESTORED, INDEX_TAKEOVER);
 }
 
 /* Returns the time of the backup from the value of INDEX_RESTORED, or 0 if the value has none. */

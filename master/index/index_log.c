@@ -15,8 +15,7 @@
 #include "common/format/entry.h"
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
-
-#define NO_TERM UINT64_MAX
+#include "master/index/lineage.h"
 
 /* --- Terms --- */
 
@@ -30,7 +29,7 @@ uint64_t index_term(struct index *index)
 uint64_t index_reading_term(struct index *index)
 {
     uint64_t term = index->options.log ? index->term : 0;
-    return index->options.log && !term ? NO_TERM : term;
+    return index->options.log && !term ? INDEX_NO_TERM : term;
 }
 
 /* Sets the term, and clears any error from the previous one. The caller must hold index->lock. */
@@ -93,6 +92,7 @@ static enum status apply(struct index *index, const struct entry *entry)
         st = ST_CONFLICT;
     } else if (fresh) {
         index_fill_batch(index, entry->ops, entry->ops_len);
+        lineage_put_entry(index, entry);
         st = index_write_changes(index, false, last);
         if (!st) /* Advance the number only after the changes are readable. */
             index->sequence = last;
@@ -184,13 +184,13 @@ enum status index_flush(struct index *index, uint64_t *synced)
         return ST_OK;
     /* write_lock is not held here, so entries can be applied during the flush. */
     (void)pthread_rwlock_rdlock(&index->db_lock);
-    if (index->db)
-        ldb_flush(index->db);
+    enum status st = index->db ? ldb_flush(index->db) : ST_IO;
     (void)pthread_rwlock_unlock(&index->db_lock);
     (void)pthread_mutex_lock(&index->write_lock);
     if (index->sequence < sequence) /* The database was replaced. */
         sequence = index->sequence;
-    enum status st = index->broken ? ST_IO : note_synced(index, sequence);
+    if (!st)
+        st = index->broken ? ST_IO : note_synced(index, sequence);
     *synced = index->synced;
     (void)pthread_mutex_unlock(&index->write_lock);
     return st;
@@ -231,8 +231,11 @@ enum status index_note_log(struct index *index)
     (void)pthread_mutex_lock(&index->write_lock);
     /* Write INDEX_SYNCED even if there was nothing to flush, for the reason given in
      * index_adopt(). */
-    if (!st)
+    if (!st) {
+        ldb_batch_delete(index->batch, INDEX_ENTRY,
+                         strlen(INDEX_ENTRY)); /* It is of another log. */
         st = note_following(index, synced);
+    }
     (void)pthread_mutex_unlock(&index->write_lock);
     return st;
 }
@@ -264,7 +267,7 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
                           void *arg)
 {
     (void)pthread_mutex_lock(&index->write_lock);
-    index_lock_db(index);
+    (void)pthread_rwlock_wrlock(&index->db_lock);
     index_drop_snapshots(index);
     if (index->key_filter)
         key_filter_disable(index->key_filter);

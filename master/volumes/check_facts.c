@@ -1,10 +1,13 @@
-/* Saves in the index what a health check has shown: a volume's ID, its zoning and its disks. */
+/* Saves in the index what a health check has shown: a volume's ID, its zoning, its disks, and
+ * whether the store has gone on without it. */
 #include <string.h>
 
 #include "common/base/log.h"
+#include "master/index/lineage.h"
 #include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/check_state.h"
+#include "master/volumes/claims.h"
 #include "master/volumes/disks.h"
 
 /* Logs a change that could not be saved. ST_CONFLICT is not logged: it only means that the change
@@ -42,6 +45,13 @@ static enum status decide_zoning(void *arg, bool known UNUSED, struct volume_fac
     const struct check *check = arg;
     bool applies = strcmp(facts->id, check->id) == 0 && !facts->removed;
     return applies && zoning_merge(&facts->zoning, &check->zoning) ? ST_OK : ST_CONFLICT;
+}
+
+static enum status decide_left_behind(void *arg, bool known, struct volume_facts *facts)
+{
+    const struct check *check = arg;
+    facts->local.left_behind = check->left_behind;
+    return known && !facts->removed ? ST_OK : ST_CONFLICT;
 }
 
 static void submit_change(struct check *check, const char *name,
@@ -102,6 +112,34 @@ static void save_identity(struct check *check, const char *name, const char *id)
     submit_change(check, name, decide_identity);
 }
 
+/* Returns true if the index goes on from a point that the volume may have passed in another
+ * history (stale.h). A takeover does that to every volume, and the leader of a cluster to those
+ * that are down throughout its term. */
+static bool leaves_behind(const struct check *check, const struct volume_report *report)
+{
+    struct master *master = check_master(check);
+    if (!master->cluster)
+        return lineage_is_takeover(master->index);
+    return !report->responded && check->owned_term != master_term(master) &&
+           trust_is_accepted(master) && trust_may_maintain(master);
+}
+
+static void save_left_behind(struct check *check, const char *name,
+                             const struct volume_facts *facts, const struct volume_report *report,
+                             bool ours)
+{
+    struct master *master = check_master(check);
+    bool owns = ours && claims_owns(check->claims);
+    if (owns)
+        check->owned_term = master_term(master);
+    bool changes = facts->local.left_behind ? owns : leaves_behind(check, report);
+    if (!changes || check->saving || facts->removed || facts->fresh || !master_may_write(master) ||
+        index_health(master->index))
+        return;
+    check->left_behind = !facts->local.left_behind;
+    submit_change(check, name, decide_left_behind);
+}
+
 /* `ours` is true if the volume belongs to this store. One change is saved at a time, and later
  * checks save the others. */
 void check_save_facts(struct check *check, const struct volume_report *report, bool ours)
@@ -113,5 +151,6 @@ void check_save_facts(struct check *check, const struct volume_report *report, b
         save_identity(check, name, report->id);
         save_zoning(check, name, &facts, report);
     }
+    save_left_behind(check, name, &facts, report, ours);
     save_disks(check, name, &facts);
 }

@@ -15,6 +15,7 @@
 #include "master/index/trust.h"
 #include "master/volumes/check_state.h"
 #include "master/volumes/claims.h"
+#include "master/volumes/stale.h"
 #include "master/volumes/votes.h"
 
 static void restored_saved(void *arg, enum status st)
@@ -56,6 +57,12 @@ static bool judge_owners(struct check *check, const char *name, struct volume_re
     struct master *master = check_master(check);
     /* The volume may have been removed during the check. */
     bool removed = volumes_is_removed(master->volumes, name);
+    if (!removed && stale_member(master, name, report, report->why)) {
+        report->foreign = true;
+        if (votes_record(health->votes, check->volume, VOTE_NO_RESPONSE))
+            loop_timer_set(health->timer, 0);
+        return false;
+    }
     claims_hold(check->claims, votes_hold(health->votes));
     bool ours = !removed && claims_check(check->claims, name, report, !trust_is_accepted(master));
     if (claims_found_newer(check->claims))

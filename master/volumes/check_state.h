@@ -24,6 +24,8 @@ struct check {
     uint64_t name_sent_ms;       /* When the name was last sent, from loop_now_ms(), or 0. */
     bool open;                 /* A warning that the volume accepts unsigned requests was logged. */
     bool unsaved;              /* The volume's ID is not in the index yet. */
+    bool left_behind;          /* The value of local_facts.left_behind that `change` saves. */
+    uint64_t owned_term;       /* The last term in which this master owned the volume, or 0. */
     uint64_t date_ms;          /* The Date of the last response, or 0 if the check failed. */
     struct plain_owner *plain; /* Sends the checks, and tracks the owner of a WebDAV volume. */
     struct claims *claims;     /* The claims on the volume's disks. */

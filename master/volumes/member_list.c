@@ -37,8 +37,9 @@ struct delivery {
 
 struct member_list {
     struct worker *worker;
-    struct buf volumes; /* The volumes as JSON objects, separated by commas. */
-    uint64_t version;   /* The Unix time of the last change in milliseconds, or 0. */
+    struct buf volumes;  /* The volumes as JSON objects, separated by commas. */
+    struct buf given_up; /* The names of the volumes that left with their files, likewise. */
+    uint64_t version;    /* The Unix time of the last change in milliseconds, or 0. */
     /* Indexed by position in the volume table. Each entry is allocated on first use. */
     struct delivery **deliveries;
     size_t count;
@@ -66,6 +67,7 @@ void member_list_free(struct member_list *list)
     }
     free((void *)list->deliveries);
     buf_free(&list->volumes);
+    buf_free(&list->given_up);
     free(list);
 }
 
@@ -86,12 +88,15 @@ static bool has_all_volumes(struct master *master)
 void member_list_update(struct member_list *list)
 {
     struct volumes *volumes = list->worker->master->volumes;
-    struct buf now = BUF_INIT;
+    struct buf now = BUF_INIT, given_up = BUF_INIT;
     size_t count = has_all_volumes(list->worker->master) ? volumes_count(volumes) : 0;
     for (size_t i = 0; i < count; i++) {
         struct volume_facts facts;
         const char *name = volumes_name(volumes, i);
-        if (!volumes_facts(volumes, name, &facts) || facts.removed)
+        bool known = volumes_facts(volumes, name, &facts);
+        if (facts.removed && !facts.local.drained)
+            json_put_text(&given_up, NULL, name);
+        if (!known || facts.removed)
             continue;
         json_open_object(&now, NULL);
         json_put_text(&now, "name", name);
@@ -99,12 +104,16 @@ void member_list_update(struct member_list *list)
         zoning_describe(&now, &facts.zoning);
         json_close_object(&now);
     }
-    if (!buf_ok(&now) || strcmp(buf_text(&now), buf_text(&list->volumes)) == 0) {
+    if (!buf_ok(&now) || !buf_ok(&given_up) ||
+        (buf_equal(&now, &list->volumes) && buf_equal(&given_up, &list->given_up))) {
         buf_free(&now);
+        buf_free(&given_up);
         return;
     }
     buf_free(&list->volumes);
+    buf_free(&list->given_up);
     list->volumes = now;
+    list->given_up = given_up;
     uint64_t wall_ms = loop_wall_ms();
     list->version = wall_ms > list->version ? wall_ms : list->version + 1;
 }
@@ -161,6 +170,11 @@ void member_list_send(struct member_list *list, size_t volume)
     json_open_array(&delivery->body, "volumes");
     json_put_raw(&delivery->body, NULL, buf_text(&list->volumes));
     json_close_array(&delivery->body);
+    if (list->given_up.len) {
+        json_open_array(&delivery->body, "given_up");
+        json_put_raw(&delivery->body, NULL, buf_text(&list->given_up));
+        json_close_array(&delivery->body);
+    }
     json_close_object(&delivery->body);
     json_break(&delivery->body);
     const struct http_call_spec spec = {.method = "PUT",

@@ -154,6 +154,8 @@ struct local_facts {
     /* The value of volume_facts.replaced_ms that this index has already acted on. If the two
      * differ, this index has not recorded the last `add-volume --replace` yet. */
     uint64_t replaced_ms;
+    bool drained;     /* The volume was empty when this index removed it. */
+    bool left_behind; /* This index has gone on without the volume (stale.h). */
     struct disk_facts disks[VOLUME_DISKS];
 };
 

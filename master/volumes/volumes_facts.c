@@ -43,6 +43,10 @@ static void describe_shared(struct buf *out, const char *name, const struct volu
 void volumes_describe(struct buf *out, const char *name, const struct volume_facts *facts)
 {
     describe_shared(out, name, facts);
+    if (facts->removed && facts->local.drained)
+        json_put_bool(out, "drained", true);
+    if (facts->local.left_behind)
+        json_put_bool(out, "left_behind", true);
     disks_describe_local(out, facts);
     json_close_object(out);
 }
@@ -66,6 +70,8 @@ void volumes_read(struct volume_facts *facts, const char *text)
     facts->added_ms = (uint64_t)json_int(json_member(json, "added"), 0);
     facts->draining = json_bool(json_member(json, "draining"), false);
     facts->removed = json_bool(json_member(json, "removed"), false);
+    facts->local.drained = json_bool(json_member(json, "drained"), false);
+    facts->local.left_behind = json_bool(json_member(json, "left_behind"), false);
     facts->fresh = json_bool(json_member(json, "fresh"), false);
     zoning_read(&facts->zoning, json);
     disks_read(facts, json);

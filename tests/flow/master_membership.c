@@ -129,12 +129,13 @@ static const struct {
     handler *handler;
     const char *query, *body, *value;
     bool draining, removed;
-} changes[] = {{membership_drain, "", "v1:1", V1 ",\"draining\":true}", true, false},
-               {membership_drain, "", " http://v9:1/\r\n",
-                V3 ",\"address\":\"v9:1\",\"draining\":true}", true, false},
-               {membership_drain, "stop", "http://v1:1\n", V1 "}", false, false},
-               {membership_remove, "lost", "http://v3:1", V3 ",\"removed\":true}", false, true},
-               {membership_remove, "", "http://v1:1", V1 ",\"removed\":true}", false, true}};
+} changes[] = {
+    {membership_drain, "", "v1:1", V1 ",\"draining\":true}", true, false},
+    {membership_drain, "", " http://v9:1/\r\n", V3 ",\"address\":\"v9:1\",\"draining\":true}", true,
+     false},
+    {membership_drain, "stop", "http://v1:1\n", V1 "}", false, false},
+    {membership_remove, "lost", "http://v3:1", V3 ",\"removed\":true}", false, true},
+    {membership_remove, "", "http://v1:1", V1 ",\"removed\":true,\"drained\":true}", false, true}};
 
 enum { CHANGES = sizeof changes / sizeof changes[0], REMOVAL = CHANGES - 1 };
 

@@ -60,7 +60,7 @@ static inline void resolve_key(size_t count, unsigned replicas, const struct rec
     const struct option_list without = {(char **)(void *)&unseen, unseen != NULL};
     struct inventory *inventory;
     ck_assert_int_eq(inventory_new(&inventory, &all, &without), ST_OK);
-    const struct resolve_options options = {inventory, 1, replicas, made_ms};
+    const struct resolve_options options = {inventory, 1, replicas, made_ms, false};
     struct resolver *resolver = resolver_new(&options);
     ck_assert_ptr_nonnull(resolver);
     ck_assert_int_eq(resolve(resolver, &group, known, &got), ST_OK);

@@ -28,7 +28,7 @@ static void begin(const char *excluded)
     const struct option_list all = {(char **)(void *)volumes, 2};
     const struct option_list without = {(char **)(void *)&excluded, excluded != NULL};
     ck_assert_int_eq(inventory_new(&inventory, &all, &without), ST_OK);
-    const struct resolve_options options = {inventory, 1, 1, 0};
+    const struct resolve_options options = {inventory, 1, 1, 0, false};
     history = (struct history){.resolver = resolver_new(&options), .store = store};
     ck_assert_ptr_nonnull(history.resolver);
     begin_key("/bucket/k");

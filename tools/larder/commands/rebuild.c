@@ -57,6 +57,7 @@ struct rebuild {
     /* The store's shards, with --join. The new index gets this shard map. */
     struct topology topology;
     struct inventory *inventory;
+    struct buf given_up;    /* See members_require(). */
     struct newindex *index; /* The new index, which also holds the lock on the old one. */
     struct scan *scan;
     struct walk_result found;
@@ -90,7 +91,7 @@ static enum status rebuild_begin(struct rebuild *rebuild)
         output_error("could not read the old index (%s); continuing. Make sure that --volumes "
                      "lists all volumes, including those added later",
                      status_text(st));
-    st = members_require(rebuild->inventory);
+    st = members_require(rebuild->inventory, &rebuild->given_up);
     return st ? st : inventory_probe(rebuild->inventory);
 }
 
@@ -309,7 +310,7 @@ static enum status rebuild_write(struct rebuild *rebuild)
 {
     enum { PROGRESS_FILES = 256 };
     const struct resolve_options options = {rebuild->inventory, rebuild->subvolumes,
-                                            rebuild->replicas, 0};
+                                            rebuild->replicas, 0, false};
     struct resolver *resolver = resolver_new(&options);
     struct scan_reader *reader = scan_reader_new(rebuild->scan);
     struct history history = {
@@ -352,9 +353,18 @@ static enum status rebuild_write(struct rebuild *rebuild)
     return st;
 }
 
+static bool is_given_up(const struct rebuild *rebuild, const char *name)
+{
+    const struct buf *names = &rebuild->given_up;
+    for (size_t at = 0; at < names->len; at += strlen(names->data + at) + 1)
+        if (strcmp(names->data + at, name) == 0)
+            return true;
+    return false;
+}
+
 /* Writes the store's ID, its epochs, the shard map and the volumes to the new index. A volume in
  * --volumes is written even if --without excludes it from the scan, because omitting a volume would
- * change the placement of objects. */
+ * change the placement of objects. One that was given up stays so. */
 static enum status write_volumes(struct rebuild *rebuild)
 {
     size_t volumes, epoch_count;
@@ -371,9 +381,13 @@ static enum status write_volumes(struct rebuild *rebuild)
     (void)inventory_volumes(rebuild->inventory, &volumes);
     for (size_t i = 0; i < volumes && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(rebuild->inventory, i);
-        st = newindex_add_volume(rebuild->index, volume->name, volume->address, volume->identity,
-                                 &volume->zoning);
+        if (!is_given_up(rebuild, volume->name))
+            st = newindex_add_volume(rebuild->index, volume->name, volume->address,
+                                     volume->identity, &volume->zoning);
     }
+    const struct buf *names = &rebuild->given_up;
+    for (size_t at = 0; at < names->len && !st; at += strlen(names->data + at) + 1)
+        st = newindex_add_given_up(rebuild->index, names->data + at);
     return st;
 }
 
@@ -502,6 +516,7 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count UNUSED)
     newindex_free(rebuild->index);
     walk_result_free(&rebuild->found);
     inventory_free(rebuild->inventory);
+    buf_free(&rebuild->given_up);
     buf_free(&rebuild->notes);
     free(rebuild->old);
     return result;

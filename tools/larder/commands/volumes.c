@@ -327,7 +327,8 @@ int remove_volume_run(int argc, char **argv)
         "larder remove-volume", "[OPTION]... VOLUME",
         "Removes an empty volume from the store; run 'larder drain' first to empty it. "
         "Afterwards,\n"
-        "remove it from the master's --volumes. It can rejoin only through 'larder add-volume'.\n\n"
+        "remove it from the master's --volumes. It can rejoin only through 'larder add-volume',\n"
+        "and after --lost only with an empty directory; see larder-recovery(7).\n\n"
         "'--lost VOLUME/svXX' gives up only one disk, which must be down. That disk is used again\n"
         "as soon as it, or a replacement, is mounted.\n"
         "Exit status: 0 the volume was removed, 1 it was not, 2 usage error.",

@@ -113,6 +113,33 @@ static const struct inventory_volume *find_member(const struct lists *lists,
     return found;
 }
 
+static bool is_given_up(const struct lists *lists, const char *name)
+{
+    const struct json *names = json_member(lists->newest, "given_up");
+    for (size_t i = 0; i < json_count(names); i++) {
+        const char *text = json_text(json_item(names, i));
+        if (text && strcmp(text, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if the server was a member that the store has given up since. A volume that was
+ * emptied has no list, and one that joined again has the newest. */
+static bool is_former_member(const struct lists *lists, size_t volume)
+{
+    return is_given_up(lists, string_member(lists->by_volume[volume], "self"));
+}
+
+/* Returns true if the inventory has a volume of this name that --without does not exclude. */
+static bool is_scanned(const struct lists *lists, const char *name)
+{
+    for (size_t i = 0; i < lists->count; i++)
+        if (strcmp(inventory_volume(lists->inventory, i)->name, name) == 0)
+            return !inventory_excludes(lists->inventory, name);
+    return false;
+}
+
 /* Returns true if `directory` and all its subdirectories could be listed and contain no files.
  * `known` is the directory's listing if it arrived with that of its parent, and NULL otherwise. */
 static bool has_no_files(struct http_fetcher *fetcher, const char *address, const char *directory,
@@ -140,10 +167,47 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
     return empty;
 }
 
-enum status members_require(struct inventory *inventory)
+static enum status refuse_former_members(const struct lists *lists)
+{
+    for (size_t i = 0; i < lists->count; i++) {
+        const char *address = inventory_volume(lists->inventory, i)->address;
+        if (!is_former_member(lists, i) || has_no_files(lists->fetcher, address, "", NULL, 0))
+            continue;
+        output_error("the store has given up the volume at %s, so its files could bring back "
+                     "deleted or replaced objects. Add '--without %s'; see larder-recovery(7), 'A "
+                     "disk returns too late'",
+                     address, address);
+        return ST_CONFLICT;
+    }
+    return ST_OK;
+}
+
+/* Such a volume need not be listed, but --without may still name it. */
+static enum status collect_given_up(const struct lists *lists, struct inventory *inventory,
+                                    struct buf *given_up)
+{
+    const struct json *names = json_member(lists->newest, "given_up");
+    enum status st = ST_OK;
+    for (size_t i = 0; i < json_count(names) && !st; i++) {
+        char name[VOLUME_NAME_MAX + 1];
+        const char *text = json_text(json_item(names, i));
+        if (!text || placement_volume_name(text, strlen(text), name) || is_scanned(lists, name))
+            continue;
+        buf_add(given_up, name, strlen(name) + 1);
+        if (inventory_excludes(inventory, name))
+            st = inventory_add_known(inventory, name, name);
+    }
+    return st || buf_ok(given_up) ? st : ST_NO_MEMORY;
+}
+
+enum status members_require(struct inventory *inventory, struct buf *given_up)
 {
     struct lists lists;
     enum status st = lists_read(&lists, inventory, NULL);
+    if (!st)
+        st = refuse_former_members(&lists);
+    if (!st)
+        st = collect_given_up(&lists, inventory, given_up);
     const struct json *members = json_member(lists.newest, "volumes");
     for (size_t i = 0; i < json_count(members) && !st; i++) {
         const struct json *member = json_item(members, i);
@@ -197,7 +261,8 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
         const struct inventory_volume *volume = inventory_volume(lists->inventory, i);
         if (is_listed(members, volume))
             continue;
-        if (volume->added_ms && volume->added_ms < version_of(lists->newest) &&
+        bool was_added_earlier = volume->added_ms && volume->added_ms < version_of(lists->newest);
+        if ((was_added_earlier || is_former_member(lists, i)) &&
             !inventory_excludes(lists->inventory, volume->name))
             st = remove_volume(client, volume->name);
         else
@@ -205,6 +270,19 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
                 "this index has the volume %s, but the newest list on the volumes does not. It "
                 "stays in the store; if you had removed it, remove it again after the repair",
                 volume->name);
+    }
+    return st;
+}
+
+/* Tells the master of the volumes that were given up, in case they joined after the backup. */
+static enum status remember_given_up(struct client *client, const struct lists *lists)
+{
+    const struct json *names = json_member(lists->newest, "given_up");
+    enum status st = ST_OK;
+    for (size_t i = 0; i < json_count(names) && !st; i++) {
+        st = client_post(client, "/admin/remove-volume?remember", json_text(json_item(names, i)));
+        if (st || client_status(client) != 400) /* An older master does not keep track of them. */
+            st = response_expect(client, st, 200, "record a volume that was given up");
     }
     return st;
 }
@@ -253,6 +331,8 @@ static enum status update_once(struct client *client, const struct option_list *
         st = restore_zoning(client, &lists, json_item(members, i));
     if (!st && !*added)
         st = remove_unlisted(client, &lists);
+    if (!st && !*added)
+        st = remember_given_up(client, &lists);
     lists_free(&lists);
     inventory_free(inventory);
     return st;

@@ -8,6 +8,7 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
+struct buf;
 struct client;
 struct inventory;
 struct option_list;
@@ -20,7 +21,10 @@ enum status members_update(struct client *client, const struct option_list *with
 /* Looks for volumes that are on the member list but not in the inventory. If there is one, a later
  * inventory_probe() fails, unless the user has excluded that volume with --without. A volume that
  * responds and holds no objects, such as a drained one, is not required. The volumes in the
- * inventory get their zones and weights from the list. */
-enum status members_require(struct inventory *inventory) MUST_CHECK;
+ * inventory get their zones and weights from the list.
+ *
+ * Prints an error and fails if the inventory has the old files of a volume that was given up.
+ * Appends the names of the volumes that stay given up to `given_up`, each followed by a NUL. */
+enum status members_require(struct inventory *inventory, struct buf *given_up) MUST_CHECK;
 
 #endif

@@ -320,7 +320,9 @@ static enum status read_volumes(struct ldb_iter *iter, void *to)
         const char *value = ldb_iter_value(iter, &len);
         struct json *json = json_parse(value, len, NULL);
         const char *address = json_text(json_member(json, "address"));
-        st = inventory_add_known(to, name, address ? address : name);
+        /* A volume that was removed is not required, but --without may name it. */
+        if (!json_bool(json_member(json, "removed"), false) || inventory_excludes(to, name))
+            st = inventory_add_known(to, name, address ? address : name);
         inventory_set_zoning(to, name, address ? address : name, json);
         json_free(json);
     }
@@ -526,6 +528,11 @@ enum status newindex_add_volume(struct newindex *index, const char *name, const 
     enum status st = put(index, INDEX_VOLUME, name, strlen(name), &value);
     buf_free(&value);
     return st;
+}
+
+enum status newindex_add_given_up(struct newindex *index, const char *name)
+{
+    return put_text(index, INDEX_VOLUME, name, "{\"id\":\"\",\"added\":0,\"removed\":true}");
 }
 
 enum status newindex_add_owners(struct newindex *index, const char *store,

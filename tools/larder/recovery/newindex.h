@@ -56,6 +56,8 @@ enum status newindex_add_clock(struct newindex *index, uint64_t time_ms) MUST_CH
 /* Adds a volume with its name, address and zoning. `identity` is "" if the volume has none. */
 enum status newindex_add_volume(struct newindex *index, const char *name, const char *address,
                                 const char *identity, const struct zoning *zoning) MUST_CHECK;
+/* Adds a volume that the store has given up, so that the master refuses its old files. */
+enum status newindex_add_given_up(struct newindex *index, const char *name) MUST_CHECK;
 /* Records the store's ID ("" if unknown), and the epochs in which that store wrote to the volumes.
  * A master needs these epochs to take over the disks with the new index (common/format/owner.h). */
 enum status newindex_add_owners(struct newindex *index, const char *store,

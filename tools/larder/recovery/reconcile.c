@@ -77,6 +77,7 @@ struct reconciler {
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
     uint64_t counts[RESOLVE_CHANGES];
     uint64_t corrupt, conflicts, quarantined, lost, may_be_old;
+    bool is_takeover;
 };
 
 /* --- Requests to the master --- */
@@ -463,6 +464,9 @@ static void report(const struct reconciler *reconciler, bool writes)
                  "keys that were kept, but may be outdated");
     progress_row(12, "corrupt", reconciler->corrupt, "replicas with the wrong size or MD5");
     progress_row(12, "conflicts", reconciler->conflicts, "keys whose replicas differ");
+    if (reconciler->is_takeover)
+        say("Changes that reached only the lost machines are undone. Check 'larder key list', and "
+            "repeat\nrecent revocations of access keys, deletions, and changes to policies.\n");
 }
 
 /* Creates the resolver for the current target. It uses the master's settings, so that it computes
@@ -475,7 +479,9 @@ static enum status make_resolver(struct reconciler *reconciler)
         .inventory = reconciler->options.inventory,
         .subvolumes = (unsigned)json_int(json_member(status, "subvolumes"), 0),
         .replicas = (unsigned)json_int(json_member(status, "replicas"), 0),
-        .index_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0)};
+        .index_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0),
+        .is_takeover = json_bool(json_member(status, "takeover"), false)};
+    reconciler->is_takeover |= options.is_takeover;
     json_free(status);
     reconciler->history.resolver = st ? NULL : resolver_new(&options);
     if (st)

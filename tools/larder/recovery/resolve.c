@@ -676,6 +676,23 @@ static enum resolve_change classify_change(const struct key *key, const struct r
                                                                                 : RESOLVE_SAME;
 }
 
+/* Returns whether the survivor of a takeover has missed the deletion of a version that has no
+ * files. That is so if its index counted on a replica at a location that was scanned. Sidecars and
+ * settings protect other objects, and the master can write them again, so they are kept. */
+static bool missed_deletion(const struct resolver *resolver, const struct key *key,
+                            const struct record *known)
+{
+    if (!resolver->options.is_takeover || key_is_sidecar(key) || key_is_settings(key))
+        return false;
+    for (size_t i = 0; i < known->place_count; i++) {
+        uint64_t bit = record_place_bit(known, known->places[i]);
+        bool was_bad = (known->bad.missing | known->bad.corrupt) & bit;
+        if (!was_bad && !is_excluded(resolver, known->places[i]))
+            return true;
+    }
+    return false;
+}
+
 /*
  * Adds the earlier record's information about excluded locations, and classifies the change.
  *
@@ -689,7 +706,8 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
     struct record *record = &resolution->record;
     bool is_gone = info_is_visible(known) && !info_is_visible(record);
     bool in_doubt = inventory_has_exclusions(resolver->options.inventory) &&
-                    !is_deleted(group, known->generation);
+                    !is_deleted(group, known->generation) &&
+                    !missed_deletion(resolver, &group->key, known);
     resolution->change = RESOLVE_KEPT;
     if (is_gone && (resolution->quarantined || in_doubt))
         return ST_OK;

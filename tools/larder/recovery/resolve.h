@@ -41,7 +41,8 @@
  * - A key that is in the earlier index but has no files was deleted, because a completed deletion
  *   leaves nothing behind. The key is kept, however, if its last replicas are in quarantine or a
  *   volume was excluded from the scan. Neither exception applies if a tombstone shows that the key
- *   was deleted.
+ *   was deleted. After a takeover, the excluded volumes are lost, so it is also enough that a
+ *   replica has gone from a volume that was scanned.
  * - The earlier garbage list is discarded and recomputed from the files. A file that was being
  *   written at the time of the backup is on that list, but may be the only replica by now.
  * - A key that was completely removed starts again at generation 0, and then continues with the
@@ -80,6 +81,7 @@ struct resolve_options {
     /* The Unix time at which the earlier index was saved. If it is 0, the rules above for a key
      * that starts again do not apply. */
     uint64_t index_ms;
+    bool is_takeover; /* Whether the earlier index is that of a cluster's survivor. */
 };
 
 /* How a key has changed since the earlier index. */

@@ -1,0 +1,110 @@
+/* Recognizes a stale volume by the owner that its disks report. See stale.h. */
+#include "master/volumes/stale.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "master/buckets/any_versioned.h"
+#include "master/context.h"
+#include "master/index/changes.h"
+#include "master/index/index.h"
+#include "master/shards/map/shards.h"
+
+#define ADVICE                                                                                     \
+    "It is not used, and nothing on it is erased. Copy any objects that you need from its files. " \
+    "To reuse the disk, move the volume's directory away and start with an empty one; see "        \
+    "larder-recovery(7), 'A disk returns too late'"
+
+/* Returns the owner of the volume's own directory if that is this store, and otherwise NULL. */
+static const struct owner *our_owner(struct master *master, const struct volume_report *report)
+{
+    char store[IDENTITY_SIZE + 1];
+    if (!report->owners || !report->subvolume_count)
+        return NULL;
+    index_store(master->index, store);
+    return strcmp(report->owners->owner.store, store) == 0 ? &report->owners->owner : NULL;
+}
+
+/* Returns true if a disk has recorded changes that this index lacks. */
+static bool has_unknown_changes(struct master *master, const struct volume_report *report)
+{
+    const char *store = report->owners->owner.store;
+    for (size_t i = 0; i < report->subvolume_count; i++) {
+        const struct disk_owner *disk = &report->owners[i];
+        if (strcmp(disk->owner.store, store) == 0 && !disk->other_shard &&
+            strcmp(disk->owner.epoch.id, OWNER_NO_EPOCH) != 0 &&
+            !index_knows_epoch(master->index, &disk->owner.epoch))
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if no object was deleted or replaced since the volume last heard from this master.
+ * Its files can then undo nothing, so an operator who gave it up by mistake may add it again. The
+ * events do not cover other shards or noncurrent versions. */
+static bool has_missed_nothing(struct master *master, const struct owner *owner)
+{
+    struct epoch epoch;
+    return !shards_active(master->shards) && !any_bucket_is_versioned(master) &&
+           index_epoch(master->index, &epoch) && strcmp(epoch.id, owner->epoch.id) == 0 &&
+           changes_last_removal(master->changes) <= owner->epoch.number;
+}
+
+static void explain(struct master *master, const struct volume_report *report, const char *event,
+                    char why[VOLUMES_WHY])
+{
+    (void)snprintf(why, VOLUMES_WHY,
+                   "this disk has files from before the store %s, which could bring back deleted "
+                   "or replaced objects.%s " ADVICE,
+                   event,
+                   has_unknown_changes(master, report)
+                       ? " It may also have writes that the store never received."
+                       : "");
+}
+
+bool stale_was_given_up(struct master *master, const struct volume_report *report,
+                        char why[VOLUMES_WHY])
+{
+    struct volume_facts facts;
+    const struct owner *owner = our_owner(master, report);
+    if (!owner || !volumes_facts(master->volumes, owner->place, &facts) || !facts.removed)
+        return false;
+    bool was_drained = facts.local.drained && strcmp(facts.id, report->id) == 0;
+    if (was_drained || has_missed_nothing(master, owner))
+        return false;
+    explain(master, report, "gave it up", why);
+    return true;
+}
+
+bool stale_was_replaced(struct master *master, const struct volume_report *report, bool replaces,
+                        char why[VOLUMES_WHY])
+{
+    struct volume_facts facts;
+    const struct owner *owner = our_owner(master, report);
+    if (!owner || !volumes_facts(master->volumes, owner->place, &facts) || facts.removed)
+        return false;
+    bool has_successor = facts.id[0] && strcmp(facts.id, report->id) != 0;
+    if (!has_successor || (replaces && !has_unknown_changes(master, report)))
+        return false;
+    explain(master, report, "replaced it", why);
+    return true;
+}
+
+/* A restored index is known to lack changes, and `larder verify --repair` decides which volumes
+ * belong to the store. A master without an epoch may merely be catching up with the log. */
+bool stale_member(struct master *master, const char *name, const struct volume_report *report,
+                  char why[VOLUMES_WHY])
+{
+    struct volume_facts facts;
+    struct epoch epoch;
+    if (!our_owner(master, report) || index_restored(master->index) ||
+        !volumes_facts(master->volumes, name, &facts))
+        return false;
+    if (facts.fresh) /* --volumes adds a server without asking what it is. */
+        return shards_keep_volumes(master->shards) && stale_was_given_up(master, report, why);
+    if (!facts.local.left_behind || !index_epoch(master->index, &epoch) ||
+        !has_unknown_changes(master, report))
+        return false;
+    explain(master, report, "went on without it", why);
+    return true;
+}

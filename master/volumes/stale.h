@@ -1,0 +1,40 @@
+/*
+ * Keeps out volumes that return with files from a past that the store has left.
+ *
+ * A completed deletion leaves no trace. The store remembers a deletion only for as long as one of
+ * its members may still have the file, so a rebuild or a reconciliation that saw the files of any
+ * other volume would bring deleted and replaced objects back. A volume is "stale" in two cases:
+ *
+ * - The store has given it up, or has put another volume in its place.
+ * - The store went on without it (`left_behind`), and it has since reported changes that the index
+ *   lacks. Those come from a history that was abandoned, by a takeover or because a majority of
+ *   etcd was restored from snapshots.
+ *
+ * The master never claims a stale volume, so it erases nothing on it, and the volume has no vote on
+ * whether the index is outdated. A volume that is emptied loses its owner, and is no longer stale.
+ */
+#ifndef LARDER_MASTER_STALE_H
+#define LARDER_MASTER_STALE_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "master/volumes/volumes.h"
+
+struct master;
+
+/* These functions take the report of a health check. If they return true, they write the reason and
+ * the advice for the operator to `why`. */
+
+/* Returns true if the server has the files of a volume that has left the store. */
+bool stale_was_given_up(struct master *master, const struct volume_report *report,
+                        char why[VOLUMES_WHY]) MUST_CHECK;
+/* Returns true if the server has the files of a volume whose place another one has taken. If the
+ * operator wants to put it back (`replaces`), that is refused only if it has unknown changes. */
+bool stale_was_replaced(struct master *master, const struct volume_report *report, bool replaces,
+                        char why[VOLUMES_WHY]) MUST_CHECK;
+/* Returns true if the member `name` is stale. */
+bool stale_member(struct master *master, const char *name, const struct volume_report *report,
+                  char why[VOLUMES_WHY]) MUST_CHECK;
+
+#endif

@@ -1,0 +1,105 @@
+"""Machines that return with an old past do not undo what the store has done since."""
+import json
+import shutil
+
+from failover import FailoverTest
+from supervised import snapshot
+from timing import real_timeouts
+
+REFUSAL = "has files from before the store"
+
+
+def object_files(machine, name="volume"):
+    top = machine / "a" / name
+    return {path.relative_to(top): content for path, content in snapshot(top).items()
+            if content is not None and ".larder" not in path.parts}
+
+
+class Returns(FailoverTest):
+    def delete(self, machine, keys):
+        for key in keys:
+            self.soon(lambda key=key: machine.request("DELETE", key), 204)
+            del self.stored[key]
+
+    def assert_has_only_stored(self, machine):
+        self.assert_serves(machine)
+        self.assertEqual(machine.admin("status")["restored"], False)
+        listed = json.loads(self.expect(machine.request("GET", "/?list"), 200).body)["keys"]
+        self.assertEqual(sorted(listed), sorted(self.stored))
+
+    def await_refusal(self, machine, volume):
+        machine.until(f"{volume} is refused", lambda: any(
+            entry["name"] == volume and entry["state"] == "foreign" and REFUSAL in entry["why"]
+            for entry in machine.admin("volumes")["volumes"]))
+
+    def reuse(self, machine):
+        """Follows the manual's procedure for a disk that has returned too late."""
+        machine.stop()
+        (machine / "a/volume").rename(machine / "volume.old")
+        machine.run("a", "--setup-only", "--replace", "a")
+        machine.start("a")
+
+    @real_timeouts
+    def test_after_a_takeover(self):
+        first, second, third = self.start_cluster()
+
+        # The survivor's index misses two deletions, and the others go on without the survivor.
+        third.stop()
+        for name in ("index", "etcd"):
+            shutil.copytree(third / "a" / name, third / name)
+        third.start("a")
+        self.await_cluster(first, second, third)
+        first.until("all volumes are up", lambda: all(v["state"] == "up" for v in first.volumes()))
+        missed = ["/photos/0", "/photos/1"]
+        self.delete(first, missed)
+        first.until("the deletions have left no trace",
+                    lambda: all(first.request("GET", key + "?record").status == 404 for key in missed))
+        third.stop()
+        self.assert_serves(first)
+        self.stored = {key: body for key, body in self.stored.items() if "through" not in key}
+        first.until("the volumes have seen a later change", lambda: first.request(
+            "PUT", "/far/side", b"only there").status == 201)
+        for machine in (first, second):
+            machine.stop()
+        for name in ("index", "etcd"):
+            shutil.rmtree(third / "a" / name)
+            (third / name).rename(third / "a" / name)
+        files = {machine: object_files(machine) for machine in (first, second)}
+
+        third.run("a", "--sole-master", "--replicas", "1", "--setup-only")
+        third.start("a")
+        lost = ("10.9.0.1:3001", "10.9.0.2:3001")
+        self.assertIn("revocations", third.larder("verify", "--repair", "--without", ",".join(lost)))
+        self.assert_has_only_stored(third)
+
+        # One machine is back before its disk is given up, and is there when the master next starts.
+        self.delete(third, ["/photos/2", "/photos/3"])
+        third.stop()
+        first.launch("a")
+        first.until("its volume server runs", lambda: "a" in first.parts())
+        third.start("a")
+        third.await_output("before the store went on without it")
+        set_aside = first.until("the volume is set aside", lambda: list(first.top.glob("a/volume.old-*")))
+        self.assertEqual(object_files(first, set_aside[0].name), files[first])
+        self.assert_has_only_stored(third)
+
+        third.larder("remove-volume", "--lost", lost[1])
+        third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
+        third.larder("repair", "--wait")
+        self.assertRegex(third.larder("status"), "^ready")
+        self.stored |= self.fill(third, {"/photos/3": b"rewritten"})
+
+        # The other returns afterwards.
+        second.launch("a")
+        second.await_output(REFUSAL)
+        self.assertIn("may also have writes that the store never received", second.output())
+        self.assertNotIn("larder add-volume", second.output())
+        self.assertIn(REFUSAL, third.larder("add-volume", lost[1], status=1))
+        third.restart("a", "--replicas", "auto")
+        third.larder("verify", "--repair", status=None)
+        self.assert_has_only_stored(third)
+        self.assertEqual(object_files(second), files[second])
+
+        self.reuse(second)
+        self.await_cluster(first, second, third)
+        self.assert_has_only_stored(first)
