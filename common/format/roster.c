@@ -137,6 +137,9 @@ bool roster_put(struct roster *roster, const struct roster_machine *machine)
     char address[VOLUME_NAME_MAX + 1];
     if (!(copy.volumes = strdup(machine->volumes)))
         return false;
+    if (entry && strcmp(entry->address, machine->address) != 0 &&
+        roster_guess_volume(entry, address))
+        add_former(roster, address);
     if (roster_guess_volume(machine, address))
         forget_former(roster, address);
     if (entry) {

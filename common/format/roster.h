@@ -94,7 +94,7 @@ struct roster {
     char *options[ROSTER_OPTIONS]; /* NULL for an option that was not given. */
     struct roster_machine *machines;
     size_t count;
-    /* The address of a volume of each machine that has left, oldest first. */
+    /* The address of a volume of each machine that has left or moved, oldest first. */
     char former[ROSTER_FORMER_MAX][VOLUME_NAME_MAX + 1];
     size_t former_count;
 };

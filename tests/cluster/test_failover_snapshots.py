@@ -4,6 +4,7 @@ import time
 import unittest
 
 from failover import roster, seats, status
+from harness import fetch
 from snapshots import GAVE_WAY, SnapshotTest
 from supervised import objects, wipe
 from timing import has_speed_limit, real_timeouts, speed_limit
@@ -56,18 +57,22 @@ class Snapshots(SnapshotTest):
         first.await_output(GAVE_WAY)
         speed_limit("seconds until the snapshot gives way", time.monotonic() - began, 4)
         self.await_cluster(*machines)
-        self.await_rejoined(first)
         self.assert_set_aside(first)
         self.await_replicas(first, "a", set(self.stored) - {"/photos/1"})
+        self.assert_unchanged(first)
 
-        # Nothing of that is left to mislead a master that starts.
+        # It starts before the others. Their leader must not take its disk for a sign of a newer index.
         for machine in machines:
             machine.stop()
-        for machine in machines:
-            machine.launch("a")
-        for machine in machines:
-            machine.await_banner()
+        self.restore(first, "alone")
+        self.found(first)
+        self.write_apart(first)
+        second.launch("a")
+        first.await_output("was used apart from the store")
+        third.start("a")
+        second.await_banner()
         self.await_cluster(*machines)
+        self.assert_set_aside(first)
         for machine in machines:
             self.assert_unchanged(machine)
             self.assert_revoked(machine)
@@ -90,6 +95,7 @@ class Snapshots(SnapshotTest):
         self.await_replicas(second, "a", self.stored)
         self.stored |= self.fill(first, objects(3, "/later/"))
         self.await_replicas(second, "a", self.stored)
+        self.expect(fetch("PUT", f"https://{first.host}:3001/admin/roster", b"{}"), 403)
         self.restore(first, "alone")
         first.launch("a", "--listen", "0.0.0.0")
         first.await_output("is older than the store")

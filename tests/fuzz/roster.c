@@ -23,6 +23,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         check(!roster_has_volume(machine, "a,b"), "a name has no comma");
         roster_add_etcd_url(machine, ETCD_CLIENT_PORT, &urls);
     }
+    while (again->count)
+        roster_remove(again, again->machines);
+    check(again->former_count <= ROSTER_FORMER_MAX, "the former machines are bounded");
     roster_free(roster);
     roster_free(again);
     buf_free(&first);

@@ -121,8 +121,7 @@ static struct announcer *create(void)
     }
     if (announcer->timer && announcer->client) {
         loop_timer_set(announcer->timer, 0);
-        if (thread_start(&announcer->thread, run, announcer))
-            return announcer;
+        return announcer;
     }
     release(announcer);
     return NULL;
@@ -159,7 +158,8 @@ void announcer_update(struct announcer **announcer, const struct membership *mem
             add_machine(&urls, members, &roster->machines[i]);
     for (size_t i = 0; roster && i < roster->former_count; i++)
         add_url(&urls, roster->former[i]);
-    if (!*announcer && (!urls.len || !(*announcer = create()))) {
+    bool is_new = !*announcer;
+    if (is_new && (!urls.len || !(*announcer = create()))) {
         buf_free(&urls);
         return;
     }
@@ -171,6 +171,10 @@ void announcer_update(struct announcer **announcer, const struct membership *mem
     if (roster)
         roster_format(roster, NULL, &running->text);
     (void)pthread_mutex_unlock(&running->lock);
+    if (is_new && !thread_start(&running->thread, run, running)) {
+        release(running);
+        *announcer = NULL;
+    }
 }
 
 void announcer_free(struct announcer *announcer)

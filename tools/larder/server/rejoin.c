@@ -37,11 +37,54 @@ static bool kill_master(struct services *services)
     return parts_stop_one(services->parts, PART_MASTER);
 }
 
+/* The volume cannot stay. The next master to start would take its owner for a newer index, and a
+ * repair would then bring back what the store has deleted or replaced. */
+static void replace_volume(struct rejoin *rejoin, struct disk *disk)
+{
+    struct services *services = rejoin->services;
+    struct machine *machine = services->machine;
+    size_t position = PART_VOLUMES + (size_t)(disk - machine->members->disks);
+    char name[64];
+    rejoin->is_replaced[position - PART_VOLUMES] = true;
+    (void)snprintf(name, sizeof name, "volume.old-%" PRIu64, loop_wall_ms() / 1000);
+    if (parts_stop_one(services->parts, position) &&
+        !renameat(disk->fd, "volume", disk->fd, name)) {
+        disk->replaces = true;
+        (void)mkdirat(disk->fd, "volume", 0750);
+        (void)fsync(disk->fd);
+        directories_save(machine);
+        output_error("%s/volume was used apart from the store, so it was renamed to %s, and an "
+                     "empty volume is being filled from the others. Writes that were acknowledged "
+                     "apart from the store are not part of it, but their files are still in %s; "
+                     "see larder-recovery(7), 'A disk returns too late'. Delete that directory "
+                     "when you no longer need it",
+                     disk->path, name, name);
+    } else {
+        output_error("%s/volume was used apart from the store, but cannot be renamed: %s. Stop "
+                     "'larder server', move its contents elsewhere, and start with '--replace %s'",
+                     disk->path, strerror(errno), disk->path);
+    }
+    (void)!services_start_volume(services, disk);
+}
+
+/* A replacement would bring a volume that the store has given up back into it. */
+static bool is_expected(const struct membership *members, const struct disk *disk)
+{
+    const struct roster_machine *self = roster_find(members->roster, members->machine);
+    return self && roster_has_volume(self, disk->name);
+}
+
 void rejoin_give_way(struct rejoin *rejoin)
 {
     struct machine *machine = rejoin->services->machine;
+    struct membership *members = machine->members;
     if (!machine->was_left_out)
         return;
+    /* A sole master that ran beside a cluster has claimed its disks. That cluster may be starting
+     * just now, so it must not get to see them. */
+    bool ran_beside_cluster = machine->is_outranked && roster_is_clustered(members->roster) &&
+                              rejoin->services->parts->list[PART_MASTER].wanted &&
+                              !rejoin->services->master_log;
     if (machine->is_outranked) {
         (void)kill_master(rejoin->services);
         output_error(
@@ -53,6 +96,9 @@ void rejoin_give_way(struct rejoin *rejoin)
     (void)!files_write(directories_home(machine), REJOINING_FILE, &(struct buf)BUF_INIT,
                        FILE_PUBLIC);
     role_choose_master(machine, false);
+    for (size_t i = 0; i < members->disk_count && ran_beside_cluster; i++)
+        if (directories_uses(&members->disks[i]) && is_expected(members, &members->disks[i]))
+            replace_volume(rejoin, &members->disks[i]);
     directories_save(machine);
 }
 
@@ -166,33 +212,6 @@ static enum judgment judge(const struct machine *machine, const struct disk *dis
     return VOLUME_ACCEPTED;
 }
 
-/* The volume cannot stay. The next master to start would take its owner for a newer index, and a
- * repair would then bring back what the store has deleted or replaced. */
-static void replace_volume(struct services *services, struct disk *disk)
-{
-    struct machine *machine = services->machine;
-    size_t position = PART_VOLUMES + (size_t)(disk - machine->members->disks);
-    char name[64];
-    (void)snprintf(name, sizeof name, "volume.old-%" PRIu64, loop_wall_ms() / 1000);
-    if (parts_stop_one(services->parts, position) &&
-        !renameat(disk->fd, "volume", disk->fd, name)) {
-        disk->replaces = true;
-        (void)mkdirat(disk->fd, "volume", 0750);
-        (void)fsync(disk->fd);
-        directories_save(machine);
-        output_error("%s/volume was used apart from the store, so it was renamed to %s, and an "
-                     "empty volume is being filled from the others. Writes that were acknowledged "
-                     "apart from the store are not part of it, but their files are still in %s. To "
-                     "copy them off, see larder-recovery(7); then delete that directory",
-                     disk->path, name, name);
-    } else {
-        output_error("%s/volume was used apart from the store, but cannot be renamed: %s. Stop "
-                     "'larder server', move its contents elsewhere, and start with '--replace %s'",
-                     disk->path, strerror(errno), disk->path);
-    }
-    (void)!services_start_volume(services, disk);
-}
-
 void rejoin_check_volumes(struct rejoin *rejoin)
 {
     struct machine *machine = rejoin->services->machine;
@@ -215,10 +234,8 @@ void rejoin_check_volumes(struct rejoin *rejoin)
     bool is_final = loop_now_ms() - rejoin->judged_ms >= JUDGMENT_MS;
     for (size_t i = 0; i < members->disk_count && is_final; i++)
         if (!rejoin->is_replaced[i] &&
-            judge(machine, &members->disks[i], entries) == VOLUME_REFUSED) {
-            rejoin->is_replaced[i] = true;
-            replace_volume(rejoin->services, &members->disks[i]);
-        }
+            judge(machine, &members->disks[i], entries) == VOLUME_REFUSED)
+            replace_volume(rejoin, &members->disks[i]);
     json_free(response);
     if (is_final && worst == VOLUME_ACCEPTED) {
         (void)unlinkat(directories_home(machine)->fd, REJOINING_FILE, 0);

@@ -163,6 +163,8 @@ static bool start_servers(struct supervisor *supervisor)
     struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
     unsigned console_port = machine->options->console_port;
+    if (role_of(members) == ROLE_MEMBER) /* A second store should give way before an election. */
+        announcer_update(&supervisor->failover.announcer, members, false);
     if (!machine->is_new || members->takes_over)
         (void)roster_client_ask_all(machine);
     rejoin_give_way(&supervisor->failover.rejoin);
