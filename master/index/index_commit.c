@@ -323,11 +323,6 @@ static void notify_buckets(struct index *index, bool all)
     buf_clear(names);
 }
 
-void index_lock_db(struct index *index)
-{
-    (void)pthread_rwlock_wrlock(&index->db_lock);
-}
-
 /* Reopens the database after a failed write. Readers wait for a few milliseconds. */
 static enum status reopen(struct index *index)
 {
@@ -335,7 +330,7 @@ static enum status reopen(struct index *index)
     if (st)
         return st;
     char *error = NULL;
-    index_lock_db(index);
+    (void)pthread_rwlock_wrlock(&index->db_lock);
     index_drop_snapshots(index);
     ldb_close(index->db);
     index->reopenings++;

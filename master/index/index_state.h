@@ -159,9 +159,6 @@ void index_suspect_all(struct index *index);
 /* Commits a group of changes through the cluster's log. */
 enum status index_commit_to_log(struct index *index, const struct index_change *group,
                                 uint64_t term, uint32_t count) MUST_CHECK;
-/* Locks db_lock for writing. */
-void index_lock_db(struct index *index);
-
 /* Invalidates all snapshots before the database is closed. The caller must hold db_lock for
  * writing. */
 void index_drop_snapshots(struct index *index);
