@@ -63,6 +63,9 @@ class Cluster(AddressTest):
             banner = machine.await_banner()
             self.assertIn(f"knows this machine as {old}, and has not accepted the address {new}", banner)
             self.assertIn("give them the old ones back", banner)
+        first.until("the status explains the swap", lambda: first.larder("status", status=None).count(
+            "if machines have swapped addresses") >= 2)
+        self.assertNotIn("--lost", first.larder("status", status=None))
 
         # That advice is enough, without a restart.
         for machine, old, _ in swaps:
