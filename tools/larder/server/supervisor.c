@@ -19,6 +19,7 @@
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/banner.h"
 #include "tools/larder/server/directories.h"
+#include "tools/larder/server/divergence.h"
 #include "tools/larder/server/etcd_program.h"
 #include "tools/larder/server/failover.h"
 #include "tools/larder/server/master_client.h"
@@ -171,6 +172,7 @@ static bool start_servers(struct supervisor *supervisor)
     role_choose_master(machine, false);
     if (!start_volumes(supervisor) || !await_announcement(supervisor))
         return false;
+    divergence_check(machine);
     if (roster_has_seat(members->roster, members->machine))
         etcd_program_examine(machine);
     supervisor->master_replicas = members->replicas;
